@@ -35,10 +35,10 @@ const INTEGRATION = [
 ];
 
 /** Exceptions, so that `npm test` takes a cluster through its life cycle and replaces a node with the real engine. */
-const SMOKE = ["world/sim/life.test.js", "scenes/e2e/replacement.test.js"];
+const SMOKE = ["scenes/lifecycle/api-addresses.test.js", "scenes/e2e/replacement.test.js"];
 
 /** The longest files first, so that no worker is left with one of them in the end. */
-const FIRST = ["scenes/interrupted/killed", "scenes/matrix/", "world/sim/shapes", "scenes/", "world/sim/"];
+const FIRST = ["scenes/interrupted/killed", "scenes/matrix/", "scenes/configurations/", "scenes/", "world/sim/"];
 
 /** Arguments of the CI jobs of files that do not run as one whole. */
 const PARTS = {

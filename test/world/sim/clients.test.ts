@@ -1,3 +1,4 @@
+/** Tests the simulated etcd and API servers with the standard clients etcd3 and @kubernetes/client-node. */
 import assert from "node:assert/strict";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import type * as Kube from "@kubernetes/client-node" with { "resolution-mode": "import" };
@@ -8,15 +9,15 @@ import { RESOURCES, type Simulation, startSimulation } from ".";
 
 type KubeClient = typeof Kube;
 
-/** client-node's models are classes, of which it takes anything that looks alike. */
-const likeness = (value: object): never => value as never;
+/** client-node types its models as classes, but accepts any object with the same fields. */
+const asModel = (value: object): never => value as never;
 
 const ETCD_MEMBERS = { group: "etcd.k0sproject.io", version: "v1beta1", plural: "etcdmembers" };
 
-/** Clients that know nothing of the provider, through ports forwarded as `ssh -L` does. */
+/** The clients connect through forwarded ports, as with `ssh -L`. */
 describe("the servers of a simulated controller", () => {
     let sim: Simulation;
-    const closing: (() => void)[] = [];
+    const cleanups: (() => void)[] = [];
 
     beforeEach(async () => {
         sim = await startSimulation({ speed: 50 });
@@ -27,11 +28,11 @@ describe("the servers of a simulated controller", () => {
     });
 
     afterEach(async () => {
-        for (const close of closing.splice(0)) close();
+        for (const close of cleanups.splice(0)) close();
         await sim.close();
     });
 
-    async function etcdOf(name: string): Promise<Etcd3> {
+    async function etcdClientFor(name: string): Promise<Etcd3> {
         const { etcdCa, etcdClient } = sim.cluster.pki;
         const client = new Etcd3({
             hosts: `https://127.0.0.1:${await forward(name, 2379)}`,
@@ -42,11 +43,13 @@ describe("the servers of a simulated controller", () => {
             },
             grpcOptions: { "grpc.ssl_target_name_override": "localhost", "grpc.use_local_subchannel_pool": 1 },
         });
-        closing.push(() => client.close());
+        cleanups.push(() => client.close());
         return client;
     }
 
-    async function kubeOf(name: string): Promise<{ kube: KubeClient; config: InstanceType<KubeClient["KubeConfig"]> }> {
+    async function kubeClientFor(
+        name: string,
+    ): Promise<{ kube: KubeClient; config: InstanceType<KubeClient["KubeConfig"]> }> {
         const kube = await import("@kubernetes/client-node");
         const config = new kube.KubeConfig();
         config.loadFromString(sim.find(name).files.text("/var/lib/k0s/pki/admin.conf") ?? "");
@@ -78,15 +81,15 @@ describe("the servers of a simulated controller", () => {
             });
         });
         await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-        closing.push(() => {
+        cleanups.push(() => {
             client.end();
             server.close();
         });
         return (server.address() as AddressInfo).port;
     }
 
-    it("serve the member list and who leads by etcd3", async () => {
-        const etcd = await etcdOf("c2");
+    it("serve the member list and the leader's ID to etcd3", async () => {
+        const etcd = await etcdClientFor("c2");
         const { members } = await etcd.cluster.memberList({ linearizable: true });
         assert.deepEqual(members.map(({ name }) => name).sort(), ["c1", "c2", "c3"]);
         assert.deepEqual(members[0]?.clientURLs, ["https://127.0.0.1:2379"]);
@@ -95,16 +98,16 @@ describe("the servers of a simulated controller", () => {
         assert.equal(BigInt(status.header.member_id), sim.members().find(({ name }) => name === "c2")?.id);
     });
 
-    it("move leadership only when the leader is asked", async () => {
+    it("transfer leadership only if the leader receives the request", async () => {
         const target = sim.members().find(({ name }) => name === "c3")?.id ?? 0n;
         const request = { targetID: target.toString() };
-        await assert.rejects((await etcdOf("c2")).maintenance.moveLeader(request), /not leader/);
-        await (await etcdOf("c1")).maintenance.moveLeader(request);
+        await assert.rejects((await etcdClientFor("c2")).maintenance.moveLeader(request), /not leader/);
+        await (await etcdClientFor("c1")).maintenance.moveLeader(request);
         assert.equal(sim.cluster.etcd.leaderId, target);
     });
 
-    it("remove a member once, and then do not find it", async () => {
-        const etcd = await etcdOf("c1");
+    it("remove a member, and report 'member not found' for a second removal", async () => {
+        const etcd = await etcdClientFor("c1");
         const ID = (sim.members().find(({ name }) => name === "c3")?.id ?? 0n).toString();
         await etcd.cluster.memberRemove({ ID });
         assert.equal(sim.members().length, 2);
@@ -113,18 +116,18 @@ describe("the servers of a simulated controller", () => {
 
     it("refuse a client without a certificate", async () => {
         const { etcdCa } = sim.cluster.pki;
-        const stranger = new Etcd3({
+        const anonymous = new Etcd3({
             hosts: `https://127.0.0.1:${await forward("c1", 2379)}`,
             credentials: { rootCertificate: Buffer.from(etcdCa) },
             grpcOptions: { "grpc.ssl_target_name_override": "localhost", "grpc.use_local_subchannel_pool": 1 },
             defaultCallOptions: () => ({ deadline: Date.now() + 1000 }),
         });
-        closing.push(() => stranger.close());
-        await assert.rejects(stranger.maintenance.status(), /UNAVAILABLE|DEADLINE_EXCEEDED/);
+        cleanups.push(() => anonymous.close());
+        await assert.rejects(anonymous.maintenance.status(), /UNAVAILABLE|DEADLINE_EXCEEDED/);
     });
 
-    it("serve Nodes to client-node, and take its patches", async () => {
-        const { kube, config } = await kubeOf("c2");
+    it("serve and patch Nodes for client-node", async () => {
+        const { kube, config } = await kubeClientFor("c2");
         const core = config.makeApiClient(kube.CoreV1Api);
         const { items } = await core.listNode();
         assert.deepEqual(
@@ -137,8 +140,8 @@ describe("the servers of a simulated controller", () => {
         await assert.rejects(core.readNode({ name: "nobody" }), (error: { code?: number }) => error.code === 404);
     });
 
-    it("serve lists in pages of one version, and know no page of a list that nobody has begun", async () => {
-        const { kube, config } = await kubeOf("c1");
+    it("paginate a consistent list, and reject an unknown continue token", async () => {
+        const { kube, config } = await kubeClientFor("c1");
         const core = config.makeApiClient(kube.CoreV1Api);
         const first = await core.listNode({ limit: 2 });
         const _continue = first.metadata?._continue ?? "";
@@ -151,27 +154,27 @@ describe("the servers of a simulated controller", () => {
     });
 
     it("serve Leases with optimistic locking to client-node", async () => {
-        const { kube, config } = await kubeOf("c1");
+        const { kube, config } = await kubeClientFor("c1");
         const leases = config.makeApiClient(kube.CoordinationV1Api);
         const namespace = "kube-system";
         const body = { metadata: { name: "lock" }, spec: { holderIdentity: "me", leaseDurationSeconds: 60 } };
-        const created = await leases.createNamespacedLease({ namespace, body: likeness(body) });
+        const created = await leases.createNamespacedLease({ namespace, body: asModel(body) });
         const isConflict = (error: { code?: number }): boolean => error.code === 409;
-        await assert.rejects(leases.createNamespacedLease({ namespace, body: likeness(body) }), isConflict);
-        await leases.replaceNamespacedLease({ namespace, name: "lock", body: likeness(created) });
+        await assert.rejects(leases.createNamespacedLease({ namespace, body: asModel(body) }), isConflict);
+        await leases.replaceNamespacedLease({ namespace, name: "lock", body: asModel(created) });
         await assert.rejects(
-            leases.replaceNamespacedLease({ namespace, name: "lock", body: likeness(created) }),
+            leases.replaceNamespacedLease({ namespace, name: "lock", body: asModel(created) }),
             isConflict,
         );
         const preconditions = { uid: "another" };
         await assert.rejects(
-            leases.deleteNamespacedLease({ namespace, name: "lock", body: likeness({ preconditions }) }),
+            leases.deleteNamespacedLease({ namespace, name: "lock", body: asModel({ preconditions }) }),
             isConflict,
         );
     });
 
     it("serve EtcdMembers and their CRD to client-node", async () => {
-        const { kube, config } = await kubeOf("c1");
+        const { kube, config } = await kubeClientFor("c1");
         const custom = config.makeApiClient(kube.CustomObjectsApi);
         const list = (await custom.listClusterCustomObject(ETCD_MEMBERS)) as {
             items: { status: { memberID: string } }[];
@@ -186,22 +189,22 @@ describe("the servers of a simulated controller", () => {
         });
     });
 
-    it("evict pods, but not one that a disruption budget holds", async () => {
-        const { kube, config } = await kubeOf("c1");
+    it("evict a pod unless a disruption budget blocks the eviction", async () => {
+        const { kube, config } = await kubeClientFor("c1");
         const core = config.makeApiClient(kube.CoreV1Api);
         sim.addPod("c3", { name: "free" });
         sim.addPod("c3", { name: "held", blocked: true });
         const evict = (name: string): Promise<unknown> => {
             const body = { metadata: { name, namespace: "default" } };
-            return core.createNamespacedPodEviction({ name, namespace: "default", body: likeness(body) });
+            return core.createNamespacedPodEviction({ name, namespace: "default", body: asModel(body) });
         };
         await evict("free");
         await assert.rejects(evict("held"), (error: { code?: number }) => error.code === 429);
-        const left = async (): Promise<string[]> => {
+        const remaining = async (): Promise<string[]> => {
             const { items } = await core.listPodForAllNamespaces({ fieldSelector: "spec.nodeName=c3" });
             return items.map(({ metadata }) => metadata?.name ?? "");
         };
         await sim.until("the pod is gone", () => sim.cluster.store.list(RESOURCES.pods).length === 1);
-        assert.deepEqual(await left(), ["held"]);
+        assert.deepEqual(await remaining(), ["held"]);
     });
 });

@@ -1,3 +1,4 @@
+/** A network option that keeps tests with unreachable machines fast. */
 import type { Simulation } from "./simulation";
 
 /** Makes connections to unreachable machines fail at once, as with "no route to host", so that tests do not wait for timeouts. */

@@ -1,3 +1,4 @@
+/** Tests how the simulated etcd, k0s and hosts react to faults. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { type Simulation, startSimulation, TIMING } from ".";
@@ -7,10 +8,10 @@ import { resetScriptVariables } from "../../../provider/adapters/host/script-var
 import { isReady } from "./k0s/kubelet";
 import { EtcdError } from "./model/etcd";
 import { RESOURCES } from "./model/store";
-import { runProgram } from "./programs";
-import type { ProgramOutput } from "./programs/program";
+import { runScript } from "./programs";
+import type { ScriptOutput } from "./programs/program";
 
-describe("faults of a simulated cluster", () => {
+describe("a simulated cluster under faults", () => {
     let sim: Simulation;
 
     beforeEach(async () => {
@@ -22,7 +23,7 @@ describe("faults of a simulated cluster", () => {
 
     afterEach(() => sim.close());
 
-    function withThree(): void {
+    function growToThreeControllers(): void {
         for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
         sim.advance(5);
     }
@@ -35,23 +36,23 @@ describe("faults of a simulated cluster", () => {
         return isReady(sim.cluster.store.get(RESOURCES.nodes, name)?.status);
     }
 
-    /** The end of a promise that waits for simulated time. */
+    /** Advances the clock, and returns the promise's value or error. */
     async function settledAfter<T>(promise: Promise<T>, seconds: number): Promise<T | Error> {
         const caught = promise.catch((error: unknown) => error as Error);
         sim.advance(seconds);
         return caught;
     }
 
-    function run(name: string, program: string, values: Record<string, string>): Promise<ProgramOutput> {
-        return runProgram(sim.find(name), decodeProgram(encodeScript(program, values, ":")));
+    function run(name: string, script: string, values: Record<string, string>): Promise<ScriptOutput> {
+        return runScript(sim.find(name), decodeProgram(encodeScript(script, values, ":")));
     }
 
-    it("a controller that starts without a majority gives up after two minutes, and comes up with one", () => {
-        withThree();
+    it("restarts a controller that has no quorum after two minutes, and recovers when a second controller starts", () => {
+        growToThreeControllers();
         for (const name of ["c1", "c2", "c3"]) sim.find(name).powerOff();
         sim.find("c2").powerOn();
         const restarts = (): number | undefined => sim.find("c2").units.installed?.restarts;
-        sim.advance(TIMING.etcdPatience);
+        sim.advance(TIMING.etcdStartTimeout);
         assert.equal(restarts(), 0);
         sim.advance(TIMING.restartPause + TIMING.restartEtcd + 1);
         assert.equal(restarts(), 1);
@@ -61,49 +62,49 @@ describe("faults of a simulated cluster", () => {
         assert.equal(restarts(), 1);
     });
 
-    it("etcd refuses to commit without a majority, and goes on when one is back", async () => {
-        withThree();
+    it("commits nothing without a quorum, and resumes when the quorum is restored", async () => {
+        growToThreeControllers();
         sim.find("c2").powerOff();
         sim.assertInvariants(/ghost/);
         sim.find("c3").powerOff();
         sim.advance(TIMING.writeGap);
-        const answer = await settledAfter(sim.cluster.etcd.committed(idOf("c1")), TIMING.etcdRequest);
-        assert.ok(answer instanceof EtcdError);
-        assert.match(answer.message, /request timed out/);
+        const result = await settledAfter(sim.cluster.etcd.committed(idOf("c1")), TIMING.etcdRequest);
+        assert.ok(result instanceof EtcdError);
+        assert.match(result.message, /request timed out/);
         assert.throws(() => sim.assertInvariants(), /no quorum/);
         sim.find("c2").powerOn();
         await sim.until("c2 serves", () => sim.cluster.etcd.leaderId !== undefined, 60);
         assert.equal(sim.cluster.etcd.hasQuorum(idOf("c1")), true);
     });
 
-    it("writes stop for seven seconds when the etcd leader goes, and one of them fails", async () => {
-        withThree();
+    it("blocks writes for seven seconds after the etcd leader is removed, and fails one of them", async () => {
+        growToThreeControllers();
         sim.removeMemberFromOutside(sim.cluster.etcd.leaderId ?? 0n);
-        const ends: string[] = [];
+        const results: string[] = [];
         for (const name of ["first", "second"]) {
             sim.cluster.etcd.committed(idOf("c2")).then(
-                () => ends.push(`${name} done`),
-                (error: unknown) => ends.push(`${name}: ${(error as Error).message}`),
+                () => results.push(`${name} done`),
+                (error: unknown) => results.push(`${name}: ${(error as Error).message}`),
             );
         }
         sim.advance(TIMING.writeGap - 0.1);
-        await nextTurn();
-        assert.deepEqual(ends, []);
+        await flushPromises();
+        assert.deepEqual(results, []);
         sim.advance(0.2);
-        await nextTurn();
-        assert.deepEqual(ends.sort(), ["first: etcdserver: leader changed", "second done"]);
+        await flushPromises();
+        assert.deepEqual(results.sort(), ["first: etcdserver: leader changed", "second done"]);
     });
 
-    it("writes go on when leadership was moved before the leader goes", async () => {
-        withThree();
+    it("keeps accepting writes if leadership is transferred before the etcd leader is removed", async () => {
+        growToThreeControllers();
         const leader = sim.cluster.etcd.leaderId ?? 0n;
         sim.cluster.etcd.moveLeader(leader, idOf("c2"));
         sim.removeMemberFromOutside(leader);
         await sim.cluster.etcd.committed(idOf("c2"));
     });
 
-    it("the k0s leader hands over before it leaves", async () => {
-        withThree();
+    it("transfers k0s leadership before the leader leaves", async () => {
+        growToThreeControllers();
         const leader = (): string | undefined => sim.cluster.leader.holder?.host.name;
         assert.equal(leader(), "c1");
         sim.requestLeave("c1");
@@ -112,7 +113,7 @@ describe("faults of a simulated cluster", () => {
         assert.equal(sim.members().length, 2);
     });
 
-    it("the only controller does not leave", () => {
+    it("does not let the only controller leave", () => {
         sim.advance(5);
         sim.requestLeave("c1");
         sim.advance(60);
@@ -121,29 +122,29 @@ describe("faults of a simulated cluster", () => {
         assert.match(String(object?.status?.["message"]), /^The only active controller cannot leave/);
     });
 
-    it("etcd refuses a removal that would leave too few live voters", () => {
-        withThree();
+    it("rejects a member removal that would leave too few live voters", () => {
+        growToThreeControllers();
         sim.find("c3").powerOff();
         assert.throws(() => sim.removeMemberFromOutside(idOf("c2")), /unhealthy cluster/);
         sim.removeMemberFromOutside(idOf("c3"));
         assert.equal(sim.members().length, 2);
     });
 
-    it("a controller that etcd forgot still looks healthy from the host", async () => {
-        withThree();
+    it("reports a healthy host for a controller whose etcd member was removed", async () => {
+        growToThreeControllers();
         sim.removeMemberFromOutside(idOf("c3"));
         sim.advance(60);
-        const probed = (await run("c3", "probe", PROBE)).stdout.toString();
+        const probed = (await run("c3", "probe", PROBE_VARIABLES)).stdout.toString();
         assert.match(probed, /^unit-controller\tyes active running 0$/m);
         assert.match(probed, /^status-role\tcontroller$/m);
         assert.equal(isNodeReady("c3"), true);
     });
 
-    it("after its leave a unit stays active, its status silent, its Node turns NotReady", async () => {
-        withThree();
+    it("keeps the unit active after a leave, while the status socket stops responding and the Node becomes NotReady", async () => {
+        growToThreeControllers();
         sim.requestLeave("c3");
         sim.advance(30);
-        const probed = (await run("c3", "probe", PROBE)).stdout.toString();
+        const probed = (await run("c3", "probe", PROBE_VARIABLES)).stdout.toString();
         assert.match(probed, /^unit-controller\tyes active running 0$/m);
         assert.match(probed, /^status-silent\t/m);
         assert.match(probed, /^run-lock\theld$/m);
@@ -152,7 +153,7 @@ describe("faults of a simulated cluster", () => {
         assert.equal(isNodeReady("c3"), false);
     });
 
-    it("reset is refused while k0s runs, and leaves the configuration when it does not", async () => {
+    it("refuses a reset while k0s runs, and keeps k0s.yaml in a reset after k0s has stopped", async () => {
         const values = { K0S: "/usr/local/bin/k0s", ...resetScriptVariables({ dataDir: "/var/lib/k0s" }, "c1") };
         const refused = await run("c1", "reset", values);
         assert.deepEqual([refused.exitCode, refused.stderr.trim()], [1, "k0s is still running"]);
@@ -163,8 +164,8 @@ describe("faults of a simulated cluster", () => {
         assert.equal(sim.find("c1").units.installed, undefined);
     });
 
-    it("a controller without token and data makes a cluster of its own", async () => {
-        withThree();
+    it("bootstraps a second cluster if a controller starts without a token and without data", async () => {
+        growToThreeControllers();
         const host = sim.find("c3");
         sim.removeMemberFromOutside(idOf("c3"));
         host.stopService();
@@ -172,12 +173,12 @@ describe("faults of a simulated cluster", () => {
         host.units.remove("k0scontroller");
         host.units.install("k0scontroller", ["/usr/local/bin/k0s", "controller", "--enable-worker=true"]);
         host.startService();
-        await sim.until("it is ready", () => sim.world.clusters[1]?.etcd.works === true, 60);
+        await sim.until("the second cluster has a quorum", () => sim.world.clusters[1]?.etcd.works === true, 60);
         assert.equal(sim.world.clusters[1]?.pki, sim.cluster.pki);
         assert.throws(() => sim.assertInvariants(), /2 clusters/);
     });
 
-    it("a controller on cgroup v1 restarts for ever and says why in its journal", async () => {
+    it("restarts a controller on cgroup v1 in a loop, and logs the reason in the journal", async () => {
         sim.host("old", { address: "10.77.0.41", cgroup: 1 });
         sim.startJoin("old", "controller+worker", "c1");
         sim.advance(25);
@@ -190,18 +191,18 @@ describe("faults of a simulated cluster", () => {
         );
     });
 
-    it("a worker joins in seconds, and its Node stays when only the cluster forgets it", async () => {
+    it("joins a worker in seconds, and registers a deleted Node again only after k0s restarts", async () => {
         sim.startJoin("w1", "worker", "c1");
-        await sim.until("its Node is Ready", () => isNodeReady("w1"), 4);
+        await sim.until("the Node is Ready", () => isNodeReady("w1"), 4);
         sim.cluster.store.delete(RESOURCES.nodes, "w1");
         sim.advance(60);
         assert.equal(sim.cluster.store.get(RESOURCES.nodes, "w1"), undefined);
         sim.find("w1").stopService();
         sim.find("w1").startService();
-        await sim.until("its Node is back", () => isNodeReady("w1"), 5);
+        await sim.until("the Node is registered again", () => isNodeReady("w1"), 5);
     });
 
-    it("a machine that was wiped shows another machine id and host key", () => {
+    it("gives a replaced machine a new machine ID and host key", () => {
         const host = sim.find("w1");
         const before = { id: host.machineId, key: host.hostKey };
         host.wipe();
@@ -209,7 +210,7 @@ describe("faults of a simulated cluster", () => {
         assert.notEqual(host.hostKey, before.key);
     });
 
-    it("a firewall between two of two members costs the quorum", () => {
+    it("loses the quorum if a firewall separates the only two members", () => {
         sim.addSettled("c2", "controller+worker");
         sim.find("c2").firewall({ port: 2380, from: "10.77.0.11" });
         assert.equal(sim.cluster.etcd.works, false);
@@ -218,8 +219,8 @@ describe("faults of a simulated cluster", () => {
     });
 });
 
-function nextTurn(): Promise<void> {
+function flushPromises(): Promise<void> {
     return new Promise((resolve) => setImmediate(resolve));
 }
 
-const PROBE = { DATA_DIR: "/var/lib/k0s", K0S: "/usr/local/bin/k0s", KUBELET_ROOT_DIR: "", MARKER: "/none" };
+const PROBE_VARIABLES = { DATA_DIR: "/var/lib/k0s", K0S: "/usr/local/bin/k0s", KUBELET_ROOT_DIR: "", MARKER: "/none" };

@@ -1,10 +1,7 @@
-/**
- * A simulated k0s cluster in this process: machines behind SSH, etcd by gRPC, the Kubernetes API over HTTPS, with the
- * recorded behaviour of k0s 1.36.3 in compressed time. No root, no other programs, Linux and macOS. See README.md.
- */
+/** The entry point of the simulation: a k0s cluster that runs inside the test process. See README.md. */
 import { Simulation, type SimulationOptions } from "./simulation";
 
-export { type K0sConfig, K0S_VERSION, type SettledRole } from "./scene";
+export { type K0sConfig, K0S_VERSION, type SimRole } from "./scene";
 export { Simulation, type SimConnection, type SimulationOptions } from "./simulation";
 export type { App } from "./apps/app";
 export {

@@ -1,33 +1,34 @@
+/** Safety invariants that tests check on a simulation. */
 import { majority } from "./model/etcd";
 import type { World } from "./model/world";
 import { RESOURCES } from "./model/store";
 
-/** What must never be true of a simulated world, in sentences. */
+/** Returns one message for each violated invariant. */
 export function brokenInvariants(world: World): string[] {
     const { events } = world;
     const clusters = world.clusters.filter(({ isSuperseded }) => !isSuperseded);
-    const problems = events.of("problem").map(({ host, what }) => (host === undefined ? what : `${host}: ${what}`));
-    const lost = events.of("leader").filter(({ what }) => what === NO_QUORUM);
+    const problems = events.ofKind("problem").map(({ host, what }) => (host === undefined ? what : `${host}: ${what}`));
+    const quorumLosses = events.ofKind("leader").filter(({ what }) => what === NO_QUORUM);
     return [
         ...problems,
-        ...lost.map(({ at }) => `etcd had no quorum at ${at.toFixed(1)} s`),
+        ...quorumLosses.map(({ at }) => `etcd had no quorum at ${at.toFixed(1)} s`),
         ...(clusters.length > 1 ? [`there are ${clusters.length} clusters`] : []),
         ...twinsIn(world),
-        ...ghosts(clusters),
+        ...membershipViolations(clusters),
     ];
 }
 
-/** Two clusters must never serve with the same keys. */
+/** Reports a violation if two clusters with the same CA have a quorum at the same time. */
 export function twinsIn({ clusters }: World): string[] {
     const serving = clusters.filter(({ etcd }) => etcd.works);
-    const hasTwins = new Set(serving.map(({ pki }) => pki.ca)).size < serving.length;
-    return hasTwins ? ["two clusters serve with the same keys"] : [];
+    const sharesKeys = new Set(serving.map(({ pki }) => pki.ca)).size < serving.length;
+    return sharesKeys ? ["two clusters serve with the same keys"] : [];
 }
 
 export const NO_QUORUM = "etcd has no quorum";
 
-/** Members without a running controller that knows them, and objects without a member. */
-function ghosts(clusters: World["clusters"]): string[] {
+/** Reports etcd members without a running controller (ghosts), EtcdMember objects without a member, and a lost quorum. */
+function membershipViolations(clusters: World["clusters"]): string[] {
     return clusters.flatMap((cluster) => {
         const { members, voters } = cluster.etcd;
         const dead = members.filter(({ id }) => cluster.daemonOf(id) === undefined);

@@ -1,3 +1,4 @@
+/** Tests the renewal times that the simulated API server reports for kubelet Leases. */
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { countRenewals } from "../../../provider/decide/state/lease-renewals";
@@ -8,7 +9,7 @@ import type { ApiTarget } from "./servers/api-request";
 import { withRenewals } from "./servers/kubelet-leases";
 
 describe("a simulated kubelet's Lease", () => {
-    it("shows each renewal, even if it is older at every reading", async () => {
+    it("shows each renewal, even if the Lease is older at every read", async () => {
         const sim = await startSimulation({ speed: 0, wobble: false });
         try {
             sim.host("c1", { address: "10.77.0.11" });

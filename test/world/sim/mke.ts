@@ -1,3 +1,4 @@
+/** Simulates MKE 4 on a cluster: the MkeConfig resource, its operator and its admission webhook. */
 import { isDeepStrictEqual } from "node:util";
 import { MKE_CRDS } from "../support/mke-crds";
 import type { SimCluster } from "./k0s/cluster";
@@ -9,14 +10,17 @@ import type { Simulation } from "./simulation";
 
 export const MKE_CONFIGS = resource("mkeconfigs", "MkeConfig", true);
 const MKE_RELEASES = resource("mkereleases", "MkeRelease", false);
-const CONTROLLERS = /^(controller\+worker|single)$/;
+const CONTROLLER_ROLES = /^(controller\+worker|single)$/;
 
-/** Simulated seconds: the operator looks, a Deployment's pods are there, the release is not Ready after a membership change. */
-const OPERATOR = 3;
-const ROLLOUT = 8;
-const DISRUPTION = 5;
+/**
+ * Simulated delays: the operator's reaction, a Deployment's rollout, and the time that the release is not Ready after a
+ * membership change.
+ */
+const RECONCILE_SECONDS = 3;
+const ROLLOUT_SECONDS = 8;
+const RELEASE_UNREADY_SECONDS = 5;
 
-/** Entries of `spec.hosts` as a person wrote them, with fields that nobody here knows. */
+/** Returns an entry of `spec.hosts` as an administrator might write it, including fields that the provider does not know. */
 export function hostEntry(address: string, role = "controller+worker"): Record<string, unknown> {
     return {
         role,
@@ -27,15 +31,15 @@ export function hostEntry(address: string, role = "controller+worker"): Record<s
 }
 
 /**
- * MKE on a simulated cluster: an operator that scales its add-ons to the number of controllers in MkeConfig, and a webhook
- * that wants a Ready MkeRelease. None of it is recorded; it does what mkectl's documentation says of it.
+ * The operator scales its add-ons to the number of controllers in MkeConfig, and the webhook requires a Ready
+ * MkeRelease. This behaviour follows mkectl's documentation and was not recorded on a real cluster.
  */
 export class SimMke {
-    /** The webhook's answer to writes of MkeConfig; undefined: it only asks for a Ready release. */
-    webhook: "away" | { readonly denies: string } | undefined;
-    /** Called once, before the next write of MkeConfig that comes through the API: a writer who is faster. */
-    faster: (() => void) | undefined;
-    /** Rejections so far. */
+    /** Makes the webhook unavailable, or makes it deny every write. If undefined, the webhook only requires a Ready release. */
+    webhook: "unavailable" | { readonly denies: string } | undefined;
+    /** Called once before the next API write of MkeConfig, to simulate another client that writes first. */
+    concurrentWrite: (() => void) | undefined;
+    /** The messages of all writes that the webhook has rejected. */
     readonly rejected: string[] = [];
     private members: number;
 
@@ -54,9 +58,9 @@ export class SimMke {
             status: { observedGeneration: 1 },
         });
         this.publishProfiles();
-        cluster.watchers.push((kind, object, change) => this.changed(kind, object, change));
+        cluster.watchers.push((kind, object, change) => this.onChange(kind, object, change));
         cluster.admission = (kind) => this.admit(kind);
-        cluster.interloper = (kind) => this.interlope(kind);
+        cluster.interloper = (kind) => this.runConcurrentWrite(kind);
         this.addWorkload("mke", "dex");
         this.addWorkload("k0rdent", "kcm");
         this.members = cluster.etcd.members.length;
@@ -79,7 +83,7 @@ export class SimMke {
         return this.cluster.store.get(RESOURCES.deployments, name, namespace) as KubeObject;
     }
 
-    /** As somebody else with kubectl. */
+    /** Edits MkeConfig as an administrator would with kubectl. */
     edit(change: (spec: Record<string, unknown>) => void): void {
         this.cluster.store.update(MKE_CONFIGS, "mke", ({ spec }) => change(spec ?? {}), "mke");
     }
@@ -105,7 +109,7 @@ export class SimMke {
     }
 
     private get controllers(): number {
-        return this.hosts.filter((host) => CONTROLLERS.test((host as { role: string }).role)).length;
+        return this.hosts.filter((host) => CONTROLLER_ROLES.test((host as { role: string }).role)).length;
     }
 
     private watchMembers(): void {
@@ -113,7 +117,7 @@ export class SimMke {
         if (etcd.members.length === this.members) return;
         this.members = etcd.members.length;
         this.setRelease("False");
-        world.clock.after(DISRUPTION, () => this.setRelease("True"));
+        world.clock.after(RELEASE_UNREADY_SECONDS, () => this.setRelease("True"));
     }
 
     private setRelease(status: string): void {
@@ -125,7 +129,7 @@ export class SimMke {
     private admit(kind: Resource): void {
         if (kind.plural !== MKE_CONFIGS.plural) return;
         const { webhook } = this;
-        if (webhook === "away") {
+        if (webhook === "unavailable") {
             throw this.reject(
                 500,
                 "InternalError",
@@ -136,20 +140,20 @@ export class SimMke {
         const isReady = isDeepStrictEqual(release?.status?.["conditions"], [
             { type: "Ready", status: "True", message: "" },
         ]);
-        const why = webhook?.denies ?? (isReady ? undefined : "spec.version v4.2.1: no Ready MkeRelease");
-        if (why === undefined) return;
+        const denial = webhook?.denies ?? (isReady ? undefined : "spec.version v4.2.1: no Ready MkeRelease");
+        if (denial === undefined) return;
         throw this.reject(
             403,
             "Forbidden",
-            `admission webhook "mkeconfig.mke.mirantis.com" denied the request: ${why}`,
+            `admission webhook "mkeconfig.mke.mirantis.com" denied the request: ${denial}`,
         );
     }
 
-    private interlope({ plural }: Resource): void {
-        const { faster } = this;
-        if (plural !== MKE_CONFIGS.plural || faster === undefined) return;
-        this.faster = undefined;
-        faster();
+    private runConcurrentWrite({ plural }: Resource): void {
+        const { concurrentWrite } = this;
+        if (plural !== MKE_CONFIGS.plural || concurrentWrite === undefined) return;
+        this.concurrentWrite = undefined;
+        concurrentWrite();
     }
 
     private reject(code: number, reason: string, message: string): StatusError {
@@ -157,12 +161,12 @@ export class SimMke {
         return new StatusError(code, reason, message);
     }
 
-    private changed({ plural }: Resource, { metadata, status }: KubeObject, change: StoreChange): void {
+    private onChange({ plural }: Resource, { metadata, status }: KubeObject, change: StoreChange): void {
         if (change === "deleted" || status?.["observedGeneration"] === metadata.generation) return;
         const { clock } = this.cluster.world;
         const { name, namespace = "" } = metadata;
-        if (plural === MKE_CONFIGS.plural) clock.after(OPERATOR, () => this.reconcile());
-        if (plural === RESOURCES.deployments.plural) clock.after(ROLLOUT, () => this.rollOut(namespace, name));
+        if (plural === MKE_CONFIGS.plural) clock.after(RECONCILE_SECONDS, () => this.reconcile());
+        if (plural === RESOURCES.deployments.plural) clock.after(ROLLOUT_SECONDS, () => this.rollOut(namespace, name));
     }
 
     private reconcile(): void {

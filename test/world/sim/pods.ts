@@ -1,20 +1,21 @@
+/** Builds standalone pods for drain tests. For pods with a workload controller, see `apps/`. */
 import type { KubeObject, ObjectMeta } from "./model/store";
 import { BUDGET_ANNOTATION, WEBHOOK_ANNOTATION } from "./servers/api-objects";
 
 export interface PodOptions {
     readonly name: string;
-    /** Default `default`. */
+    /** Default: `default`. */
     readonly namespace?: string;
-    /** A disruption budget never lets it go. */
+    /** If true, a disruption budget always forbids the pod's eviction. */
     readonly blocked?: boolean;
-    /** Name of an admission webhook that is to be asked about its eviction and does not answer. */
+    /** The name of an admission webhook that intercepts the pod's eviction and does not respond. */
     readonly failingWebhook?: string;
-    /** Kind of its controller, e.g. `DaemonSet`; default `ReplicaSet`; "" = none. */
+    /** The kind of the pod's controller, or "" for a pod without one. Default: `ReplicaSet`. */
     readonly ownerKind?: string;
-    /** It lies in a file on the host. */
+    /** If true, the pod is the mirror of a static pod. */
     readonly mirror?: boolean;
     readonly finalizers?: readonly string[];
-    /** Simulated seconds it takes to end; default 1. */
+    /** The simulated seconds that the pod needs to terminate. Default: 1. */
     readonly terminationSeconds?: number;
 }
 

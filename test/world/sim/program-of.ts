@@ -1,10 +1,11 @@
+/** Helpers that build a node's inputs and call the provider as Pulumi does. */
 import assert from "node:assert/strict";
 import type { NodeProvider } from "../../../provider";
 import type { RawObject } from "../../../provider/model/raw-object";
 import type { Simulation } from "./simulation";
 
-/** What a program says of that host: the controllers that run now, all reached through the bastion. */
-export function programOf(sim: Simulation, name: string, more: RawObject = {}): RawObject {
+/** Returns the inputs for a node on the named host. They list every installed controller, and connect through the bastion. */
+export function programOf(sim: Simulation, name: string, overrides: RawObject = {}): RawObject {
     const controllers = sim.hosts.filter((host) => host.units.get("k0scontroller") !== undefined);
     return {
         host: sim.find(name).address,
@@ -13,18 +14,18 @@ export function programOf(sim: Simulation, name: string, more: RawObject = {}): 
             controllers: controllers.map((host) => ({ host: host.address, connection: sim.connectionArgs(host.name) })),
         },
         owner: `organization/project/stack/${name}`,
-        ...more,
+        ...overrides,
     };
 }
 
-/** The inputs as `check` answers them; it finds nothing wrong with them. */
-export async function checked(kind: NodeProvider, program: RawObject): Promise<RawObject> {
-    const { inputs, failures } = await kind.check({}, program);
+/** Runs the provider's `check`, asserts that it reports no failures, and returns the checked inputs. */
+export async function checked(provider: NodeProvider, args: RawObject): Promise<RawObject> {
+    const { inputs, failures } = await provider.check({}, args);
     assert.deepEqual(failures, []);
     return inputs;
 }
 
-/** A resource of that program, as Pulumi makes it. */
-export async function created(kind: NodeProvider, program: RawObject): Promise<{ id: string; outs: RawObject }> {
-    return kind.create(await checked(kind, program));
+/** Creates a resource as Pulumi does: `check`, then `create`. */
+export async function created(provider: NodeProvider, args: RawObject): Promise<{ id: string; outs: RawObject }> {
+    return provider.create(await checked(provider, args));
 }

@@ -1,12 +1,13 @@
-import { createHash } from "node:crypto";
+/** Publishes fake k0s releases for simulated hosts to download. */
 import { releaseUrls } from "../../../provider/stages/files/release-binary";
+import { sha256Hex } from "./model/checksum";
 import { k0sProgram } from "./model/k0s-program";
 import type { Simulation } from "./simulation";
 
-/** Lets simulated hosts download this k0s release. It is served from memory. */
+/** Serves the release's binary and checksum file from memory, at their real URLs. */
 export function publishRelease({ world }: Simulation, version: string): void {
     const { asset, binary, checksums } = releaseUrls(version, "amd64");
     const content = k0sProgram(version);
     world.downloads.set(binary, content);
-    world.downloads.set(checksums, Buffer.from(`${createHash("sha256").update(content).digest("hex")} *${asset}\n`));
+    world.downloads.set(checksums, Buffer.from(`${sha256Hex(content)} *${asset}\n`));
 }

@@ -1,3 +1,4 @@
+/** The API through which tests create machines and clusters, control time and inject faults. */
 import { createServer, type AddressInfo, type Server } from "node:net";
 import type { Duplex } from "node:stream";
 import { CHECK_INTERVAL_SECONDS, TargetGroup } from "../support/target-group";
@@ -15,28 +16,28 @@ import { type KubeObject, RESOURCES } from "./model/store";
 import type { World } from "./model/world";
 import { brokenInvariants } from "./invariants";
 import { type PodOptions, newPod } from "./pods";
-import { type K0sConfig, restoreBackup, settle, type SettledRole, startJoin } from "./scene";
+import { type K0sConfig, restoreBackup, settle, type SimRole, startJoin } from "./scene";
 import { ApiServers } from "./servers/api-server";
 import { Bastion } from "./servers/bastion";
 import { EtcdServers } from "./servers/etcd-server";
 import { parseKey, SshServer } from "./servers/ssh-server";
 import { newSshKey } from "../support/ssh-key";
 
-/** Seconds. */
-const REAL_PATIENCE = 120;
+/** The minimum real time that `waitUntil` waits. */
+const MIN_REAL_TIMEOUT_SECONDS = 120;
 
 export interface SimulationOptions {
-    /** Simulated seconds for one real second; default 20. 0: time passes only by `advance`. */
+    /** Simulated seconds per real second. At 0, only `advance` moves the clock. Default: 20. */
     readonly speed?: number;
-    /** Default 1. */
+    /** The seed of the random number generator. Default: 1. */
     readonly seed?: number;
-    /** Fresh Nodes go NotReady once, 53–58 s after they registered; default true. */
+    /** Whether each new Node briefly becomes NotReady 53–58 s after it registers. Default: true. */
     readonly wobble?: boolean;
-    /** Seconds that the clocks of all machines are ahead of this process's, which is the operator's; default 0. */
+    /** The seconds by which the clocks of all machines are ahead of the clock of the process that runs Pulumi. Default: 0. */
     readonly clockSkew?: number;
 }
 
-/** How to log in, in the names of the provider's `connection` input. */
+/** SSH connection settings in the format of the provider's `connection` input. */
 export interface SimConnection {
     readonly user: string;
     readonly port: number;
@@ -49,34 +50,34 @@ export interface SimConnection {
     };
 }
 
-export interface FirstController {
+export interface FirstControllerOptions {
     readonly role?: "controller+worker" | "controller";
-    /** Further ones of `k0s install`. */
+    /** Additional flags for `k0s install`. */
     readonly flags?: readonly string[];
-    /** Where its k0s.yaml lies; "none": it has none. */
+    /** The path of k0s.yaml, or "none" for no file. */
     readonly configPath?: string;
 }
 
-/** Machines, clusters and the servers through which a client meets them: see `startSimulation`. */
+/** Create an instance with `startSimulation`. */
 export class Simulation {
-    /** Started in this process, and not yet closed. */
+    /** The simulations in this process that have not been closed. */
     static readonly open = new Set<Simulation>();
 
-    /** The only key that lets anybody in, except through the bastion. */
+    /** The only key that the hosts accept. The bastion keeps the initial key after a rotation. */
     privateKey: string;
-    /** undefined: any user is let in. */
+    /** The only user who may log in, or undefined for any user. */
     private user: string | undefined;
     private readonly bastionKey: string;
     private readonly log: EventLog;
     readonly api = new ApiServers(() => this.world);
     private readonly etcd = new EtcdServers(() => this.world);
     private readonly sshServers = new Map<SimHost, { readonly key: string; readonly server: SshServer }>();
-    private readonly direct = new Map<SimHost, Server>();
+    private readonly directListeners = new Map<SimHost, Server>();
     private bastionServer: Bastion | undefined;
     private readonly otherBastions: Bastion[] = [];
 
     private constructor(
-        /** The model itself, for tests that need more than the methods here. */
+        /** The underlying model, for tests that need more than this class offers. */
         readonly world: World,
         clientKey: string,
     ) {
@@ -92,17 +93,17 @@ export class Simulation {
             random: new Random(seed),
             events: new EventLog(clock),
             network: new Network(),
-            pkis: await PkiPool.filled(),
+            pkiPool: await PkiPool.create(),
             clusters: [],
             downloads: new Map(),
-            wobble,
+            flapNewNodes: wobble,
             clockSkew,
             servers: {
                 api: (host, stream) => simulation.api.accept(host, stream),
                 etcd: (host, stream) => simulation.etcd.accept(host, stream),
             },
             newDaemon: (unit) => (unit.name === "k0scontroller" ? new ControllerDaemon(unit) : new WorkerDaemon(unit)),
-            act: (action) => clock.act(action),
+            act: (action) => clock.runAtomically(action),
             connectivityChanged: () => world.clusters.forEach(({ etcd }) => etcd.checkLeader()),
             disconnect: (host) => simulation.sshServers.get(host)?.server.disconnect(),
         };
@@ -113,22 +114,22 @@ export class Simulation {
         return simulation;
     }
 
-    /** What happened so far, oldest first. */
+    /** All events so far, oldest first. */
     get events(): readonly SimEvent[] {
         return this.log.all;
     }
 
-    /** Hears of each event as it happens; undefined: nobody does. */
+    /** Sets the listener that is called for each new event. Pass undefined to remove the listener. */
     onEvent(listener: ((event: SimEvent) => void) | undefined): void {
         this.log.listener = listener;
     }
 
-    /** As when a client's process is killed: its connections break and it does nothing more, until `cutOff(false)`. */
-    cutOff(closed: boolean): void {
-        this.bastionServer?.shut(closed);
+    /** Blocking closes all connections through the bastion and rejects new ones, as if the client process had been killed. */
+    cutOff(isBlocked: boolean): void {
+        this.bastionServer?.shut(isBlocked);
     }
 
-    /** Simulated seconds since the start. */
+    /** The simulated seconds since the start. */
     get now(): number {
         return this.world.clock.now;
     }
@@ -137,7 +138,7 @@ export class Simulation {
         return this.world.network.hosts;
     }
 
-    /** Where the bastion listens; all simulated addresses can be reached through it. */
+    /** The connection settings of the bastion, through which every simulated address is reachable. */
     get bastion(): {
         readonly host: string;
         readonly user: string;
@@ -147,38 +148,38 @@ export class Simulation {
         return { host: "127.0.0.1", user: "jump", port: this.bastionServer?.port ?? 0, privateKey: this.bastionKey };
     }
 
-    /** One more, for a client whose connections are to be held apart from those of others; who comes through `bastion` may come here. */
+    /** Starts an additional bastion with the same key, so that one client's connections can be paused separately. */
     async anotherBastion(): Promise<Bastion> {
         const bastion = await Bastion.start(this.world, newSshKey(), parseKey(this.bastionKey));
         this.otherBastions.push(bastion);
         return bastion;
     }
 
-    /** All hosts take a new key from now on, and the old one no longer. */
+    /** Replaces the SSH key that the hosts accept. */
     rotateKey(): void {
         this.privateKey = newSshKey();
-        this.changeLogin();
+        this.resetSshServers();
     }
 
-    /** All hosts let in this user from now on, and nobody else. */
+    /** Makes all hosts accept only this user. */
     renameUser(user: string): void {
         this.user = user;
-        this.changeLogin();
+        this.resetSshServers();
     }
 
-    private changeLogin(): void {
+    private resetSshServers(): void {
         for (const { server } of this.sshServers.values()) server.disconnect();
         this.sshServers.clear();
     }
 
-    /** The first cluster, which a program's controllers belong to. */
+    /** The primary cluster, which is the first that was bootstrapped or the latest that was restored. */
     get cluster(): SimCluster {
         const [cluster] = this.world.clusters;
         if (cluster === undefined) throw new Error("no controller was bootstrapped yet");
         return cluster;
     }
 
-    /** A blank machine with sshd. */
+    /** Adds a blank machine that runs sshd. */
     host(name: string, options: HostOptions): SimHost {
         const host = new SimHost(this.world, name, options);
         this.world.network.add(host);
@@ -192,46 +193,46 @@ export class Simulation {
         return host;
     }
 
-    /** Makes the first controller (and worker) of a new cluster on a blank machine, at once and long settled. */
+    /** Instantly creates an established cluster whose first controller is the named blank machine. */
     bootstrapController(
         name: string,
         config: K0sConfig = {},
-        { role = "controller+worker", flags, configPath }: FirstController = {},
+        { role = "controller+worker", flags, configPath }: FirstControllerOptions = {},
     ): SimCluster {
         const host = this.find(name);
         return this.world.act(() => settle(host, role, undefined, config, flags, configPath));
     }
 
-    /** The same as a member or worker of the first cluster, without the way there. `flags`: further ones of `k0s install`. */
-    addSettled(name: string, role: SettledRole, config: K0sConfig = {}, flags: readonly string[] = []): void {
+    /** Instantly makes the host an established node of the primary cluster. `flags` are additional flags for `k0s install`. */
+    addSettled(name: string, role: SimRole, config: K0sConfig = {}, flags: readonly string[] = []): void {
         this.world.act(() => settle(this.find(name), role, this.cluster, config, flags));
     }
 
-    /** Joins a machine by hand through that controller, with all the steps and waits of a real join. */
-    startJoin(name: string, role: SettledRole, via: string, config: K0sConfig = {}): void {
+    /** Starts a manual join through the controller `via`, with all the steps and delays of a real join. */
+    startJoin(name: string, role: SimRole, via: string, config: K0sConfig = {}): void {
         this.world.act(() => startJoin(this.find(name), role, this.find(via), config));
     }
 
-    /** Sets `spec.leave` of an EtcdMember, as a client of the API would. */
+    /** Sets `spec.leave` of an EtcdMember, as an API client would. */
     requestLeave(name: string): void {
         this.world.act(() =>
             this.cluster.store.update(RESOURCES.etcdMembers, name, (object) => (object.spec = { leave: true })),
         );
     }
 
-    /** Through the bastion: works for all addresses, on all systems. */
+    /** Returns connection settings that use the bastion, which works for every address and operating system. */
     connectionArgs(name: string): SimConnection {
         this.find(name);
         return { user: this.user ?? "root", port: 22, privateKey: this.privateKey, proxy: this.bastion };
     }
 
-    /** A port of its own on loopback for that host's sshd, without the bastion. */
+    /** Returns connection settings for a dedicated loopback port of the host's sshd, without the bastion. */
     async directConnectionArgs(name: string): Promise<SimConnection & { readonly host: string }> {
         const host = this.find(name);
         const server =
-            this.direct.get(host) ?? createServer({ noDelay: true }, (socket) => this.acceptSsh(host, socket));
+            this.directListeners.get(host) ?? createServer({ noDelay: true }, (socket) => this.acceptSsh(host, socket));
         if (!server.listening) {
-            this.direct.set(host, server);
+            this.directListeners.set(host, server);
             const address = host.address.startsWith("127.") ? host.address : "127.0.0.1";
             await new Promise<void>((resolve, reject) => server.once("error", reject).listen(0, address, resolve));
         }
@@ -243,24 +244,24 @@ export class Simulation {
         return this.cluster.etcd.members;
     }
 
-    /** Sorted; "" for one that was never started. */
+    /** Returns the sorted names of the etcd members. A member that has never started has an empty name. */
     memberNames(): string[] {
         return this.members()
             .map(({ name }) => name)
             .sort();
     }
 
-    /** As `k0s etcd leave --peer-address` on another controller. */
+    /** Removes a member, as `k0s etcd leave --peer-address` on another controller does. */
     removeMemberFromOutside(id: bigint): void {
         this.world.act(() => this.cluster.etcd.remove(id));
     }
 
-    /** From a backup: another etcd cluster id and other member IDs, all else as before. */
+    /** Simulates a restore from a backup, which changes only the etcd cluster ID and the member IDs. */
     restoreBackup(): void {
         this.world.act(() => restoreBackup(this.cluster));
     }
 
-    /** The next leave of that controller comes to nothing: its k0s is killed in time and takes the request back. */
+    /** Makes the controller's next leave fail: k0s is killed before it leaves, and clears the request when it restarts. */
     revokeLeave(name: string): void {
         this.find(name).revokesNextLeave = true;
     }
@@ -269,7 +270,7 @@ export class Simulation {
         return this.world.act(() => this.cluster.store.create(RESOURCES.pods, newPod(nodeName, options)));
     }
 
-    /** Connections to that address go to whichever of these controllers runs; `ports`: its own, and where they lead. */
+    /** Adds a load balancer in front of the named controllers. `ports` maps frontend ports to backend ports. */
     balancer(address: string, names: readonly string[], ports: Readonly<Record<number, number>> = {}): void {
         this.world.network.balance(
             address,
@@ -278,7 +279,7 @@ export class Simulation {
         );
     }
 
-    /** A network load balancer without targets. It checks their health on the join API's port. */
+    /** Adds a network load balancer without targets. The balancer checks the health of its targets on the join API's port. */
     networkBalancer(address: string, hasHairpin = true): TargetGroup<SimHost> {
         const { network, clock } = this.world;
         const group = new TargetGroup<SimHost>(hasHairpin);
@@ -296,34 +297,33 @@ export class Simulation {
         this.world.clock.advance(seconds);
     }
 
-    /** So much time goes by at once, second by second, while nobody works on the cluster from outside. */
+    /** Advances the clock one second at a time, and lets pending promises run after each second. */
     async pass(seconds: number): Promise<void> {
         for (let second = 0; second < seconds; second += 1) {
             this.advance(1);
-            // What was waited for goes on.
             await new Promise(setImmediate);
         }
     }
 
     /**
-     * Waits until the simulation is in that state. Simulated seconds; fails after them, but where real time sets the pace not
-     * before two minutes of that: what is waited for may be the work of a machine that is busy.
+     * Waits until the condition holds, and throws after `withinSeconds` of simulated time. If the clock follows real
+     * time, the wait lasts at least two real minutes, because the condition may depend on work on a busy machine.
      */
-    async until(what: string, isTrue: () => boolean, withinSeconds = 600): Promise<void> {
+    async until(description: string, condition: () => boolean, withinSeconds = 600): Promise<void> {
         const { clock } = this.world;
-        const limit = Math.max(withinSeconds, REAL_PATIENCE * clock.speed);
+        const limit = Math.max(withinSeconds, MIN_REAL_TIMEOUT_SECONDS * clock.speed);
         const end = clock.now + limit;
-        while (!clock.act(isTrue)) {
-            if (clock.now > end) throw new Error(`not seen within ${limit} simulated seconds: ${what}`);
+        while (!clock.runAtomically(condition)) {
+            if (clock.now > end) throw new Error(`not seen within ${limit} simulated seconds: ${description}`);
             if (clock.speed === 0) clock.advance(0.1);
             else await new Promise((resolve) => setTimeout(resolve, 5));
         }
     }
 
-    /** Fails with what must never be: no quorum, ghosts, second clusters, unknown programs; `except` what is meant to be. */
+    /** Throws on a lost quorum, a ghost member, a second cluster or an unknown script. `except` matches the expected violations. */
     assertInvariants(except?: RegExp): void {
-        const broken = brokenInvariants(this.world).filter((sentence) => except?.test(sentence) !== true);
-        if (broken.length > 0) throw new Error(`the simulation saw:\n${broken.join("\n")}`);
+        const violations = brokenInvariants(this.world).filter((violation) => except?.test(violation) !== true);
+        if (violations.length > 0) throw new Error(`invariants were violated:\n${violations.join("\n")}`);
     }
 
     async close(): Promise<void> {
@@ -332,17 +332,17 @@ export class Simulation {
         for (const { server } of this.sshServers.values()) server.disconnect();
         this.api.close();
         this.etcd.close();
-        for (const server of this.direct.values()) server.close();
+        for (const server of this.directListeners.values()) server.close();
         await this.bastionServer?.close();
         await Promise.all(this.otherBastions.map((bastion) => bastion.close()));
     }
 
     private acceptSsh(host: SimHost, stream: Duplex): void {
         if (!host.powered) return void stream.destroy();
-        const known = this.sshServers.get(host);
+        const existing = this.sshServers.get(host);
         const current =
-            known?.key === host.hostKey
-                ? known
+            existing?.key === host.hostKey
+                ? existing
                 : { key: host.hostKey, server: new SshServer(host, parseKey(this.privateKey), this.user) };
         this.sshServers.set(host, current);
         current.server.accept(stream);

@@ -1,92 +1,102 @@
+/** The durations of simulated events. */
 import type { Range } from "./model/random";
 
 /**
- * How long things take, in seconds: [shortest, longest] as recorded in `test/world/fixtures/timelines` (k0s 1.36.3+k0s.2), or one
- * value. What was not recorded says where it comes from.
+ * Each entry is in seconds: a fixed value, or the range [shortest, longest]. Unless a comment names another source, the
+ * values were recorded on k0s 1.36.3+k0s.2 (`test/world/fixtures/timelines`).
  */
 export const TIMING = {
-    /** Start of a joining controller → CA fetched, `pki/` filled. */
+    /** From the start of a joining controller until it has fetched the CA and filled `pki/`. */
     fetchCa: 0.9,
-    /** Start of a joining controller → it asks to be added. */
+    /** From the start of a joining controller until it requests etcd membership. */
     joinRequest: [1.3, 1.5],
-    /** Its retries of that request: 1 s, doubled up to 60 s, ten tries (two-at-once: 1 + 2 + 4 s). */
+    /** The membership request is tried ten times, with a backoff that doubles from 1 s up to 60 s. */
     joinRetryFirst: 1,
     joinRetryLongest: 60,
     joinTries: 10,
-    /** Tries to fetch the CA, and the pause between them (k0s source). */
+    /** The number of attempts to fetch the CA, and the delay between attempts (k0s source). */
     fetchTries: 10,
     fetchPause: 10,
-    /** Added → named. */
+    /** From the addition of a member until its etcd starts and reports a name. */
     memberStarts: [0.5, 0.7],
-    /** A joiner that is not promoted in this time gives up (k0s source). */
+    /** A joining controller exits if it is not promoted within this time (k0s source). */
     joinTimeout: 120,
-    /** The k0s leader looks at all members again after this; at once when an EtcdMember changes. */
+    /** The interval at which the k0s leader reconciles all members. A change of an EtcdMember also triggers a reconciliation. */
     resync: 10,
-    /** Promoted → its own API server, its status socket (11–12 s after the start). */
+    /** From the promotion until the API server and the status socket respond (11–12 s after the start). */
     apiAfterPromotion: 2.8,
     statusAfterPromotion: 3,
-    /** Promoted → EtcdMember object without status → with status. */
+    /** From the promotion until the EtcdMember exists, and from then until it has a status. */
     etcdMemberAfterPromotion: [4.9, 5.4],
     etcdMemberStatus: [0.6, 0.8],
-    /** EtcdMember object → Node registers → Ready. */
+    /** From the creation of the EtcdMember until the Node registers, and from then until the Node is Ready. */
     nodeAfterEtcdMember: [0.5, 0.8],
     nodeReady: [0.6, 0.7],
-    /** The wobble of every fresh Node: this long after it registered, for so long. */
-    wobbleAfter: [53, 58],
-    wobbleFor: [5, 8.2],
-    /** Kubelet dead → Node NotReady. */
+    /** Every new Node briefly becomes NotReady. These are the delay after registration and the duration. */
+    flapDelay: [53, 58],
+    flapDuration: [5, 8.2],
+    /** From the death of a kubelet until its Node is NotReady. */
     nodeNotReady: [40, 50],
-    /** A kubelet's Lease: valid for 40 s, renewed each quarter of that (kubelet's default). */
+    /** The duration and the renewal interval of a kubelet's Lease (kubelet defaults). */
     kubeletLease: 40,
     kubeletRenews: 10,
-    /** A Node is deleted → its pods are: a quarantine of 40 s, checked every 20 s (Kubernetes source). */
+    /** From the deletion of a Node until its pods are deleted: a quarantine of 40 s, checked every 20 s (Kubernetes source). */
     podGc: 50,
-    /** A Node is NotReady → its pods are evicted (the default toleration). */
+    /** The time that a Node is NotReady before its pods are evicted (the default toleration). */
     podToleration: 300,
-    /** An object changes → the workload controllers and the scheduler have reacted (not recorded). */
+    /** The reaction time of the workload controllers and the scheduler (not recorded). */
     controllerLag: 0.2,
-    /** A claim is gone → its provisioner has deleted the volume (not recorded). */
+    /** From the deletion of a claim until the provisioner has deleted the volume (not recorded). */
     volumeDeleted: 4,
-    /** A database operator creates a claim → it has cloned the data and creates the instance's pod (not recorded). */
+    /** The time that a database operator needs to clone the data for a new instance (not recorded). */
     instanceClone: 20,
-    /** A VirtualMachineInstance is deleted → its VirtualMachine has a new one (not recorded). */
+    /** From the deletion of a VirtualMachineInstance until its replacement exists (not recorded). */
     ownerRecreated: 3,
-    /** A worker: start → Node registers → Ready → status socket. */
+    /** The consecutive steps of a worker's start: the Node registers, the Node is Ready, and the status socket responds. */
     workerRegisters: [1, 2],
     workerReady: 1,
     workerStatus: 4,
-    /** spec.leave → its kubelet and API server end → member gone. */
+    /** From `spec.leave` until the kubelet and API server stop, and until the member is removed. */
     leaveStops: 0.6,
     leaveRemoves: 1.3,
-    /** Controller lease: renewed each 5 s, valid 60 s (k0s source); dead this long, the leader removes the member. */
+    /**
+     * The renewal interval and duration of a controller's Lease (k0s source), and the downtime after which the leader
+     * removes a member.
+     */
     leaseRenew: 5,
     leaseValid: 60,
     deadMember: 300,
-    /** The leader gives up leadership this long to let another remove it (k0s source). */
+    /** A leaving leader gives up leadership for this long, so that another controller can remove it (k0s source). */
     yieldLeadership: 30,
-    /** Another controller takes k0s leadership: after a clean release; after a crash (k0s source). */
+    /** The time until another controller becomes k0s leader, after a clean release and after a crash (k0s source). */
     leaderReleased: 5,
     leaderCrashed: 60,
-    /** k0s with etcd data starts → etcd serves; from then on → API and status → EtcdMember rewritten (timeline-leave-revoked). */
+    /**
+     * From a restart until etcd runs, and from then until the API, status socket and EtcdMember are back
+     * (`timeline-leave-revoked`).
+     */
     restartEtcd: 2,
     restartApi: 3,
     restartStatus: 3.2,
     restartEtcdMember: 5.7,
-    /** systemd: RestartSec of the unit. */
+    /** The `RestartSec` of the systemd unit. */
     restartPause: 10,
-    /** k0s gives up an etcd that does not serve after this: its member was removed, or there is no majority. */
-    etcdPatience: 120,
-    /** First start of a cluster: etcd, API, EtcdMember, Node (the objects of objects-3-controllers-1-worker.json). */
+    /** k0s exits if etcd does not serve within this time, because the member was removed or no quorum exists. */
+    etcdStartTimeout: 120,
+    /** From the first start of a cluster until each component exists (fixture `objects-3-controllers-1-worker.json`). */
     bootstrapEtcd: 1,
     bootstrapApi: 8,
     bootstrapEtcdMember: 10,
     bootstrapNode: 39,
-    /** etcd leader gone: no write ends in this time; a new leader is there after the second one (not recorded). */
+    /**
+     * After the loss of the etcd leader: the time in which no write completes, and the time until a new leader is
+     * elected (not recorded).
+     */
     writeGap: 7,
     election: 1.5,
-    /** etcd answers so late when it has no quorum, the API's `/readyz/etcd` when etcd hangs. */
+    /** The timeouts of an etcd request without a quorum, and of the API's `/readyz/etcd` while etcd hangs. */
     etcdRequest: 7,
     readyzEtcd: 2,
-    /** A TCP connection that nobody answers is given up by the host (Linux). */
+    /** The time after which Linux abandons a TCP connection attempt that gets no response. */
     tcpConnect: 127,
 } as const satisfies Readonly<Record<string, Range>>;

@@ -1,3 +1,4 @@
+/** Tests that the in-memory transport and the real protocols behave the same, especially on errors. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { afterEach, beforeEach, describe, it } from "mocha";
@@ -14,9 +15,9 @@ import { kubeconfig } from "./model/pki";
 import { useTransport } from "./servers/in-memory";
 
 const [ADDRESS, DATA] = ["10.77.0.11", "/var/lib/k0s"];
-const soon = (): Deadline => Deadline.afterSeconds(60);
+const deadline = (): Deadline => Deadline.afterSeconds(60);
 
-// Memory comes first: the provider caches TLS contexts, and one that was created on the wire stays there.
+// The in-memory transport runs first, because the provider caches TLS contexts and a real context cannot be used in memory.
 for (const transport of ["memory", "wire"] as const) {
     describe(`the simulation's ${transport} transport`, () => {
         let sim: Simulation;
@@ -35,42 +36,43 @@ for (const transport of ["memory", "wire"] as const) {
         });
 
         function host(changes: Partial<Connection> = {}): HostView {
-            const once = { dialErrorLimit: 0, perDialTimeout: 60 };
+            const dialOptions = { dialErrorLimit: 0, perDialTimeout: 60 };
             return openHost(ADDRESS, {
                 ...sim.connectionArgs("c1"),
-                ...once,
-                proxy: { ...sim.bastion, ...once },
+                ...dialOptions,
+                proxy: { ...sim.bastion, ...dialOptions },
                 ...changes,
             });
         }
 
-        function closedLater<T extends { close(): void }>(client: T): T {
+        function closeAfterTest<T extends { close(): void }>(client: T): T {
             clients.push(client);
             return client;
         }
 
-        const kube = async () => closedLater(await connectKube(host(), DATA, soon()));
-        const etcd = async (timeout = 60_000) => closedLater(await connectEtcd(host(), DATA, soon(), { timeout }));
+        const kube = async () => closeAfterTest(await connectKube(host(), DATA, deadline()));
+        const etcd = async (timeout = 60_000) =>
+            closeAfterTest(await connectEtcd(host(), DATA, deadline(), { timeout }));
 
         it("rejects a wrong private key, user or host key", async () => {
             sim.renameUser("ops");
-            await assert.rejects(host({ privateKey: newSshKey() }).exists("/", soon()), /authentication failed/);
-            await assert.rejects(host({ user: "root" }).exists("/", soon()), /authentication failed/);
+            await assert.rejects(host({ privateKey: newSshKey() }).exists("/", deadline()), /authentication failed/);
+            await assert.rejects(host({ user: "root" }).exists("/", deadline()), /authentication failed/);
             await assert.rejects(
-                host({ hostKey: `SHA256:${"A".repeat(43)}` }).exists("/", soon()),
+                host({ hostKey: `SHA256:${"A".repeat(43)}` }).exists("/", deadline()),
                 /host key mismatch/,
             );
         });
 
         it("distinguishes a closed port from forbidden forwarding", async () => {
-            await assert.rejects(host().connect(ADDRESS, 1, soon()), { refused: true });
+            await assert.rejects(host().connect(ADDRESS, 1, deadline()), { refused: true });
             sim.find("c1").forbidsForwarding = true;
-            await assert.rejects(host().connect(ADDRESS, 6443, soon()), /forbids port forwarding/);
+            await assert.rejects(host().connect(ADDRESS, 6443, deadline()), /forbids port forwarding/);
         });
 
         it("presents the API server's certificate", async () => {
             assert.equal(
-                await fetchTlsFingerprint(host(), { host: ADDRESS, port: 6443 }, soon()),
+                await fetchTlsFingerprint(host(), { host: ADDRESS, port: 6443 }, deadline()),
                 new X509Certificate(sim.cluster.pki.apiServer.cert).fingerprint256,
             );
         });
@@ -86,13 +88,13 @@ for (const transport of ["memory", "wire"] as const) {
             await assert.rejects((await etcd()).status(), { name: "ConnectionError" });
         });
 
-        it("passes on etcd's errors, and times out if etcd hangs", async () => {
+        it("returns etcd's errors, and times out if etcd hangs", async () => {
             assert.equal(await (await etcd()).removeMember(1n), "not-found");
             sim.find("c1").hangEtcd();
             await assert.rejects((await etcd(100)).status(), /Deadline exceeded/);
         });
 
-        it("breaks established connections when the bastion shuts", async () => {
+        it("closes established connections when the bastion is blocked", async () => {
             const [api, member] = [await kube(), await etcd()];
             await Promise.all([api.nodes(), member.status()]);
             sim.cutOff(true);

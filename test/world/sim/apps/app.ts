@@ -1,4 +1,4 @@
-/** One workload with its controllers, its volumes and its disruption budget. */
+/** A simulated workload with its controllers, volumes and disruption budget. */
 import type { SimCluster } from "../k0s/cluster";
 import { isReady } from "../k0s/kubelet";
 import { type KubeObject, type Resource, RESOURCES } from "../model/store";
@@ -30,7 +30,7 @@ export class App {
     pods: AppPod[] = [];
     /** The lowest value of `serving` so far. A test may reset it. */
     fewest = Infinity;
-    /** The controller of a StatefulSet or of a custom resource does nothing, so it creates no pod. */
+    /** While true, the controller of a StatefulSet or custom resource is stopped and creates no pods. */
     isStuck = false;
     readonly claims: Claims;
     readonly namespace: string;
@@ -62,24 +62,24 @@ export class App {
         return this.claims.affinities;
     }
 
-    /** `reconcile` has nothing to do until one of the application's objects or Nodes changes. */
+    /** True if `reconcile` has nothing to do until one of the application's objects or Nodes changes. */
     get isSettled(): boolean {
         const { kind, runSeconds } = this.options;
         const isPolled = kind === "DaemonSet" || kind === "Custom" || runSeconds !== undefined || this.isStuck;
         return !isPolled && this.pods.every(({ isSettled }) => isSettled);
     }
 
-    /** `Kind namespace/name`. */
+    /** The workload as `Kind namespace/name`. */
     get title(): string {
         return `${this.resource.kind} ${this.namespace}/${this.options.name}`;
     }
 
-    /** How many pods could respond to a request, whatever the API reports. */
+    /** The number of pods that could respond to a request, regardless of what the API reports. */
     get serving(): number {
         return this.pods.filter(({ serves }) => serves).length;
     }
 
-    /** The Node of each pod, or "Pending"; sorted. */
+    /** The sorted Node names of the pods, with "Pending" for an unscheduled pod. */
     get nodes(): string[] {
         return this.active.map(({ object }) => nodeOf(object) ?? "Pending").sort();
     }
@@ -92,7 +92,7 @@ export class App {
         this.cluster.store.update(
             this.resource,
             this.options.name,
-            (one) => (one.spec = { ...one.spec, [this.replicasField]: replicas }),
+            (workload) => (workload.spec = { ...workload.spec, [this.replicasField]: replicas }),
             this.namespace,
         );
     }
@@ -120,7 +120,7 @@ export class App {
         );
     }
 
-    /** As an administrator who gives a volume up: its pod gets an empty one wherever it is scheduled next. */
+    /** Deletes a claim as an administrator would. The claim's pod gets an empty volume when it is next scheduled. */
     deleteClaim(name: string): void {
         this.claims.remove(name);
         if (this.sharesClaim) this.claims.ensure(name);
@@ -131,13 +131,13 @@ export class App {
         return this.pods.find(({ object }) => object.metadata.name === name);
     }
 
-    /** Deletes the pods' owner, and creates another with the same name after that many seconds. */
+    /** Deletes the pods' owner, and creates an owner with the same name after `seconds`. */
     recreateOwner(seconds: number): void {
         this.cluster.store.delete(this.resource, this.options.name, this.namespace);
         this.cluster.world.clock.after(seconds, () => (this.isDeleted ? undefined : this.createOwner()));
     }
 
-    /** Why the budget forbids the eviction, under the default policy `IfHealthyBudget`. */
+    /** Returns the reason why the budget forbids the eviction, under the default policy `IfHealthyBudget`. */
     evictionRefusal({ object, isHealthy }: AppPod): string | undefined {
         if (this.budget === undefined || !isActive(object) || object.status?.["phase"] === "Pending") return undefined;
         const { currentHealthy, desiredHealthy } = this.budgetCounts;
@@ -146,19 +146,19 @@ export class App {
         return `The disruption budget ${this.options.name} needs ${desiredHealthy} healthy pods and has ${currentHealthy} currently`;
     }
 
-    /** `isFirst`: the pods start on `options.on`, and are Ready at once. */
-    reconcile(nodes: readonly KubeObject[], isFirst = false): void {
+    /** Runs the workload's controllers once. If `isInitial` is true, the pods start on `options.on` and are Ready immediately. */
+    reconcile(nodes: readonly KubeObject[], isInitial = false): void {
         const { object, options } = this;
         this.claims.sync(this.pods);
         if (object === undefined) for (const pod of this.pods) pod.terminate();
         else if (object.kind === "DaemonSet") this.syncDaemonSet(object, nodes);
         else if (object.kind === "Deployment") this.syncDeployment();
-        else if (!this.isStuck && options.kind === "Custom") this.operator.sync(object, isFirst);
-        else if (!this.isStuck) this.syncStatefulSet(object, isFirst);
-        const startSeconds = isFirst ? 0 : (options.startSeconds ?? 5);
-        for (const [at, pod] of this.pods.entries()) {
-            const pinned = isFirst ? options.on?.[at] : undefined;
-            if (nodeOf(pod.object) === undefined && isActive(pod.object)) this.place(pod, nodes, pinned);
+        else if (!this.isStuck && options.kind === "Custom") this.operator.sync(object, isInitial);
+        else if (!this.isStuck) this.syncStatefulSet(object, isInitial);
+        const startSeconds = isInitial ? 0 : (options.startSeconds ?? 5);
+        for (const [index, pod] of this.pods.entries()) {
+            const pinned = isInitial ? options.on?.[index] : undefined;
+            if (nodeOf(pod.object) === undefined && isActive(pod.object)) this.schedulePod(pod, nodes, pinned);
             pod.sync(options, startSeconds);
         }
         if (options.hasStandby === true) this.electLeader(startSeconds);
@@ -175,7 +175,7 @@ export class App {
         return this.options.kind === "Custom" ? "instances" : "replicas";
     }
 
-    /** The pods have random names, and no controller creates their claim. */
+    /** True if the pods have random names and therefore share one claim, which no controller creates. */
     private get sharesClaim(): boolean {
         const { kind, owner, volume } = this.options;
         const hasStableNames =
@@ -226,21 +226,21 @@ export class App {
         } = this;
         if (newest === undefined) return;
         while (this.podsOf(newest).length < replicas && this.active.length <= replicas) this.createPod(newest);
-        const updated = this.podsOf(newest).sort((one, other) => Number(other.isHealthy) - Number(one.isHealthy));
+        const updated = this.podsOf(newest).sort((a, b) => Number(b.isHealthy) - Number(a.isHealthy));
         const outdated = this.active.filter((pod) => !updated.includes(pod));
         const missing = Math.max(0, replicas - updated.filter(({ isHealthy }) => isHealthy).length);
         for (const pod of [...updated.slice(replicas), ...outdated.slice(missing)]) pod.terminate();
     }
 
     /** A replica is recreated only after its pod is gone, and not while its claim is terminating. */
-    syncStatefulSet(owner: KubeObject, isFirst = false): void {
-        const names = Array.from({ length: this.replicas }, (_, at) => `${owner.metadata.name}-${at}`);
+    syncStatefulSet(owner: KubeObject, isInitial = false): void {
+        const names = Array.from({ length: this.replicas }, (_, index) => `${owner.metadata.name}-${index}`);
         for (const pod of this.pods) if (!names.includes(pod.object.metadata.name)) pod.terminate();
         for (const name of names) {
             const pod = this.podNamed(name);
             if (pod === undefined && !this.claims.isTerminating(this.claimNameOf(name))) this.createPod(owner, name);
             if (pod?.object.status?.["phase"] === "Pending") this.claims.ensure(pod.claimName);
-            if (this.options.ordered === true && !isFirst && pod?.isHealthy !== true) return;
+            if (this.options.ordered === true && !isInitial && pod?.isHealthy !== true) return;
         }
     }
 
@@ -276,29 +276,27 @@ export class App {
         return pod;
     }
 
-    private place(pod: AppPod, nodes: readonly KubeObject[], pinned: string | undefined): void {
+    private schedulePod(pod: AppPod, nodes: readonly KubeObject[], pinned: string | undefined): void {
         const { options, cluster } = this;
-        // A DaemonSet's pod ignores cordons and taints, but needs room like any other.
-        const own = nodes.filter(({ metadata }) => metadata.name === pod.daemonOf).map((one) => ({ ...one, spec: {} }));
+        // A DaemonSet's pod ignores cordons and taints, but still needs free CPU.
+        const daemonNodes = nodes
+            .filter(({ metadata }) => metadata.name === pod.daemonOf)
+            .map((node) => ({ ...node, spec: {} }));
         const kind = volumeKindOf(options);
         const node =
             nodes.find(({ metadata }) => metadata.name === pinned) ??
             schedule({
                 options,
-                nodes: pod.daemonOf === undefined ? nodes : own,
+                nodes: pod.daemonOf === undefined ? nodes : daemonNodes,
                 siblings: this.pods.map(({ object }) => object),
                 volumeAffinity: this.volumes.get(pod.claimName),
                 topologyKey: kind?.key,
-                claimObstacle: this.claims.obstacle(pod.claimName),
+                claimError: this.claims.schedulingError(pod.claimName),
                 requestedCpu: (name) => cluster.apps.requestedCpu(name),
             });
         if (typeof node === "string") return pod.setStatus(unschedulableStatus(node));
-        if (kind !== undefined) this.provision(pod.claimName, node, kind.key);
+        if (kind !== undefined) this.claims.bind(pod.claimName, node, kind.key);
         pod.bind(node.metadata.name);
-    }
-
-    private provision(claimName: string, node: KubeObject, key: string | undefined): void {
-        this.claims.bind(claimName, node, key);
     }
 
     private publishStatus(object: KubeObject): void {

@@ -1,3 +1,4 @@
+/** Tests the simulated scheduler, disruption budgets and workload controllers. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import {
@@ -20,7 +21,7 @@ describe("a simulated application", () => {
 
     beforeEach(async () => {
         sim = await startSimulation({ speed: 0 });
-        ["c1", "w1", "w2"].forEach((name, at) => sim.host(name, { address: `10.77.0.${11 + at}` }));
+        ["c1", "w1", "w2"].forEach((name, index) => sim.host(name, { address: `10.77.0.${11 + index}` }));
         sim.bootstrapController("c1", {}, { role: "controller" });
         for (const name of ["w1", "w2"]) {
             sim.addSettled(name, "worker");
@@ -81,7 +82,7 @@ describe("a simulated application", () => {
         assert.match(request("GET", "/apis/policy/v1/poddisruptionbudgets"), /"disruptionsAllowed":1/);
     });
 
-    it("leaves a dead node after five minutes, or as a StatefulSet once the Node is deleted", () => {
+    it("moves off a dead node after five minutes, or as a StatefulSet only after the Node is deleted", () => {
         const [web, db] = [add({}), add({ name: "db", kind: "StatefulSet" })];
         sim.find("w1").powerOff();
         sim.advance(300);
@@ -93,7 +94,7 @@ describe("a simulated application", () => {
         assert.equal(db.serving, 2);
     });
 
-    it("replaces its pods in a rollout without losing a replica, then scales and is deleted", () => {
+    it("keeps all replicas serving during a rollout, and can be scaled and deleted", () => {
         const app = add({});
         const before = [...app.pods];
         app.rollOut();
@@ -107,7 +108,7 @@ describe("a simulated application", () => {
         assert.deepEqual(sim.cluster.store.list(RESOURCES.pods), []);
     });
 
-    it("follows an unmanaged Node as a DaemonSet", () => {
+    it("runs a DaemonSet pod on an autoscaled Node for as long as the Node exists", () => {
         const app = add({ kind: "DaemonSet" });
         launchUnmanaged(sim, "auto");
         sim.advance(30);

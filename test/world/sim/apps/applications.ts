@@ -1,3 +1,4 @@
+/** The control loop that reconciles all simulated applications of a cluster. */
 import type { SimCluster } from "../k0s/cluster";
 import { type KubeObject, type ObjectMeta, type Resource, RESOURCES, type StoreChange } from "../model/store";
 import { TIMING } from "../timing";
@@ -7,13 +8,19 @@ import { NodeMetadata } from "./node-metadata";
 import type { AppPod } from "./pod";
 import { TOPOLVM_FINALIZER } from "./volume-kinds";
 
-/** The applications of a cluster. Their control loop starts with the first use. */
+/** The control loop starts when the first application or label is added. */
 export class Applications {
     readonly all: App[] = [];
-    /** From the registration of a Node until a CSI driver labels it. Nodes that precede the driver are labelled at once. */
+    /**
+     * The delay from a Node's registration until a CSI driver labels the Node. Nodes that predate the driver are
+     * labelled immediately.
+     */
     driverSeconds = 0;
     private readonly nodeMetadata: NodeMetadata;
-    /** Applications that need no reconciliation until they or one of these Nodes change. A large cluster has thousands. */
+    /**
+     * Idle applications with their Node names. The loop skips them until something changes, because a large cluster has
+     * thousands.
+     */
     private readonly settled = new Map<App, readonly string[]>();
     private readonly byName = new Map<string, App[]>();
     private nodeStates = new Map<string, string>();
@@ -24,7 +31,7 @@ export class Applications {
         this.nodeMetadata = new NodeMetadata(cluster);
     }
 
-    /** The first pods are Ready at once, if they can run. */
+    /** Creates an application. Its first pods are Ready immediately if they can run. */
     add(options: AppOptions): App {
         return this.cluster.world.act(() => {
             this.start();
@@ -37,7 +44,7 @@ export class Applications {
         });
     }
 
-    /** Labels the Node whenever it has been registered for `afterSeconds`, as a cloud controller does. */
+    /** Labels the Node `afterSeconds` after each registration, as a cloud controller does. */
     label(nodeName: string, labels: Labels, afterSeconds = 0): void {
         this.nodeMetadata.label(nodeName, labels, afterSeconds);
         this.start();
@@ -65,7 +72,7 @@ export class Applications {
     private start(): void {
         if (this.isStarted) return;
         this.isStarted = true;
-        this.cluster.watchers.push((resource, object, change) => this.changed(resource, object, change));
+        this.cluster.watchers.push((resource, object, change) => this.onChange(resource, object, change));
         const resync = (): void => {
             this.reconcile();
             this.cluster.world.clock.after(TIMING.resync, resync);
@@ -73,7 +80,7 @@ export class Applications {
         resync();
     }
 
-    private changed(resource: Resource, object: KubeObject, change: StoreChange): void {
+    private onChange(resource: Resource, object: KubeObject, change: StoreChange): void {
         for (const app of this.ownersOf(object.metadata)) this.settled.delete(app);
         const found = resource === RESOURCES.pods ? this.find(object) : undefined;
         if (found !== undefined) {
@@ -86,7 +93,7 @@ export class Applications {
         this.reconcileAfter(TIMING.controllerLag);
     }
 
-    /** As TopoLVM's node controller, which deletes the claims on a deleted Node. */
+    /** Deletes the claims on a deleted Node, as TopoLVM's node controller does. */
     private finalizeNode({ metadata }: KubeObject): void {
         if (metadata.finalizers?.includes(TOPOLVM_FINALIZER) !== true) return;
         for (const app of this.all.filter(({ options }) => options.volume === "topolvm"))
@@ -120,7 +127,7 @@ export class Applications {
             if (names.some((name) => changed.includes(name))) this.settled.delete(app);
     }
 
-    /** Everything about a Node that a running pod depends on. */
+    /** Returns a fingerprint of all Node and host state that a running pod depends on. */
     private stateOf({ metadata }: KubeObject): string {
         const { running, host } = this.cluster.kubelets.get(metadata.name) ?? {};
         return [metadata.resourceVersion, running, host?.name, host?.powered, host?.boots, host?.kubeletName].join();

@@ -1,4 +1,4 @@
-/** The claims of one application: their provisioning, their protection while in use, and the reclaiming of their volumes. */
+/** The PersistentVolumeClaims of one application: provisioning, in-use protection and volume reclaiming. */
 import type { SimCluster } from "../k0s/cluster";
 import { type KubeObject, RESOURCES } from "../model/store";
 import { TIMING } from "../timing";
@@ -28,8 +28,8 @@ export class Claims {
         return this.get(name)?.metadata.deletionTimestamp !== undefined;
     }
 
-    /** Why the scheduler rejects a pod with this claim on every Node. */
-    obstacle(name: string): string | undefined {
+    /** Returns the reason why the scheduler rejects a pod with this claim on every Node, if there is one. */
+    schedulingError(name: string): string | undefined {
         if (this.isMissing(name)) return `persistentvolumeclaim "${name}" not found`;
         return this.isTerminating(name) ? `persistentvolumeclaim "${name}" is being deleted` : undefined;
     }
@@ -73,7 +73,10 @@ export class Claims {
         if (claim !== undefined) deleteClaim(this.cluster, claim);
     }
 
-    /** Only a pod that is scheduled holds a terminating claim. An ephemeral claim is deleted with its pod. */
+    /**
+     * Removes claims that are due for deletion. Only a scheduled pod blocks a terminating claim. An ephemeral claim is
+     * deleted with its pod.
+     */
     sync(pods: readonly AppPod[]): void {
         for (const name of this.names) {
             const claim = this.get(name);
@@ -84,7 +87,10 @@ export class Claims {
         }
     }
 
-    /** Removes the claim at once and releases its volume. A provisioner can delete a local volume only while its Node runs. */
+    /**
+     * Removes the claim immediately and releases its volume. A provisioner can delete a local volume only while the
+     * volume's Node runs.
+     */
     remove(name: string): void {
         const { store, kubelets, world } = this.cluster;
         const volumeName = String(this.get(name)?.spec?.["volumeName"]);

@@ -14,7 +14,7 @@ export const CLOUDNATIVE_PG = {
     shutdownSeconds: 3,
 } as const satisfies Preset;
 
-/** One KubeVirt machine that is restarted, not migrated, after an eviction. */
+/** A KubeVirt virtual machine that is restarted, not migrated, after an eviction. */
 export const VIRTUAL_MACHINE = {
     kind: "Custom",
     owner: { apiVersion: "kubevirt.io/v1", kind: "VirtualMachineInstance", operator: "newOwner" },
@@ -53,7 +53,7 @@ export function defineResource(store: ObjectStore, { apiVersion, kind, hasScale 
     return { group, version, plural, kind, namespaced: true, custom: true };
 }
 
-/** Returns the custom resource that owns the application's workload, which the first of its siblings creates. */
+/** Returns the custom resource that owns the application's workload, and creates that resource if it is missing. */
 export function ensureParent(store: ObjectStore, options: AppOptions): KubeObject | undefined {
     const { parent, namespace = "default" } = options;
     if (parent === undefined) return undefined;

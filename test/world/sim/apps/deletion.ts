@@ -1,4 +1,4 @@
-/** How kube-apiserver deletes the objects that do not disappear at once. */
+/** Graceful deletion of pods and claims, as kube-apiserver performs it. */
 import type { SimCluster } from "../k0s/cluster";
 import { type KubeObject, RESOURCES } from "../model/store";
 import { TIMING } from "../timing";
@@ -15,7 +15,7 @@ export function deleteClaim(cluster: SimCluster, claim: KubeObject): void {
         cluster.store.update(RESOURCES.claims, name, ({ metadata }) => Object.assign(metadata, deletion), namespace);
 }
 
-/** A pod that is unscheduled or has finished gets no grace period. Any other ends only while its kubelet runs. */
+/** Deletes a pod. An unscheduled or finished pod gets no grace period. Any other pod terminates only while its kubelet runs. */
 export function deletePod(cluster: SimCluster, pod: KubeObject, requestedGrace?: number): void {
     const { store, kubelets, world, apps } = cluster;
     const { name, namespace, uid, finalizers = [], deletionGracePeriodSeconds = Infinity } = pod.metadata;
@@ -23,13 +23,13 @@ export function deletePod(cluster: SimCluster, pod: KubeObject, requestedGrace?:
     const grace = isIdle ? 0 : (requestedGrace ?? graceOf(pod));
     if (grace === 0 && finalizers.length === 0) return store.delete(RESOURCES.pods, name, namespace);
     if (grace < deletionGracePeriodSeconds) markTerminating(cluster, pod, grace);
-    const end = (): void => {
+    const finishDeletion = (): void => {
         const current = store.get(RESOURCES.pods, name, namespace);
         if (current === undefined || current.metadata.uid !== uid) return;
-        if (kubelets.get(nodeOf(pod) ?? "")?.running !== true) world.clock.after(TIMING.resync, end);
+        if (kubelets.get(nodeOf(pod) ?? "")?.running !== true) world.clock.after(TIMING.resync, finishDeletion);
         else if ((current.metadata.finalizers ?? []).length === 0) store.delete(RESOURCES.pods, name, namespace);
     };
-    world.clock.after(Math.min(grace, apps.find(pod)?.app.options.shutdownSeconds ?? graceOf(pod)), end);
+    world.clock.after(Math.min(grace, apps.find(pod)?.app.options.shutdownSeconds ?? graceOf(pod)), finishDeletion);
 }
 
 /** `deletionTimestamp` is the end of the grace period, which a later deletion can only shorten. */

@@ -1,4 +1,4 @@
-/** The objects of a simulated application. */
+/** The options of a simulated application, and builders for its Kubernetes specs and statuses. */
 import type { KubeObject } from "../model/store";
 
 export const HOSTNAME = "kubernetes.io/hostname";
@@ -9,7 +9,7 @@ export type Labels = Readonly<Record<string, string>>;
 export interface CustomKind {
     readonly apiVersion: string;
     readonly kind: string;
-    /** It has a `scale` subresource, which reads `spec.instances`. */
+    /** Whether the kind has a `scale` subresource, which reads `spec.instances`. */
     readonly hasScale?: boolean;
 }
 
@@ -24,54 +24,60 @@ export interface AppOptions {
          * - `stableNames` (default): recreates pods and claims as a StatefulSet does.
          * - `newNames`: recreates a pod while its claim exists. Once both are gone and the other instances are Ready, it creates
          *   a claim with a new name, and its pod after `TIMING.instanceClone`.
-         * - `newOwner`: the owner has one pod. When that is gone, the owner is deleted and recreated with a new UID.
+         * - `newOwner`: the owner has one pod. When the pod is gone, the owner is deleted and recreated with a new UID.
          * - `runOnce`: never recreates a pod.
          */
         readonly operator?: "stableNames" | "newNames" | "newOwner" | "runOnce";
     };
-    /** A custom resource that owns the workload. Applications with the same `name` here (default: their own) are siblings. */
+    /**
+     * A custom resource that owns the workload. Applications share a parent if they give the same `name` (default: the
+     * application's name).
+     */
     readonly parent?: CustomKind & { readonly name?: string };
-    /** A StatefulSet with `podManagementPolicy: OrderedReady`. Default: `Parallel`. */
+    /** Gives a StatefulSet `podManagementPolicy: OrderedReady`. Default: `Parallel`. */
     readonly ordered?: boolean;
-    /** Default `default`. */
+    /** Default: `default`. */
     readonly namespace?: string;
     /** The Nodes of the first pods. Default: the scheduler chooses. */
     readonly on?: readonly string[];
     /** Default: the length of `on`, or 1. */
     readonly replicas?: number;
-    /** From the start of a container until it is Ready. Default 5. */
+    /** The time from the start of a container until the container is Ready. Default: 5. */
     readonly startSeconds?: number;
     /** The readiness check that the pod declares. Default: none, although `startSeconds` applies. */
     readonly readiness?: "probe" | "gate";
-    /** Only the leader is Ready. A standby becomes Ready `startSeconds` after the leader's container has ended. */
+    /** If true, only the leader is Ready. A standby becomes Ready `startSeconds` after the leader's container exits. */
     readonly hasStandby?: boolean;
-    /** Default `Always`. */
+    /** Default: `Always`. */
     readonly restartPolicy?: "Always" | "Never";
     /** The pod succeeds this long after it became Ready. Default: never. */
     readonly runSeconds?: number;
-    /** `terminationGracePeriodSeconds`. Default 2. */
+    /** The pod's `terminationGracePeriodSeconds`. Default: 2. */
     readonly graceSeconds?: number;
-    /** How long the container needs to exit. It is killed at the end of its grace period, which is also the default. */
+    /**
+     * The time that the container needs to exit. The container is killed at the end of the grace period, which is also
+     * the default.
+     */
     readonly shutdownSeconds?: number;
-    /** Requested cores; a host has 2 by default. Default 0. */
+    /** The requested CPU cores. Default: 0. A host has 2 cores by default. */
     readonly cpu?: number;
     readonly nodeSelector?: Labels;
-    /** Taint keys. */
+    /** The keys of the taints that the pods tolerate. */
     readonly tolerates?: readonly string[];
-    /** At most one pod per Node. */
+    /** Allows at most one pod per Node. */
     readonly antiAffinity?: boolean;
     /** A topology key, with `maxSkew: 1` and `DoNotSchedule`. Cordoned and tainted Nodes count, as by default in Kubernetes. */
     readonly spread?: string;
     /**
-     * All but `hostPath` are claims that bind to their first consumer: one per pod with a stable name, otherwise a shared one.
+     * Every kind except `hostPath` uses a claim that binds to its first consumer. Pods without stable names share a claim.
      * - `local`: pinned by the hostname label. `localByName`: by `matchFields` on `metadata.name`.
      * - `localCsi`: a CSI volume, pinned by a label that its driver sets on every Node (see `Applications.driverSeconds`).
-     * - `topolvm`: the same, and every Node has a finalizer that deletes the Node's claims with it.
+     * - `topolvm`: like `localCsi`, with a Node finalizer that deletes the Node's claims.
      * - `ephemeral`: a generic ephemeral volume on the local disk, whose claim is deleted with its pod.
      * - `zonal`: a CSI volume, pinned by `ZONE`. `network`: a CSI volume without affinity.
      */
     readonly volume?: "local" | "localByName" | "localCsi" | "topolvm" | "ephemeral" | "zonal" | "network" | "hostPath";
-    /** Default `Delete`. */
+    /** Default: `Delete`. */
     readonly reclaimPolicy?: "Delete" | "Retain";
     readonly budget?: { readonly minAvailable: number } | { readonly maxUnavailable: number };
 }
@@ -137,7 +143,7 @@ export function ownedBy({ apiVersion, kind, metadata: { name, uid } }: KubeObjec
     return [{ apiVersion, kind, name, uid, controller: true, blockOwnerDeletion: true }];
 }
 
-export interface Waiting {
+export interface WaitingState {
     readonly reason: string;
     readonly message?: string;
 }
@@ -147,11 +153,11 @@ export interface PodTimes {
     readonly startTime?: string;
     /** When the container started. */
     readonly startedAt?: string;
-    /** Of the `Ready` condition. */
+    /** When the `Ready` condition last changed. */
     readonly lastTransitionTime?: string;
 }
 
-export function scheduledStatus(ready: boolean, waiting?: Waiting, times: PodTimes = {}): Record<string, unknown> {
+export function scheduledStatus(ready: boolean, waiting?: WaitingState, times: PodTimes = {}): Record<string, unknown> {
     const { startTime, startedAt, lastTransitionTime } = times;
     const state = waiting ? { waiting } : { running: { ...(startedAt !== undefined && { startedAt }) } };
     const unready = {

@@ -10,7 +10,7 @@ interface DelayedLabel {
 }
 
 export class NodeMetadata {
-    /** By Node name and label key. */
+    /** The labels to add, by Node name and label key. */
     private readonly labels = new Map<string, Map<string, DelayedLabel>>();
     private readonly drivers = new Set<VolumeKind>();
     private hasFinalizer = false;
@@ -18,12 +18,12 @@ export class NodeMetadata {
     constructor(private readonly cluster: SimCluster) {}
 
     label(nodeName: string, labels: Labels, afterSeconds: number): void {
-        const known = this.labels.get(nodeName) ?? new Map<string, DelayedLabel>();
-        for (const [key, value] of Object.entries(labels)) known.set(key, { value, afterSeconds });
-        this.labels.set(nodeName, known);
+        const nodeLabels = this.labels.get(nodeName) ?? new Map<string, DelayedLabel>();
+        for (const [key, value] of Object.entries(labels)) nodeLabels.set(key, { value, afterSeconds });
+        this.labels.set(nodeName, nodeLabels);
     }
 
-    /** Installs the CSI driver that the application needs, if that labels Nodes. */
+    /** Installs the application's CSI driver if the driver labels Nodes. */
     installDriver(options: AppOptions): void {
         const kind = volumeKindOf(options);
         if (kind?.labelOf === undefined) return;

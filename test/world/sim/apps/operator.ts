@@ -5,10 +5,10 @@ import { TIMING } from "../timing";
 import type { App } from "./app";
 
 export class Operator {
-    /** For `newNames`: the second from which each instance may have a pod. */
+    /** For `newNames`: the simulated time from which each instance may have a pod. */
     private readonly instances = new Map<string, number>();
     private serial = 0;
-    /** For `newOwner`: the UID of the owner that has had its pod. */
+    /** For `newOwner`: the UID of the owner whose pod has already been created. */
     private usedOwner: string | undefined;
 
     constructor(
@@ -16,21 +16,21 @@ export class Operator {
         private readonly app: App,
     ) {}
 
-    sync(owner: KubeObject, isFirst: boolean): void {
+    sync(owner: KubeObject, isInitial: boolean): void {
         const { app } = this;
         switch (app.options.owner?.operator ?? "stableNames") {
             case "stableNames":
-                return app.syncStatefulSet(owner, isFirst);
+                return app.syncStatefulSet(owner, isInitial);
             case "newNames":
-                return this.syncInstances(owner, isFirst);
+                return this.syncInstances(owner, isInitial);
             case "newOwner":
                 return this.syncSingleUse(owner);
             case "runOnce":
-                while (isFirst && app.pods.length < app.replicas) app.createPod(owner);
+                while (isInitial && app.pods.length < app.replicas) app.createPod(owner);
         }
     }
 
-    private syncInstances(owner: KubeObject, isFirst: boolean): void {
+    private syncInstances(owner: KubeObject, isInitial: boolean): void {
         const { app, instances } = this;
         const { now } = this.cluster.world.clock;
         for (const name of instances.keys())
@@ -40,13 +40,13 @@ export class Operator {
             app.claims.requestDeletion(name);
             instances.delete(name);
         }
-        // A new instance is cloned from the others, so they must exist and be Ready.
+        // A new instance is cloned from the existing instances, so all of them must be Ready.
         const canClone = (): boolean =>
             instances.size > 0 && [...instances.keys()].every((name) => app.podNamed(name)?.isHealthy === true);
-        while (instances.size < app.replicas && (isFirst || canClone())) {
+        while (instances.size < app.replicas && (isInitial || canClone())) {
             const name = `${owner.metadata.name}-${(this.serial += 1)}`;
             app.claims.ensure(name, owner);
-            instances.set(name, isFirst ? now : now + TIMING.instanceClone);
+            instances.set(name, isInitial ? now : now + TIMING.instanceClone);
         }
         for (const [name, clonedAt] of instances)
             if (app.podNamed(name) === undefined && now >= clonedAt && !app.claims.isTerminating(name))

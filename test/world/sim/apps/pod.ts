@@ -1,4 +1,4 @@
-/** What the kubelet, the node lifecycle controller and the pod garbage collector do to an application's pod. */
+/** An application's pod, as managed by the kubelet, the node lifecycle controller and the pod garbage collector. */
 import { isDeepStrictEqual } from "node:util";
 import type { SimCluster } from "../k0s/cluster";
 import { isReady } from "../k0s/kubelet";
@@ -13,7 +13,7 @@ import {
     type PodTimes,
     scheduledStatus,
     succeededStatus,
-    type Waiting,
+    type WaitingState,
 } from "./manifests";
 
 const CNI_PODS = ["kube-router", "calico-node"];
@@ -21,20 +21,20 @@ const CNI_PODS = ["kube-router", "calico-node"];
 export class AppPod {
     /** The Node that a DaemonSet has created this pod for. */
     daemonOf: string | undefined;
-    /** It runs, but is not Ready until it becomes the leader. */
+    /** A standby pod runs, but is not Ready until it becomes the leader. */
     isStandby = false;
     private times: PodTimes = {};
     private container: { readonly host: SimHost; readonly boots: number; readonly readyAt: number } | undefined;
-    private readonly since = new Map<string, number>();
+    private readonly conditionStarts = new Map<string, number>();
 
-    /** `object`: kept current by `Applications`. */
+    /** `Applications` keeps `object` up to date. */
     constructor(
         private readonly cluster: SimCluster,
         public object: KubeObject,
         readonly claimName: string,
     ) {}
 
-    /** As the API reports it, which lags behind `serves`. */
+    /** Readiness as the API reports it, which lags behind `isServing`. */
     get isHealthy(): boolean {
         return isActive(this.object) && isReady(this.object.status);
     }
@@ -47,10 +47,12 @@ export class AppPod {
         return this.object.status?.["phase"] === "Succeeded";
     }
 
-    /** `sync` has nothing to do until the pod, its Node or its host changes. */
+    /** True if `sync` has nothing to do until the pod, its Node or its host changes. */
     get isSettled(): boolean {
         const kubelet = this.cluster.kubelets.get(nodeOf(this.object) ?? "");
-        return this.serves && this.isHealthy && this.since.size === 0 && kubelet?.host === this.container?.host;
+        return (
+            this.serves && this.isHealthy && this.conditionStarts.size === 0 && kubelet?.host === this.container?.host
+        );
     }
 
     /** A container outlives a restart of k0s, but not a reboot or a reset. */
@@ -68,16 +70,16 @@ export class AppPod {
         const nodeName = nodeOf(this.object);
         if (nodeName === undefined) return isActive(this.object) ? undefined : this.delete();
         const [node, kubelet] = [store.get(RESOURCES.nodes, nodeName), kubelets.get(nodeName)];
-        if (this.lasted("orphaned", node === undefined, TIMING.podGc)) return this.delete();
+        if (this.hasLasted("orphaned", node === undefined, TIMING.podGc)) return this.delete();
         if (node === undefined) return;
         if (this.hasFinished) return isActive(this.object) ? undefined : this.delete();
-        if (this.lasted("unreachable", !isReady(node.status), TIMING.podToleration) && kind !== "DaemonSet")
+        if (this.hasLasted("unreachable", !isReady(node.status), TIMING.podToleration) && kind !== "DaemonSet")
             this.terminate();
         if (kubelet?.running !== true || !isReady(node.status))
             return isReady(node.status) ? undefined : this.report(false);
         const { deletionGracePeriodSeconds = Infinity } = this.object.metadata;
         const shutdown = Math.min(deletionGracePeriodSeconds, shutdownSeconds ?? graceOf(this.object));
-        if (this.lasted("terminating", !isActive(this.object), shutdown)) return this.delete();
+        if (this.hasLasted("terminating", !isActive(this.object), shutdown)) return this.delete();
         if (this.runs && world.clock.now >= (this.container?.readyAt ?? Infinity) + runSeconds)
             return this.setStatus(succeededStatus());
         const { host } = kubelet;
@@ -90,7 +92,7 @@ export class AppPod {
         this.report(this.hasStarted, waiting);
     }
 
-    /** Ends the standby. The pod is Ready after that many seconds. */
+    /** Promotes a standby pod to leader. The pod becomes Ready after `seconds`. */
     promote(seconds: number): void {
         this.isStandby = false;
         if (this.container) this.container = { ...this.container, readyAt: this.cluster.world.clock.now + seconds };
@@ -114,7 +116,7 @@ export class AppPod {
         setStatus(this.cluster, RESOURCES.pods, this.object, status);
     }
 
-    private report(ready: boolean, waiting?: Waiting): void {
+    private report(ready: boolean, waiting?: WaitingState): void {
         if (this.times.startTime === undefined || ready !== isReady(this.object.status)) {
             const now = this.cluster.now();
             this.times = { startTime: now, ...this.times, lastTransitionTime: now };
@@ -130,16 +132,16 @@ export class AppPod {
         this.cluster.store.delete(RESOURCES.pods, this.object.metadata.name, this.object.metadata.namespace);
     }
 
-    /** Whether the condition has held in every sync of that many seconds. */
-    private lasted(condition: string, holds: boolean, seconds: number): boolean {
+    /** Returns true if the condition has held in every sync for at least `seconds`. */
+    private hasLasted(condition: string, holds: boolean, seconds: number): boolean {
         const { now } = this.cluster.world.clock;
-        if (!holds) this.since.delete(condition);
-        else if (!this.since.has(condition)) this.since.set(condition, now);
-        return now >= (this.since.get(condition) ?? Infinity) + seconds;
+        if (!holds) this.conditionStarts.delete(condition);
+        else if (!this.conditionStarts.has(condition)) this.conditionStarts.set(condition, now);
+        return now >= (this.conditionStarts.get(condition) ?? Infinity) + seconds;
     }
 }
 
-function startFailure({ cniError, missingImages }: SimHost, image: string): Waiting | undefined {
+function startFailure({ cniError, missingImages }: SimHost, image: string): WaitingState | undefined {
     if (cniError !== undefined || CNI_PODS.some((name) => missingImages.has(name)))
         return { reason: "ContainerCreating" };
     return missingImages.has(image)

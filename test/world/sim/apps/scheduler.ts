@@ -1,4 +1,4 @@
-/** kube-scheduler's default filters, in its order and with its messages. */
+/** A simulated kube-scheduler with the default filters, in the real order and with the real messages. */
 import { isReady } from "../k0s/kubelet";
 import type { KubeObject } from "../model/store";
 import { type AppOptions, hasLabels, isActive, type Labels, nodeOf } from "./manifests";
@@ -12,39 +12,41 @@ export interface SchedulingRequest {
     readonly volumeAffinity: Labels | undefined;
     /** The label that a Node needs before an unbound claim can be provisioned on it. */
     readonly topologyKey: string | undefined;
-    /** Why the pod's claim cannot be used on any Node. */
-    readonly claimObstacle: string | undefined;
+    /** The reason why the pod's claim cannot be used on any Node. */
+    readonly claimError: string | undefined;
     readonly requestedCpu: (nodeName: string) => number;
 }
 
 const NO_CPU = "Insufficient cpu";
 const SKEWED = "node(s) didn't match pod topology spread constraints";
 const OCCUPIED = "node(s) didn't match pod anti-affinity rules";
-const UNHELPFUL = "Preemption is not helpful for scheduling";
+const NO_PREEMPTION = "Preemption is not helpful for scheduling";
 
 /**
  * Returns the feasible Node with the fewest untolerated `PreferNoSchedule` taints and then the fewest siblings,
  * or the message of the `PodScheduled` condition.
  */
 export function schedule(request: SchedulingRequest): KubeObject | string {
-    const { nodes, siblings, claimObstacle, options } = request;
+    const { nodes, siblings, claimError, options } = request;
     if (nodes.length === 0) return "no nodes available to schedule pods";
-    if (claimObstacle !== undefined)
-        return `0/${nodes.length} nodes are available: ${claimObstacle}. preemption: ${histogram(nodes.map(() => UNHELPFUL))}`;
-    const dislike = (node: KubeObject): number => untolerated(node, options).filter(isPreference).length;
-    const reasons = nodes.map((node) => rejection(node, request));
+    if (claimError !== undefined)
+        return `0/${nodes.length} nodes are available: ${claimError}. preemption: ${summarizeReasons(nodes.map(() => NO_PREEMPTION))}`;
+    const penalty = (node: KubeObject): number => untoleratedTaints(node, options).filter(isSoftTaint).length;
+    const reasons = nodes.map((node) => rejectionReason(node, request));
     const [best] = nodes
-        .filter((_, at) => reasons[at] === "")
-        .sort((one, other) => dislike(one) - dislike(other) || countOn([one], siblings) - countOn([other], siblings));
+        .filter((_, index) => reasons[index] === "")
+        .sort((a, b) => penalty(a) - penalty(b) || countOn([a], siblings) - countOn([b], siblings));
     const preemption = reasons.map((reason) =>
-        [NO_CPU, SKEWED, OCCUPIED].includes(reason) ? "No preemption victims found for incoming pod" : UNHELPFUL,
+        [NO_CPU, SKEWED, OCCUPIED].includes(reason) ? "No preemption victims found for incoming pod" : NO_PREEMPTION,
     );
-    return best ?? `${histogram(reasons)} no new claims to deallocate, preemption: ${histogram(preemption)}`;
+    return (
+        best ?? `${summarizeReasons(reasons)} no new claims to deallocate, preemption: ${summarizeReasons(preemption)}`
+    );
 }
 
-function rejection(node: KubeObject, request: SchedulingRequest): string {
+function rejectionReason(node: KubeObject, request: SchedulingRequest): string {
     const { nodeSelector, cpu = 0, spread, antiAffinity } = request.options;
-    const isTainted = !untolerated(node, request.options).every(isPreference);
+    const isTainted = !untoleratedTaints(node, request.options).every(isSoftTaint);
     const allocatable = node.status?.["allocatable"] as { cpu: string } | undefined;
     if (node.spec?.["unschedulable"] === true) return "node(s) were unschedulable";
     if (isTainted || !isReady(node.status)) return "node(s) had untolerated taint(s)";
@@ -64,20 +66,22 @@ interface Taint {
     readonly effect: string;
 }
 
-function untolerated({ spec }: KubeObject, { tolerates = [] }: AppOptions): Taint[] {
+function untoleratedTaints({ spec }: KubeObject, { tolerates = [] }: AppOptions): Taint[] {
     return ((spec?.["taints"] ?? []) as Taint[]).filter(({ key }) => !tolerates.includes(key));
 }
 
-function isPreference({ effect }: Taint): boolean {
+function isSoftTaint({ effect }: Taint): boolean {
     return effect === "PreferNoSchedule";
 }
 
 function isSkewed(node: KubeObject, key: string, { nodes, siblings, options }: SchedulingRequest): boolean {
     const domainOf = ({ metadata }: KubeObject): string | undefined => metadata.labels?.[key];
-    const eligible = nodes.filter((one) => domainOf(one) !== undefined && hasLabels(one, options.nodeSelector));
-    const inDomainOf = (one: KubeObject): number =>
+    const eligible = nodes.filter(
+        (candidate) => domainOf(candidate) !== undefined && hasLabels(candidate, options.nodeSelector),
+    );
+    const inDomainOf = (candidate: KubeObject): number =>
         countOn(
-            eligible.filter((other) => domainOf(other) === domainOf(one)),
+            eligible.filter((other) => domainOf(other) === domainOf(candidate)),
             siblings.filter(isActive),
         );
     return inDomainOf(node) > Math.min(...eligible.map(inDomainOf));
@@ -87,7 +91,9 @@ function countOn(nodes: readonly KubeObject[], pods: readonly KubeObject[]): num
     return pods.filter((pod) => nodes.some(({ metadata }) => metadata.name === nodeOf(pod))).length;
 }
 
-function histogram(reasons: readonly string[]): string {
-    const counts = [...new Set(reasons)].map((reason) => `${reasons.filter((one) => one === reason).length} ${reason}`);
+function summarizeReasons(reasons: readonly string[]): string {
+    const counts = [...new Set(reasons)].map(
+        (reason) => `${reasons.filter((other) => other === reason).length} ${reason}`,
+    );
     return `0/${reasons.length} nodes are available: ${counts.sort().join(", ")}.`;
 }

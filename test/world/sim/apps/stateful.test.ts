@@ -1,3 +1,4 @@
+/** Tests the simulated StatefulSets, operators, claims and volumes. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import {
@@ -23,7 +24,7 @@ describe("a simulated stateful application", () => {
 
     beforeEach(async () => {
         sim = await startSimulation({ speed: 0 });
-        ["c1", "w1", "w2", "w3"].forEach((name, at) => sim.host(name, { address: `10.77.0.${11 + at}` }));
+        ["c1", "w1", "w2", "w3"].forEach((name, index) => sim.host(name, { address: `10.77.0.${11 + index}` }));
         sim.bootstrapController("c1", {}, { role: "controller" });
         for (const name of ["w1", "w2", "w3"]) sim.addSettled(name, "worker");
     });
@@ -75,7 +76,7 @@ describe("a simulated stateful application", () => {
         assert.deepEqual(phases(), ["Bound", "Bound"]);
     });
 
-    it("announces and serves the scale subresource only if the definition has one", () => {
+    it("lists and serves the scale subresource only if the CustomResourceDefinition has one", () => {
         add(CLOUDNATIVE_PG);
         add({ ...ARGO_WORKFLOW, name: "etl" });
         const listed = (group: string): string => JSON.stringify(discover(sim.cluster, `/apis/${group}`) ?? 404);
@@ -89,7 +90,7 @@ describe("a simulated stateful application", () => {
         });
     });
 
-    it("dates an evicted pod at the end of its grace period, and removes it when its container exits", () => {
+    it("sets an evicted pod's deletionTimestamp to the end of the grace period, and removes the pod when its container exits", () => {
         const app = add({ graceSeconds: 7200, shutdownSeconds: 1200 });
         const end = Date.parse(sim.cluster.now()) + 7200_000;
         evict("db-0");
@@ -102,7 +103,7 @@ describe("a simulated stateful application", () => {
         assert.deepEqual(namesOf(app), ["db-1"]);
     });
 
-    it("removes a deleted pod only after its kubelet is back", () => {
+    it("removes a deleted pod only after its kubelet has restarted", () => {
         sim.addPod("w1", { name: "probe" });
         sim.find("w1").powerOff();
         request("DELETE", `${CORE}/pods/probe`);
@@ -142,7 +143,7 @@ describe("a simulated stateful application", () => {
         );
     });
 
-    it("makes the standby Ready only after the leader has ended", () => {
+    it("makes the standby Ready only after the leader has exited", () => {
         const app = add({ hasStandby: true });
         const ready = (): boolean[] => ["db-0", "db-1"].map((name) => app.podNamed(name)?.isHealthy === true);
         sim.advance(60);
@@ -152,7 +153,7 @@ describe("a simulated stateful application", () => {
         assert.deepEqual(ready(), [false, true]);
     });
 
-    it("avoids a Node with a PreferNoSchedule taint unless no other fits", () => {
+    it("avoids a Node with a PreferNoSchedule taint unless no other Node fits", () => {
         for (const name of ["w1", "w2"]) changeNode(name, { taints: [{ key: "leaving", effect: "PreferNoSchedule" }] });
         assert.deepEqual(add({ on: [], replicas: 2 }).nodes, ["w3", "w3"]);
         assert.deepEqual(add({ name: "apart", on: [], replicas: 2, antiAffinity: true }).nodes, ["w1", "w3"]);
@@ -167,7 +168,7 @@ describe("a simulated stateful application", () => {
         assert.deepEqual([[...lvm.claims.disks], cache.volumes.size], [[["data-db-1", "w2"]], 0]);
     });
 
-    it("gets the labels of a new Node late", () => {
+    it("labels a new Node only after the configured delays", () => {
         const { apps, store } = sim.cluster;
         add({ volume: "localCsi" });
         apps.driverSeconds = 60;

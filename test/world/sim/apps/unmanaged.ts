@@ -1,10 +1,10 @@
-/** Nodes of an autoscaler, which no stack manages. */
+/** Simulates the nodes of a cluster autoscaler, which no stack manages. */
 import { readyCondition } from "../k0s/objects";
 import { RESOURCES } from "../model/store";
 import type { Simulation } from "../simulation";
 import { nodeOf } from "./manifests";
 
-/** Creates a machine whose Node registers now, and becomes Ready later. */
+/** Creates a machine whose Node registers immediately and becomes Ready after `readyAfterSeconds`. */
 export function launchUnmanaged(sim: Simulation, name: string, readyAfterSeconds = 40): void {
     const { cluster, hosts, world } = sim;
     const host = sim.host(name, { address: `10.200.${Math.floor(hosts.length / 250)}.${1 + (hosts.length % 250)}` });

@@ -4,14 +4,15 @@ import { type AppOptions, HOSTNAME, ZONE } from "./manifests";
 
 export const TOPOLVM_FINALIZER = "topolvm.io/node";
 
+/** The properties of the volumes that one provisioner creates. */
 export interface VolumeKind {
     /** The Node label that the volume's affinity requires. */
     readonly key?: string;
-    /** Default: a `local` volume. */
+    /** The name of the CSI driver. Without a driver, the volume has the type `local`. */
     readonly driver?: string;
-    /** The data is on the disk of one Node. */
+    /** Whether the data is on the disk of a single Node. */
     readonly isLocal: boolean;
-    /** The driver sets `key` on every Node, to this value. */
+    /** Returns the value to which the driver sets the label `key` on a Node. */
     readonly labelOf?: (nodeName: string) => string;
 }
 
@@ -31,12 +32,12 @@ const KINDS: Readonly<Record<NonNullable<AppOptions["volume"]>, VolumeKind | und
     hostPath: undefined,
 };
 
-/** Undefined if the application has no claims. */
+/** Returns undefined if the application has no claims. */
 export function volumeKindOf({ volume }: AppOptions): VolumeKind | undefined {
     return volume && KINDS[volume];
 }
 
-/** `affinity`: at most one label. */
+/** Builds the spec of a claim's PersistentVolume. `affinity` has at most one label. */
 export function volumeSpec(
     options: AppOptions,
     { metadata: { name, namespace, uid } }: KubeObject,

@@ -1,3 +1,4 @@
+/** A simulated cluster: etcd, the Kubernetes objects, the running controllers, their Leases and the join tokens. */
 import { randomUUID } from "node:crypto";
 import { fixture } from "../../support/fixtures";
 import { Applications } from "../apps/applications";
@@ -16,52 +17,51 @@ import { encodeToken, type JoinToken, type TokenRole } from "./token";
 
 const CRDS = ["crd-etcdmembers.json", "crd-controlnodes.json"];
 
-/** A controller's Lease `k0s-ctrl-<node>`: alive while its daemon is, readable for some time after. */
+/** A controller's Lease `k0s-ctrl-<node>`. The daemon renews the Lease while it runs, and the object remains afterwards. */
 export interface ControllerLease {
     readonly name: string;
     readonly holder: ControllerDaemon;
     readonly since: number;
-    /** When the holder ended, and whether it gave the lease back. */
+    /** When the holder exited, and whether the holder released the Lease. */
     ended?: { readonly at: number; readonly released: boolean };
 }
 
-/** A value in etcd that is no object of Kubernetes. */
-export interface KeptValue {
+/** A value in etcd that is not a Kubernetes object. */
+export interface EtcdValue {
     readonly value: Buffer;
     readonly revision: number;
 }
 
-/** One cluster: etcd, the objects in it, the k0s leader's work, and the controllers that run. */
 export class SimCluster {
-    /** UID of the `kube-system` namespace; never the same, also with the same seed: clients remember clusters by it. */
+    /** The UID of the `kube-system` namespace. It is unique even with the same seed, because clients cache clusters by this ID. */
     readonly id: string;
-    /** The objects at the time of each backup. */
+    /** A copy of the objects for each backup that was taken. */
     readonly backups: ObjectStore[] = [];
-    /** A backup of it was restored as another cluster. */
+    /** True after a backup of this cluster was restored as a new cluster. */
     isSuperseded = false;
     readonly etcd: EtcdCluster;
     readonly store: ObjectStore;
     readonly leader: K0sLeader;
     readonly apps: Applications = new Applications(this);
     readonly daemons = new Set<ControllerDaemon>();
-    /** What clients of etcd itself keep there, by its key. */
-    readonly kept = new Map<string, KeptValue>();
-    /** Who serves a Node, by its name. */
+    /** The values that direct etcd clients have stored, by key. */
+    readonly etcdValues = new Map<string, EtcdValue>();
+    /** The kubelet of each Node, by Node name. */
     readonly kubelets = new Map<string, Kubelet>();
-    /** Called for every request to the API, before all else; throws what that answers. */
+    /** Called first for every API request. If the hook throws, the API responds with that error. */
     gate: ((method: string) => void) | undefined;
-    /** Lists are answered from there, as from a cache that lags; a single object comes from etcd. */
+    /** If set, lists are served from this store, as from a lagging watch cache. Single objects are still read from etcd. */
     past: ObjectStore | undefined;
-    /** Called for every write that comes through the API, before it counts; throws what the API answers. */
+    /** Called for every API write before the write is stored. If the hook throws, the API responds with that error. */
     admission: ((resource: Resource, before: KubeObject, after: KubeObject) => void) | undefined;
-    /** Called before such a write looks at the object: somebody else may be faster. */
+    /** Called before an API write reads the object, so that a test can inject a concurrent write. */
     interloper: ((resource: Resource) => void) | undefined;
-    /** Operators beside k0s's own, told of every change of an object. */
+    /** Additional controllers, which are notified of every object change. */
     readonly watchers: ((resource: Resource, object: KubeObject, change: StoreChange) => void)[] = [];
-    /** Controller leases by their name. */
+    /** The controller Leases, by name. */
     private readonly leases = new Map<string, ControllerLease>();
 
-    /** `backup`: the cluster is a restore of these objects, and becomes the world's first. */
+    /** If `backup` is given, the cluster is restored from those objects and becomes the simulation's primary cluster. */
     constructor(
         readonly world: World,
         readonly pki: ClusterPki,
@@ -92,7 +92,7 @@ export class SimCluster {
         world.clusters.push(this);
     }
 
-    /** RFC 3339 in whole seconds, as objects carry it. */
+    /** Returns the simulated time as a Kubernetes timestamp: RFC 3339 in whole seconds. */
     now(): string {
         return new Date(this.world.clock.wallOf(this.world.clock.now)).toISOString().replace(/\.\d+Z$/, "Z");
     }
@@ -105,7 +105,7 @@ export class SimCluster {
         return [...this.daemons].find((daemon) => daemon.host === host);
     }
 
-    /** A new join token; its Secret is what makes it valid. */
+    /** Creates a join token, which is valid while its Secret exists and has not expired. */
     createToken(role: TokenRole, server: { host: string; port: number }, expirySeconds: number): string {
         const { random, clock } = this.world;
         const token: JoinToken = { role, ...server, ca: this.pki.ca, id: random.word(6), secret: random.word(16) };
@@ -122,7 +122,7 @@ export class SimCluster {
         this.store.delete(RESOURCES.secrets, `bootstrap-token-${id}`, "kube-system");
     }
 
-    accepts({ id, secret, role }: JoinToken): boolean {
+    acceptsToken({ id, secret, role }: JoinToken): boolean {
         const data = this.store.get(RESOURCES.secrets, `bootstrap-token-${id}`, "kube-system")?.["data"] as
             Record<string, string> | undefined;
         const { clock } = this.world;
@@ -140,7 +140,7 @@ export class SimCluster {
         } else {
             this.store.replace(RESOURCES.leases, before, { ...before, spec });
         }
-        this.leader.candidateReady();
+        this.leader.onCandidateReady();
     }
 
     endLease(holder: ControllerDaemon, released: boolean): void {
@@ -148,31 +148,31 @@ export class SimCluster {
             if (lease.holder !== holder || lease.ended !== undefined) continue;
             lease.ended = { at: this.world.clock.now, released };
         }
-        this.leader.holderEnded(holder, released);
+        this.leader.onControllerExited(holder, released);
     }
 
-    /** undefined: nobody ever held it, or its object was deleted. */
+    /** Returns undefined if the Lease was never held or its object was deleted. */
     lease(name: string): ControllerLease | undefined {
         return this.store.get(RESOURCES.leases, name, "kube-node-lease") && this.leases.get(name);
     }
 
-    /** Simulated second of the last renewal. */
+    /** Returns the simulated time of the Lease's last renewal. */
     renewedAt({ since, ended }: ControllerLease): number {
         const until = ended?.at ?? this.world.clock.now;
         return since + Math.floor((until - since) / TIMING.leaseRenew) * TIMING.leaseRenew;
     }
 
-    isValid(lease: ControllerLease): boolean {
+    isLeaseValid(lease: ControllerLease): boolean {
         if (lease.ended?.released === true) return false;
         return this.renewedAt(lease) + TIMING.leaseValid > this.world.clock.now;
     }
 
     get validLeases(): readonly ControllerLease[] {
-        return [...this.leases.values()].filter((lease) => this.isValid(lease));
+        return [...this.leases.values()].filter((lease) => this.isLeaseValid(lease));
     }
 
     private membersChanged(): void {
-        for (const daemon of [...this.daemons]) daemon.membersChanged();
+        for (const daemon of [...this.daemons]) daemon.onMembersChanged();
     }
 
     private objectChanged(resource: Resource, object: KubeObject, change: StoreChange): void {
@@ -181,11 +181,11 @@ export class SimCluster {
         const { name } = object.metadata;
         if (resource === RESOURCES.etcdMembers) {
             events.add("object", change === "deleted" ? `EtcdMember ${name} deleted` : describeEtcdMember(object));
-            const asked = object.metadata.labels?.[LABELS.shutdown];
+            const shutdownTarget = object.metadata.labels?.[LABELS.shutdown];
             for (const daemon of [...this.daemons]) {
-                if (daemon.invocationId === asked && change !== "deleted") daemon.shutdownAsked(object);
+                if (daemon.invocationId === shutdownTarget && change !== "deleted") daemon.onShutdownRequested(object);
             }
-            this.leader.etcdMemberChanged();
+            this.leader.onEtcdMemberChanged();
         } else if (resource === RESOURCES.certificateRequests) {
             if (change === "changed") signApproved(this, object);
         } else if (resource === RESOURCES.controlNodes) {
@@ -202,7 +202,7 @@ export class SimCluster {
     }
 }
 
-/** As the recordings have it: `c3 leave=true id=… peer=… Joined=False(No such member ID)`. */
+/** Formats an EtcdMember as the recorded timelines do: `c3 leave=true id=… peer=… Joined=False(No such member ID)`. */
 export function describeEtcdMember({ metadata, spec, status }: KubeObject): string {
     const [condition] = (status?.["conditions"] ?? []) as Record<string, string>[];
     const leave = spec?.["leave"] === true ? "true" : "";

@@ -1,8 +1,9 @@
+/** Publishes the EtcdMember and ControlNode objects of a starting controller. */
 import { RESOURCES } from "../model/store";
 import type { ControllerDaemon } from "./controller";
 import { controlNodeStatus, joinedCondition, LABELS, newControlNode } from "./objects";
 
-/** The EtcdMember of a controller that starts: a new one without status, or an old one with its leave taken back. */
+/** Creates the controller's EtcdMember without a status, or clears `spec.leave` on the existing object. */
 export function publishEtcdMember({ cluster, host, config, invocationId }: ControllerDaemon): void {
     if (cluster === undefined) return;
     const name = host.hostName.trim().toLowerCase();

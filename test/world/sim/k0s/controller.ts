@@ -1,6 +1,7 @@
+/** A simulated `k0s controller` process: bootstrap, join, restart and leave. */
 import type { Duplex } from "node:stream";
 import { JOIN_GUARD_PATH } from "../../../../provider/adapters/k0s/join-guard";
-import { oneSpelling } from "../model/address";
+import { canonicalAddress } from "../model/address";
 import { EtcdError, type EtcdMember, type EtcdProcess } from "../model/etcd";
 import type { KubeObject } from "../model/store";
 import { TIMING } from "../timing";
@@ -20,30 +21,30 @@ import {
 } from "./pki-files";
 import { decodeToken } from "./token";
 
-const REMOVAL_TRIES = 10;
-const REMOVAL_PAUSE = 5;
-/** k0s starts an etcd again that has ended. */
-const ETCD_PAUSE = 5;
+const REMOVAL_ATTEMPTS = 10;
+const REMOVAL_RETRY_SECONDS = 5;
+/** The delay after which k0s restarts an etcd process that has exited. */
+const ETCD_RESTART_SECONDS = 5;
 
-/** `k0s controller`, era C (1.35.5+, 1.36.1+): from its start to its leave. */
+/** Models k0s 1.35.5+ and 1.36.1+, in which a controller removes its own etcd member when it leaves. */
 export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     cluster: SimCluster | undefined;
     member: EtcdMember | undefined;
-    /** Its own API server runs; whether it can answer is a matter of etcd. */
+    /** Whether the controller's API server runs. The server also needs etcd in order to respond. */
     apiRuns = false;
-    /** Its etcd serves. */
-    etcdRuns = false;
+    /** Whether the controller's etcd process runs. */
+    isEtcdRunning = false;
     private kubelet: Kubelet | undefined;
     private joining = false;
     private leaving = false;
 
     get alive(): boolean {
-        return this.etcdRuns && this.host.powered && !this.host.etcdHung;
+        return this.isEtcdRunning && this.host.powered && !this.host.etcdHung;
     }
 
-    /** A full member with an API server and a valid lease. */
+    /** Only a voting member with a running API server can become the k0s leader. */
     get canLead(): boolean {
-        return this.apiRuns && this.etcdRuns && !this.leaving && this.member?.learner === false;
+        return this.apiRuns && this.isEtcdRunning && !this.leaving && this.member?.learner === false;
     }
 
     reaches(other: EtcdProcess): boolean {
@@ -57,29 +58,29 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         if (
             (port === apiPort || port === joinPort) &&
             boundTo !== undefined &&
-            oneSpelling(boundTo) !== oneSpelling(to)
+            canonicalAddress(boundTo) !== canonicalAddress(to)
         )
             return undefined;
         if (port === apiPort && this.apiRuns) return (stream) => servers.api(this.host, stream);
-        if (port === 2379 && fromItself && this.etcdRuns) return (stream) => servers.etcd(this.host, stream);
-        if (port === 2380 && this.etcdRuns) return (stream) => this.ignore(stream);
-        if (port === joinPort && this.apiRuns) return (stream) => this.ignore(stream);
-        if (port === 8132 && this.apiRuns) return (stream) => this.ignore(stream);
-        if (port === 10250 && this.kubelet?.running === true) return (stream) => this.ignore(stream);
+        if (port === 2379 && fromItself && this.isEtcdRunning) return (stream) => servers.etcd(this.host, stream);
+        if (port === 2380 && this.isEtcdRunning) return (stream) => this.discardInput(stream);
+        if (port === joinPort && this.apiRuns) return (stream) => this.discardInput(stream);
+        if (port === 8132 && this.apiRuns) return (stream) => this.discardInput(stream);
+        if (port === 10250 && this.kubelet?.running === true) return (stream) => this.discardInput(stream);
         return undefined;
     }
 
-    /** At once as it is long after it joined: for setting the scene. `into`: an existing cluster. */
-    settle(into: SimCluster | undefined): SimCluster {
-        const cluster = into ?? new SimCluster(this.world, this.world.pkis.take());
-        const { id } = into === undefined ? this.bootstrapEtcd(cluster) : this.settledMember(cluster);
+    /** Starts the controller instantly as an established member of `existing`, or of a new cluster. Used for test setup. */
+    startEstablished(existing: SimCluster | undefined): SimCluster {
+        const cluster = existing ?? new SimCluster(this.world, this.world.pkiPool.take());
+        const { id } = existing === undefined ? this.bootstrapEtcd(cluster) : this.addVoter(cluster);
         this.startEtcd(cluster, id);
         this.startApi();
         this.statusAnswers = true;
         publishEtcdMember(this);
         publishStatus(this);
         publishControlNode(this);
-        if (this.config.enableWorker) this.newKubelet(cluster).settle();
+        if (this.config.enableWorker) this.newKubelet(cluster).startEstablished();
         return cluster;
     }
 
@@ -108,52 +109,59 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         this.cluster?.daemons.delete(this);
     }
 
-    /** The join API of another controller added us; etcd is started next. */
-    added(cluster: SimCluster, member: EtcdMember): void {
+    /** Called when another controller's join API has added this member. Schedules the start of etcd. */
+    onMemberAdded(cluster: SimCluster, member: EtcdMember): void {
         this.member = member;
         writeEtcdPki(this.host, this.config.dataDir, cluster.pki);
-        this.later(this.within(TIMING.memberStarts), () => this.beginEtcd(cluster, member, TIMING.etcdPatience));
+        this.schedule(this.randomDelay(TIMING.memberStarts), () =>
+            this.startJoiningEtcd(cluster, member, TIMING.etcdStartTimeout),
+        );
     }
 
-    /** etcd asks the others whom it joins, again and again; until one answers it has nothing but an empty database (observed.md 1). */
-    private beginEtcd(cluster: SimCluster, member: EtcdMember, patience: number): void {
+    /** Retries until etcd reaches a peer. Until then, the host has only an empty database (observed.md 1). */
+    private startJoiningEtcd(cluster: SimCluster, member: EtcdMember, secondsLeft: number): void {
         if (cluster.etcd.member(member.id) === undefined) return this.crashSoon("etcd: the member was removed");
         if ([...cluster.daemons].some((other) => other.alive && this.reaches(other))) {
             this.startEtcd(cluster, member.id);
-            return this.later(TIMING.joinTimeout, () => {
+            return this.schedule(TIMING.joinTimeout, () => {
                 if (member.learner) this.unit.crash("Error: Etcd health-check timed out");
             });
         }
         writeEmptyDatabase(this.host, this.config.dataDir);
-        if (patience <= 0) return this.unit.crash("Error: Etcd health-check timed out");
-        this.later(ETCD_PAUSE, () => this.beginEtcd(cluster, member, patience - ETCD_PAUSE));
+        if (secondsLeft <= 0) return this.unit.crash("Error: Etcd health-check timed out");
+        this.schedule(ETCD_RESTART_SECONDS, () =>
+            this.startJoiningEtcd(cluster, member, secondsLeft - ETCD_RESTART_SECONDS),
+        );
     }
 
-    /** k0s takes it for a member's and does not join; etcd, without a log, founds a cluster. */
+    /**
+     * k0s treats an empty database as existing membership and skips the join. Without a log, etcd then bootstraps a new
+     * cluster.
+     */
     private startWithEmptyDatabase(): void {
         if (this.host.files.text(JOIN_GUARD_PATH) === undefined) return this.bootstrap();
         this.crashSoon("etcd began to join here and never did");
     }
 
-    /** Called at each change of the member list. */
-    membersChanged(): void {
+    /** Called after each change of the etcd member list. */
+    onMembersChanged(): void {
         const { cluster, member } = this;
-        if (cluster === undefined || member === undefined || !this.etcdRuns) return;
-        if (cluster.etcd.member(member.id) === undefined) return this.leaving ? undefined : this.removed();
+        if (cluster === undefined || member === undefined || !this.isEtcdRunning) return;
+        if (cluster.etcd.member(member.id) === undefined) return this.leaving ? undefined : this.onMemberRemoved();
         if (!this.joining || member.learner) return;
         this.joining = false;
-        this.later(TIMING.apiAfterPromotion, () => this.startApi());
-        this.later(TIMING.statusAfterPromotion, () => (this.statusAnswers = true));
-        this.later(this.within(TIMING.etcdMemberAfterPromotion), () => this.publish());
+        this.schedule(TIMING.apiAfterPromotion, () => this.startApi());
+        this.schedule(TIMING.statusAfterPromotion, () => (this.statusAnswers = true));
+        this.schedule(this.randomDelay(TIMING.etcdMemberAfterPromotion), () => this.publish());
     }
 
-    /** The k0s leader asked it to shut down, which it does only for a leave (observed.md 2). */
-    shutdownAsked(object: KubeObject): void {
+    /** Handles a shutdown request from the k0s leader. k0s honours the request only for a leave (observed.md 2). */
+    onShutdownRequested(object: KubeObject): void {
         if (this.leaving || object.spec?.["leave"] !== true) return;
         this.leaving = true;
-        this.later(TIMING.leaveRemoves, () => this.leave(REMOVAL_TRIES));
+        this.schedule(TIMING.leaveRemoves, () => this.leave(REMOVAL_ATTEMPTS));
         if (this.host.revokesNextLeave) return;
-        this.later(TIMING.leaveStops, () => {
+        this.schedule(TIMING.leaveStops, () => {
             this.kubelet?.stop();
             this.apiRuns = false;
             this.statusAnswers = false;
@@ -165,15 +173,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         writeKubernetesPki(this.host, this.config.dataDir, cluster.pki, this.config.localApi);
     }
 
-    override later(seconds: number, action: () => void): void {
-        super.later(seconds, action);
-    }
-
-    override crashSoon(line: string): void {
-        super.crashSoon(line);
-    }
-
-    private leave(tries: number): void {
+    private leave(attemptsLeft: number): void {
         const { cluster, member, host } = this;
         if (host.revokesNextLeave) {
             host.revokesNextLeave = false;
@@ -183,20 +183,23 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         try {
             if (!cluster.etcd.hasQuorum(member.id)) throw new EtcdError(14, "request timed out");
             cluster.etcd.remove(member.id);
-            this.etcdRuns = false;
+            this.isEtcdRunning = false;
         } catch (error) {
             if (!(error instanceof EtcdError)) throw error;
-            if (tries > 1) return this.later(REMOVAL_PAUSE, () => this.leave(tries - 1));
+            if (attemptsLeft > 1) return this.schedule(REMOVAL_RETRY_SECONDS, () => this.leave(attemptsLeft - 1));
             this.stopEtcd();
         }
-        // The process idles on; its unit stays active.
+        // The process keeps running idle, so its unit stays active.
         cluster.daemons.delete(this);
         this.unit.log("Awaiting process shutdown");
     }
 
-    /** Taken out by somebody else: etcd ends and is started again for ever, all else goes on (observed.md 2). */
-    private removed(): void {
-        this.etcdRuns = false;
+    /**
+     * Handles removal by another client: etcd exits and restarts in a loop, while the other components keep running
+     * (observed.md 2).
+     */
+    private onMemberRemoved(): void {
+        this.isEtcdRunning = false;
         this.unit.log("etcd: the member has been permanently removed from the cluster");
     }
 
@@ -204,44 +207,48 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         const cluster = this.world.clusters.find(({ id, etcd }) => id === clusterId && etcd.member(memberId));
         if (cluster === undefined) {
             this.unit.log("etcd: the member has been permanently removed from the cluster");
-            return this.later(TIMING.etcdPatience, () => this.unit.crash("Error: Etcd health-check timed out"));
+            return this.schedule(TIMING.etcdStartTimeout, () => this.unit.crash("Error: Etcd health-check timed out"));
         }
         this.cluster = cluster;
-        // k0s issues its certificates and admin.conf again at each start.
+        // k0s reissues its certificates and admin.conf at each start.
         if (cluster.backup !== undefined) this.writePki(cluster);
-        this.later(TIMING.restartEtcd, () => {
+        this.schedule(TIMING.restartEtcd, () => {
             this.startEtcd(cluster, memberId);
-            this.onceEtcdServes(cluster, memberId, TIMING.etcdPatience, () => this.comeUpAgain());
+            this.waitForQuorum(cluster, memberId, TIMING.etcdStartTimeout, () => this.finishRestart());
         });
     }
 
-    /** Its etcd does not serve where the others are away: k0s waits for it, then systemd starts it anew (observed.md 5). */
-    private onceEtcdServes(cluster: SimCluster, memberId: bigint, patience: number, then: () => void): void {
-        if (cluster.etcd.hasQuorum(memberId)) return then();
-        if (patience <= 0) return this.unit.crash("Error: Etcd health-check timed out");
-        this.later(1, () => this.onceEtcdServes(cluster, memberId, patience - 1, then));
+    /** Waits for a quorum. If none forms in time, k0s exits and systemd restarts it (observed.md 5). */
+    private waitForQuorum(cluster: SimCluster, memberId: bigint, secondsLeft: number, onQuorum: () => void): void {
+        if (cluster.etcd.hasQuorum(memberId)) return onQuorum();
+        if (secondsLeft <= 0) return this.unit.crash("Error: Etcd health-check timed out");
+        this.schedule(1, () => this.waitForQuorum(cluster, memberId, secondsLeft - 1, onQuorum));
     }
 
-    private comeUpAgain(): void {
-        this.later(TIMING.restartApi, () => this.startApi());
-        this.later(TIMING.restartStatus, () => (this.statusAnswers = true));
-        this.later(TIMING.restartEtcdMember, () => this.publish());
+    private finishRestart(): void {
+        this.schedule(TIMING.restartApi, () => this.startApi());
+        this.schedule(TIMING.restartStatus, () => (this.statusAnswers = true));
+        this.schedule(TIMING.restartEtcdMember, () => this.publish());
     }
 
-    /** Neither data nor token: a cluster of its own, without complaint. */
+    /** Without etcd data and without a token, k0s silently bootstraps a new cluster. */
     private bootstrap(): void {
         const ca = this.host.files.text(`${this.config.dataDir}/pki/ca.crt`);
-        const known = this.world.clusters.find(({ pki }) => pki.ca === ca);
+        const sameCa = this.world.clusters.find(({ pki }) => pki.ca === ca);
         // A k0s that was stopped before its etcd started has created only the CA.
         const cluster =
-            known?.etcd.members.length === 0 ? known : new SimCluster(this.world, known?.pki ?? this.world.pkis.take());
+            sameCa?.etcd.members.length === 0
+                ? sameCa
+                : new SimCluster(this.world, sameCa?.pki ?? this.world.pkiPool.take());
         this.writePki(cluster);
-        this.later(TIMING.bootstrapEtcd, () => this.startEtcd(cluster, this.bootstrapEtcd(cluster).id));
-        this.later(TIMING.bootstrapApi, () => {
+        this.schedule(TIMING.bootstrapEtcd, () => this.startEtcd(cluster, this.bootstrapEtcd(cluster).id));
+        this.schedule(TIMING.bootstrapApi, () => {
             this.startApi();
             this.statusAnswers = true;
         });
-        this.later(TIMING.bootstrapEtcdMember, () => this.publish(TIMING.bootstrapNode - TIMING.bootstrapEtcdMember));
+        this.schedule(TIMING.bootstrapEtcdMember, () =>
+            this.publish(TIMING.bootstrapNode - TIMING.bootstrapEtcdMember),
+        );
     }
 
     private bootstrapEtcd(cluster: SimCluster): EtcdMember {
@@ -250,20 +257,18 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         return cluster.etcd.bootstrap(this.host.hostName, this.config.peerAddress);
     }
 
-    private settledMember(cluster: SimCluster): EtcdMember {
+    private addVoter(cluster: SimCluster): EtcdMember {
         this.writePki(cluster);
         writeEtcdPki(this.host, this.config.dataDir, cluster.pki);
-        const { peerAddress } = this.config;
-        const member = cluster.etcd.add(peerAddress, false);
-        return member;
+        return cluster.etcd.add(this.config.peerAddress, false);
     }
 
     private startEtcd(cluster: SimCluster, id: bigint): void {
         this.cluster = cluster;
         this.member = cluster.etcd.member(id);
-        // removed in the last moments
+        // The member may have been removed while etcd was starting.
         if (this.member === undefined) return;
-        this.etcdRuns = true;
+        this.isEtcdRunning = true;
         cluster.daemons.add(this);
         const data = { clusterId: cluster.id, memberId: id.toString(16) };
         writeEtcdData(this.host, this.config.dataDir, data, cluster.etcd.id);
@@ -271,40 +276,31 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     }
 
     private stopEtcd(): void {
-        this.etcdRuns = false;
+        this.isEtcdRunning = false;
         if (this.member !== undefined) this.cluster?.etcd.stop(this.member.id);
     }
 
     private startApi(): void {
-        if (!this.etcdRuns) return;
+        if (!this.isEtcdRunning) return;
         this.apiRuns = true;
         this.cluster?.takeLease(this);
     }
 
-    private publish(nodeAfter: number = this.within(TIMING.nodeAfterEtcdMember)): void {
+    private publish(nodeAfter: number = this.randomDelay(TIMING.nodeAfterEtcdMember)): void {
         const { cluster } = this;
-        if (cluster === undefined || !this.etcdRuns) return;
+        if (cluster === undefined || !this.isEtcdRunning) return;
         publishEtcdMember(this);
-        this.later(this.within(TIMING.etcdMemberStatus), () => {
+        this.schedule(this.randomDelay(TIMING.etcdMemberStatus), () => {
             publishStatus(this);
             publishControlNode(this);
         });
         if (!this.config.enableWorker) return;
-        this.later(nodeAfter, () => this.newKubelet(cluster).start(this.within(TIMING.nodeReady)));
+        this.schedule(nodeAfter, () => this.newKubelet(cluster).start(this.randomDelay(TIMING.nodeReady)));
     }
 
     private newKubelet(cluster: SimCluster): Kubelet {
         this.kubelet = new Kubelet(this.host, cluster, this.config, true);
         this.host.files.mkdir(this.config.kubeletRootDir);
         return this.kubelet;
-    }
-
-    private tokenText(): string | undefined {
-        const { tokenFile } = this.config;
-        return tokenFile === undefined ? undefined : this.host.files.text(tokenFile);
-    }
-
-    private within(range: readonly [number, number]): number {
-        return this.world.random.within(range);
     }
 }

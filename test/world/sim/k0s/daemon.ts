@@ -1,12 +1,14 @@
+/** The base class of the simulated k0s controller and worker processes. */
 import type { Duplex } from "node:stream";
 import type { SimTimer } from "../model/clock";
 import type { SimHost } from "../model/host";
+import type { Range } from "../model/random";
 import type { Daemon, Unit } from "../model/units";
 import type { World } from "../model/world";
 import { type NodeConfig, nodeConfigOf, runtimeConfig } from "./node-config";
 import { unknownEtcdFlag } from "./releases";
 
-/** What controller and worker have in common: configuration, timers that end with the process, files in `/run/k0s`. */
+/** Holds the configuration, the files in `/run/k0s`, and timers that are cancelled when the process exits. */
 export abstract class K0sDaemon implements Daemon {
     readonly invocationId: string;
     readonly config: NodeConfig;
@@ -50,7 +52,7 @@ export abstract class K0sDaemon implements Daemon {
 
     start(): void {
         this.writeRuntimeFiles();
-        // k0s's own pre-flight (observed.md 1)
+        // These are k0s's own pre-flight checks (observed.md 1).
         const isRejected = this.host.options.cgroup === 1 && !/^v1\.3[0-4]\./.test(this.config.version);
         if (isRejected && this.config.enableWorker && !this.config.ignorePreflight) {
             return this.crashSoon("Error: pre-flight checks failed: Rejected: cgroup v1 is not supported");
@@ -84,10 +86,11 @@ export abstract class K0sDaemon implements Daemon {
 
     protected abstract run(): void;
 
-    /** All components end. */
+    /** Stops all components of the process. */
     protected abstract stopped(how: "clean" | "killed"): void;
 
-    protected later(seconds: number, action: () => void): void {
+    /** Runs the action after `seconds`, unless the process has exited by then. */
+    schedule(seconds: number, action: () => void): void {
         const timer = this.world.clock.after(seconds, () => {
             this.timers.delete(timer);
             action();
@@ -95,12 +98,21 @@ export abstract class K0sDaemon implements Daemon {
         this.timers.add(timer);
     }
 
-    /** Exit 1; systemd starts it again. */
-    protected crashSoon(line: string): void {
-        this.later(0.1, () => this.unit.crash(line));
+    /** Exits with code 1 shortly after the call. systemd then restarts the process. */
+    crashSoon(line: string): void {
+        this.schedule(0.1, () => this.unit.crash(line));
     }
 
-    protected ignore(stream: Duplex): void {
+    protected tokenText(): string | undefined {
+        const { tokenFile } = this.config;
+        return tokenFile === undefined ? undefined : this.host.files.text(tokenFile);
+    }
+
+    protected randomDelay(range: Range): number {
+        return this.world.random.within(range);
+    }
+
+    protected discardInput(stream: Duplex): void {
         stream.on("error", () => undefined).resume();
     }
 }

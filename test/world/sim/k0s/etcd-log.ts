@@ -1,4 +1,6 @@
-/** How etcd 3.6 begins a file of its write-ahead log: a checksum, whose database it is, and an empty snapshot. */
+/** Builds the start of an etcd 3.6 write-ahead log file, from which the provider reads the member and cluster IDs. */
+
+/** Returns the first three records: a checksum, the member and cluster IDs, and an empty snapshot. */
 export function etcdLog(memberId: bigint, clusterId: bigint): Buffer {
     const metadata = Buffer.from([8, ...varint(memberId), 16, ...varint(clusterId)]);
     return Buffer.concat([

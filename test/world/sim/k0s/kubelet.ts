@@ -1,27 +1,28 @@
+/** A simulated kubelet, which registers a Node and keeps the Node Ready while it runs. */
 import { TIMING } from "../timing";
 import type { SimTimer } from "../model/clock";
 import type { SimHost } from "../model/host";
 import { RESOURCES } from "../model/store";
 import type { SimCluster } from "./cluster";
 import type { NodeConfig } from "./node-config";
-import { newNode, nodeStatus, type NodeTraits, readyCondition } from "./objects";
+import { newNode, nodeStatus, type NodeSettings, readyCondition } from "./objects";
 import { nextPodCidr, startRouter } from "./pod-network";
 import { syncSystemPods } from "./system-pods";
 
-/** Where kubelets have their Leases, each named as its Node. */
+/** The namespace of the kubelets' Leases. Each Lease has the name of its Node. */
 export const NODE_LEASES = "kube-node-lease";
 
-/** Without an API that answers, it asks again. */
-const RETRY = 1;
+/** The delay between registration attempts while the API is unavailable. */
+const RETRY_SECONDS = 1;
 
-/** The kubelet of one host: its Node, Ready while it lives. It registers only once; a deleted Node stays away. */
+/** A kubelet registers only when it starts, so a deleted Node does not reappear until the next start. */
 export class Kubelet {
     private alive = false;
-    /** Simulated seconds of its last start and of its end. */
-    private since = 0;
-    private ended = 0;
+    /** The simulated times at which the kubelet last started and stopped. */
+    private startedAt = 0;
+    private stoppedAt = 0;
     private readonly timers = new Set<SimTimer>();
-    private readonly traits: NodeTraits;
+    private readonly traits: NodeSettings;
 
     constructor(
         readonly host: SimHost,
@@ -44,24 +45,25 @@ export class Kubelet {
         return this.alive;
     }
 
-    /** Simulated second in which it last renewed its Lease. */
+    /** The simulated time at which the kubelet last renewed its Lease. */
     get renewedAt(): number {
-        const until = this.alive ? this.host.world.clock.now : this.ended;
-        return this.since + Math.floor((until - this.since) / TIMING.kubeletRenews) * TIMING.kubeletRenews;
+        const until = this.alive ? this.host.world.clock.now : this.stoppedAt;
+        return this.startedAt + Math.floor((until - this.startedAt) / TIMING.kubeletRenews) * TIMING.kubeletRenews;
     }
 
-    /** `readyAfter`: seconds until its Node is Ready. */
+    /** Registers the Node, which becomes Ready after `readyAfter` seconds. */
     start(readyAfter: number): void {
         this.alive = true;
-        if (!this.cluster.etcd.works) return this.later(RETRY, () => this.start(readyAfter));
+        if (!this.cluster.etcd.works) return this.schedule(RETRY_SECONDS, () => this.start(readyAfter));
         if (!this.mayRegister()) return;
-        const fresh = this.register();
-        this.later(readyAfter, () => this.setReady(true));
-        if (fresh && this.host.world.wobble) this.later(this.within(TIMING.wobbleAfter), () => this.wobble());
+        const isNewNode = this.register();
+        this.schedule(readyAfter, () => this.setReady(true));
+        if (isNewNode && this.host.world.flapNewNodes)
+            this.schedule(this.randomDelay(TIMING.flapDelay), () => this.flap());
     }
 
-    /** Registered and Ready for a long time. */
-    settle(): void {
+    /** Registers the Node and makes it Ready instantly. Used for test setup. */
+    startEstablished(): void {
         this.alive = true;
         this.host.kubeletName = this.traits.name;
         this.register();
@@ -71,34 +73,34 @@ export class Kubelet {
     stop(): void {
         if (!this.alive) return;
         this.alive = false;
-        this.ended = this.host.world.clock.now;
+        this.stoppedAt = this.host.world.clock.now;
         for (const timer of this.timers) timer.cancel();
         this.timers.clear();
-        this.noticeDeath(this.within(TIMING.nodeNotReady));
+        this.scheduleNotReady(this.randomDelay(TIMING.nodeNotReady));
     }
 
-    /** The node lifecycle controller notices it, later still where etcd writes nothing. */
-    private noticeDeath(after: number): void {
+    /** The node lifecycle controller marks the Node NotReady after the delay, or later if etcd accepts no writes. */
+    private scheduleNotReady(after: number): void {
         this.host.world.clock.after(after, () => {
-            // of two machines with one name, the last one counts
+            // If two machines have the same name, the kubelet that registered last determines the status.
             if (this.cluster.kubelets.get(this.traits.name)?.running === true) return;
             if (this.cluster.etcd.works) this.setReady("unknown");
-            else this.noticeDeath(TIMING.resync);
+            else this.scheduleNotReady(TIMING.resync);
         });
     }
 
-    private wobble(): void {
+    private flap(): void {
         this.setReady("unknown");
-        this.later(this.within(TIMING.wobbleFor), () => this.setReady(true));
+        this.schedule(this.randomDelay(TIMING.flapDuration), () => this.setReady(true));
     }
 
-    /** A machine that was renamed: its certificate is for another Node, and no Node comes (node authorizer). */
+    /** A renamed machine has a certificate for its old Node name, so the node authorizer rejects the registration. */
     private mayRegister(): boolean {
         this.host.kubeletName ??= this.traits.name;
         return this.host.kubeletName === this.traits.name;
     }
 
-    /** True where the Node is a fresh one. */
+    /** Returns true if the Node was newly created. */
     private register(): boolean {
         const { store } = this.cluster;
         const { name } = this.traits;
@@ -113,17 +115,17 @@ export class Kubelet {
             node.status = { ...nodeStatus(this.host, this.traits), conditions };
         });
         if (before === undefined) this.host.world.events.add("node", `${name} NotReady`);
-        this.holdLease();
+        this.acquireLease();
         startRouter(this.cluster, this.host, name);
         syncSystemPods(this.cluster, this.host, name);
         return before === undefined;
     }
 
-    /** It goes with its Node, which owns it, and comes with it only: the kubelet makes none without. */
-    private holdLease(): void {
+    /** The Node owns its Lease, so the Lease is created and deleted with the Node. */
+    private acquireLease(): void {
         const { store, kubelets } = this.cluster;
         const { name } = this.traits;
-        this.since = this.host.world.clock.now;
+        this.startedAt = this.host.world.clock.now;
         kubelets.set(name, this);
         if (store.get(RESOURCES.leases, name, NODE_LEASES) !== undefined) return;
         const spec = { holderIdentity: name, leaseDurationSeconds: TIMING.kubeletLease };
@@ -140,7 +142,7 @@ export class Kubelet {
         this.host.world.events.add("node", `${name} ${ready === true ? "Ready" : "NotReady"}`);
     }
 
-    private later(seconds: number, action: () => void): void {
+    private schedule(seconds: number, action: () => void): void {
         const timer = this.host.world.clock.after(seconds, () => {
             this.timers.delete(timer);
             action();
@@ -148,7 +150,7 @@ export class Kubelet {
         this.timers.add(timer);
     }
 
-    private within(range: readonly [number, number]): number {
+    private randomDelay(range: readonly [number, number]): number {
         return this.host.world.random.within(range);
     }
 }

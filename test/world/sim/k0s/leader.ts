@@ -1,3 +1,4 @@
+/** The k0s leader election, and the leader's reconciliation of EtcdMember objects (observed.md 3). */
 import { TIMING } from "../timing";
 import type { SimTimer } from "../model/clock";
 import { EtcdError } from "../model/etcd";
@@ -6,44 +7,44 @@ import { memberOf, type SimCluster } from "./cluster";
 import type { ControllerDaemon } from "./controller";
 import { joinedCondition, LABELS } from "./objects";
 
-/** Between an EtcdMember's change and the leader's look at it. */
-const REACTION = 0.05;
+/** The seconds between a change of an EtcdMember and the leader's reconciliation. */
+const RECONCILE_DELAY = 0.05;
 
-/** What the k0s leader does with EtcdMembers (era C, observed.md 3), and who it is. */
+/** Models k0s 1.35.5+ and 1.36.1+. */
 export class K0sLeader {
     holder: ControllerDaemon | undefined;
-    /** Its process hangs: it holds on to its leadership and looks at nothing. */
+    /** While true, the leader keeps its leadership but reconciles nothing. */
     hangs = false;
-    private readonly yielding = new Map<ControllerDaemon, number>();
-    private next: SimTimer | undefined;
-    private takeOver: SimTimer | undefined;
+    private readonly ineligibleUntil = new Map<ControllerDaemon, number>();
+    private reconcileTimer: SimTimer | undefined;
+    private electionTimer: SimTimer | undefined;
 
     constructor(private readonly cluster: SimCluster) {}
 
-    candidateReady(): void {
-        if (this.holder === undefined && this.takeOver === undefined) this.elect();
+    onCandidateReady(): void {
+        if (this.holder === undefined && this.electionTimer === undefined) this.elect();
     }
 
-    holderEnded(daemon: ControllerDaemon, released: boolean): void {
+    onControllerExited(daemon: ControllerDaemon, released: boolean): void {
         if (this.holder === daemon) this.release(released ? TIMING.leaderReleased : TIMING.leaderCrashed);
     }
 
-    etcdMemberChanged(): void {
-        if (this.holder !== undefined) this.lookAfter(REACTION);
+    onEtcdMemberChanged(): void {
+        if (this.holder !== undefined) this.scheduleReconcile(RECONCILE_DELAY);
     }
 
-    private release(pause: number): void {
+    private release(delay: number): void {
         this.holder = undefined;
-        this.next?.cancel();
-        this.takeOver?.cancel();
-        this.takeOver = this.cluster.world.clock.after(pause, () => this.elect());
+        this.reconcileTimer?.cancel();
+        this.electionTimer?.cancel();
+        this.electionTimer = this.cluster.world.clock.after(delay, () => this.elect());
     }
 
     private elect(): void {
         const { clock, events } = this.cluster.world;
-        this.takeOver = undefined;
+        this.electionTimer = undefined;
         const candidates = [...this.cluster.daemons].filter(
-            (daemon) => daemon.canLead && (this.yielding.get(daemon) ?? 0) <= clock.now,
+            (daemon) => daemon.canLead && (this.ineligibleUntil.get(daemon) ?? 0) <= clock.now,
         );
         this.holder = candidates[0];
         if (this.holder === undefined) {
@@ -51,27 +52,27 @@ export class K0sLeader {
             return;
         }
         events.add("leader", `k0s leader is ${this.holder.config.nodeName}`);
-        this.lookAfter(REACTION);
+        this.scheduleReconcile(RECONCILE_DELAY);
     }
 
-    private lookAfter(pause: number): void {
-        this.next?.cancel();
-        this.next = this.cluster.world.clock.after(pause, () => this.look());
+    private scheduleReconcile(delay: number): void {
+        this.reconcileTimer?.cancel();
+        this.reconcileTimer = this.cluster.world.clock.after(delay, () => this.reconcileAll());
     }
 
-    private look(): void {
+    private reconcileAll(): void {
         const { holder, cluster } = this;
-        this.lookAfter(TIMING.resync);
+        this.scheduleReconcile(TIMING.resync);
         if (this.hangs) return;
-        const own = holder?.member;
-        if (holder === undefined || own === undefined || !cluster.etcd.hasQuorum(own.id)) return;
+        const leaderMember = holder?.member;
+        if (holder === undefined || leaderMember === undefined || !cluster.etcd.hasQuorum(leaderMember.id)) return;
         for (const object of cluster.store.list(RESOURCES.etcdMembers)) {
             if (this.holder === holder) this.reconcile(object, holder);
         }
-        if (this.holder === holder) this.promoteOne();
+        if (this.holder === holder) this.promoteLearner();
     }
 
-    private promoteOne(): void {
+    private promoteLearner(): void {
         const ready = this.cluster.etcd.members.find(({ id, learner }) => learner && this.cluster.etcd.isAlive(id));
         if (ready !== undefined && ready.name !== "") this.cluster.etcd.promote(ready.id);
     }
@@ -79,58 +80,58 @@ export class K0sLeader {
     private reconcile(object: KubeObject, holder: ControllerDaemon): void {
         if (object.status?.["memberID"] === undefined) return;
         const member = memberOf(this.cluster, object);
-        if (member === undefined) return this.joined(object, false, "No such member ID");
+        if (member === undefined) return this.setJoined(object, false, "No such member ID");
         if (object.spec?.["leave"] !== true) return;
-        if (object.status["peerAddress"] === holder.config.peerAddress) return this.yieldOwn(object, holder);
+        if (object.status["peerAddress"] === holder.config.peerAddress) return this.stepDown(object, holder);
         if (this.mayRemove(object)) this.remove(object, member.id);
     }
 
-    /** Its own leave is another controller's business. */
-    private yieldOwn(object: KubeObject, holder: ControllerDaemon): void {
+    /** The leader cannot process its own leave, so it gives up leadership to another controller. */
+    private stepDown(object: KubeObject, holder: ControllerDaemon): void {
         if (this.cluster.validLeases.length < 2) {
-            this.message(
+            this.setMessage(
                 object,
                 "The only active controller cannot leave the etcd cluster; either bring another controller online or clear spec.leave",
             );
             return;
         }
-        this.message(object, "Waiting for another controller to take over");
-        this.yielding.set(holder, this.cluster.world.clock.now + TIMING.yieldLeadership);
+        this.setMessage(object, "Waiting for another controller to take over");
+        this.ineligibleUntil.set(holder, this.cluster.world.clock.now + TIMING.yieldLeadership);
         this.release(TIMING.leaderReleased);
     }
 
-    /** First the target is asked to leave by itself; only where it is long dead the leader removes it. */
+    /** The leader first asks the member to leave by itself. The leader removes the member only after a long time offline. */
     private mayRemove(object: KubeObject): boolean {
         const labels = object.metadata.labels ?? {};
-        const asked = labels[LABELS.shutdownOnLeave];
-        if (asked === undefined) return true;
+        const shutdownTarget = labels[LABELS.shutdownOnLeave];
+        if (shutdownTarget === undefined) return true;
         const lease = this.cluster.lease(labels[LABELS.lease] ?? `k0s-ctrl-${object.metadata.name}`);
-        if (lease === undefined) return this.message(object, "No k0s controller lease found");
-        if (this.cluster.isValid(lease)) {
-            if (lease.holder.invocationId !== asked) return this.message(object, "Unexpected lease holder");
-            if (labels[LABELS.shutdown] === asked) {
-                return this.message(object, "Member is still active; waiting for it to shutdown");
+        if (lease === undefined) return this.setMessage(object, "No k0s controller lease found");
+        if (this.cluster.isLeaseValid(lease)) {
+            if (lease.holder.invocationId !== shutdownTarget) return this.setMessage(object, "Unexpected lease holder");
+            if (labels[LABELS.shutdown] === shutdownTarget) {
+                return this.setMessage(object, "Member is still active; waiting for it to shutdown");
             }
             this.cluster.store.update(RESOURCES.etcdMembers, object.metadata.name, ({ metadata }) => {
-                metadata.labels = { ...metadata.labels, [LABELS.shutdown]: asked };
+                metadata.labels = { ...metadata.labels, [LABELS.shutdown]: shutdownTarget };
             });
             return false;
         }
         if (this.cluster.world.clock.now - this.cluster.renewedAt(lease) >= TIMING.deadMember) return true;
-        return this.message(object, "Member is offline; waiting for it to leave");
+        return this.setMessage(object, "Member is offline; waiting for it to leave");
     }
 
     private remove(object: KubeObject, id: bigint): void {
         try {
             this.cluster.etcd.remove(id);
-            this.joined(object, false, "Member removed from cluster");
+            this.setJoined(object, false, "Member removed from cluster");
         } catch (error) {
             if (!(error instanceof EtcdError)) throw error;
-            this.message(object, `Failed to delete member from cluster: ${error.message}`);
+            this.setMessage(object, `Failed to delete member from cluster: ${error.message}`);
         }
     }
 
-    private joined({ metadata }: KubeObject, joined: boolean, message: string): void {
+    private setJoined({ metadata }: KubeObject, joined: boolean, message: string): void {
         const object = this.cluster.store.get(RESOURCES.etcdMembers, metadata.name);
         const [condition] = (object?.status?.["conditions"] ?? []) as Record<string, string>[];
         if (condition?.["status"] === (joined ? "True" : "False")) return;
@@ -140,7 +141,8 @@ export class K0sLeader {
         });
     }
 
-    private message({ metadata, status }: KubeObject, message: string): false {
+    /** Always returns false, so that `mayRemove` can report a reason and decline in one statement. */
+    private setMessage({ metadata, status }: KubeObject, message: string): false {
         if (status?.["message"] !== message) {
             this.cluster.store.update(RESOURCES.etcdMembers, metadata.name, (changed) => {
                 changed.status = { ...changed.status, message };

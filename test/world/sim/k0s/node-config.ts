@@ -1,3 +1,4 @@
+/** Derives the configuration of a simulated k0s process from its arguments and its k0s.yaml. */
 import { isIP } from "node:net";
 import { parseAllDocuments, stringify } from "yaml";
 import { httpsUrl } from "../model/address";
@@ -5,7 +6,7 @@ import type { SimHost } from "../model/host";
 import type { Unit } from "../model/units";
 import { versionOfProgram } from "../model/k0s-program";
 
-/** Anything may be null in it. */
+/** The parsed k0s.yaml. Any section may be null. */
 export interface RawConfig {
     readonly spec?: {
         readonly api?: {
@@ -37,7 +38,7 @@ export interface CplbConfig {
     };
 }
 
-/** What a k0s daemon takes from its arguments and its k0s.yaml. */
+/** The effective settings of a k0s process. */
 export interface NodeConfig {
     readonly version: string;
     readonly dataDir: string;
@@ -45,11 +46,11 @@ export interface NodeConfig {
     readonly configPath: string;
     readonly apiAddress: string;
     readonly apiPort: number;
-    /** Of the API that controllers join through. */
+    /** The port of the join API for controllers. */
     readonly joinPort: number;
-    /** The one address that its API servers listen on; undefined: on all (api.go, 1.36.3). */
+    /** The only address that the API servers listen on, or undefined for all addresses (api.go in k0s 1.36.3). */
     readonly boundTo: string | undefined;
-    /** What k0s itself asks, and admin.conf names. */
+    /** The API URL that k0s itself uses and writes to admin.conf. */
     readonly localApi: string;
     readonly externalAddress: string | undefined;
     readonly peerAddress: string;
@@ -62,7 +63,7 @@ export interface NodeConfig {
     readonly taints: readonly string[];
     readonly ignorePreflight: boolean;
     readonly raw: RawConfig;
-    /** With which it was started. */
+    /** The command line that the process was started with. */
     readonly args: readonly string[];
 }
 
@@ -93,15 +94,15 @@ export function nodeConfigOf(unit: Unit): NodeConfig {
         tokenFile: value("token-file"),
         enableWorker: isSet("enable-worker") || args[1] === "worker",
         noTaints: isSet("no-taints"),
-        labels: Object.fromEntries(list(value("labels")).map((pair) => pair.split("=") as [string, string])),
-        taints: list(value("taints")),
+        labels: Object.fromEntries(splitList(value("labels")).map((pair) => pair.split("=") as [string, string])),
+        taints: splitList(value("taints")),
         ignorePreflight: isSet("ignore-pre-flight-checks"),
         raw,
         args,
     };
 }
 
-/** `/run/k0s/k0s.yaml`, as it lies there while k0s runs. */
+/** Returns the content of `/run/k0s/k0s.yaml`, which exists while k0s runs. */
 export function runtimeConfig(config: NodeConfig, invocationId: string): string {
     const { apiAddress, apiPort, externalAddress, peerAddress, dataDir, configPath } = config;
     return stringify({
@@ -141,7 +142,10 @@ function storageOf({ spec }: RawConfig, peerAddress: string): object {
     return type === "etcd" ? { type, etcd: { ...etcd, peerAddress } } : { type, ...others };
 }
 
-/** Host and port that its tokens name (k0s 1.36.3, api.go): an external address may bring its port, for both kinds of nodes. */
+/**
+ * Returns the host and port that join tokens contain. A port in the external address applies to both roles (api.go in
+ * k0s 1.36.3).
+ */
 export function tokenServer(
     { externalAddress, apiAddress, apiPort, joinPort }: NodeConfig,
     role: "controller" | "worker",
@@ -159,7 +163,7 @@ function boundTo({ spec }: RawConfig, apiAddress: string): string | undefined {
     return bound === "0.0.0.0" || bound === "::" ? undefined : bound;
 }
 
-/** Its first document, as YAML 1.1. Throws Error on what is not YAML. */
+/** Parses the file's first document as YAML 1.1. Throws if the YAML is invalid. */
 export function readConfig(host: SimHost, path: string): RawConfig {
     const documents = parseAllDocuments(host.files.text(path) ?? "", { version: "1.1" });
     const [first] = Array.isArray(documents) ? documents : [];
@@ -167,12 +171,12 @@ export function readConfig(host: SimHost, path: string): RawConfig {
     return (first?.toJS() as RawConfig | null | undefined) ?? {};
 }
 
-/** What k0s says of a configuration that it does not start with (k0s 1.36.3: network.go, cplb.go, cplb_linux.go); undefined: it does. */
+/** Returns the error with which k0s rejects the configuration, if any (network.go, cplb.go and cplb_linux.go in k0s 1.36.3). */
 export function configProblem(host: SimHost, { raw: { spec }, args }: NodeConfig): string | undefined {
     const podCidr = spec?.network?.podCIDR ?? "";
     if (podCidr.includes(":") && !args.some((arg) => /^--feature-gates=(.*,)?IPv6SingleStack=true(,|$)/.test(arg))) {
-        const why = "feature gate IPv6SingleStack must be explicitly enabled to use IPv6 single stack";
-        return `spec: network: podCIDR: Invalid value: "${podCidr}": ${why}`;
+        const reason = "feature gate IPv6SingleStack must be explicitly enabled to use IPv6 single stack";
+        return `spec: network: podCIDR: Invalid value: "${podCidr}": ${reason}`;
     }
     const { enabled, keepalived } = spec?.network?.controlPlaneLoadBalancing ?? {};
     if (enabled !== true) return undefined;
@@ -186,6 +190,6 @@ export function configProblem(host: SimHost, { raw: { spec }, args }: NodeConfig
     return missing === undefined ? undefined : `failed to parse keepalived template: open ${missing}: no such file`;
 }
 
-function list(text: string | undefined): string[] {
+function splitList(text: string | undefined): string[] {
     return (text ?? "").split(",").filter((part) => part !== "");
 }

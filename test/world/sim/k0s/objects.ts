@@ -1,16 +1,17 @@
+/** Builders for the Node, ControlNode and EtcdMember fields that k0s 1.36.3 and its kubelet write. */
 import type { SimHost } from "../model/host";
 import type { KubeObject, ObjectMeta } from "../model/store";
 
 type NewObject = Partial<KubeObject> & { metadata: ObjectMeta };
 
-/** Objects with the fields that k0s 1.36.3 and its kubelet give them (`objects-3-controllers-1-worker.json`). */
+/** The labels that k0s sets on EtcdMember objects (fixture `objects-3-controllers-1-worker.json`). */
 export const LABELS = {
     lease: "k0s.k0sproject.io/controller-lease",
     shutdownOnLeave: "k0s.k0sproject.io/shutdown-on-leave",
     shutdown: "k0s.k0sproject.io/shutdown",
 } as const;
 
-export interface NodeTraits {
+export interface NodeSettings {
     readonly name: string;
     readonly address: string;
     readonly kubeletVersion: string;
@@ -20,7 +21,7 @@ export interface NodeTraits {
     readonly taints: readonly string[];
 }
 
-export function newNode(host: SimHost, traits: NodeTraits, podCIDR: string): NewObject {
+export function newNode(host: SimHost, traits: NodeSettings, podCIDR: string): NewObject {
     const taints = [
         ...(traits.taint ? [{ effect: "NoSchedule", key: "node-role.kubernetes.io/control-plane" }] : []),
         ...traits.taints.map(parseTaint),
@@ -45,13 +46,13 @@ export function newNode(host: SimHost, traits: NodeTraits, podCIDR: string): New
     };
 }
 
-/** What the kubelet writes at each start; labels and taints it gives a fresh Node only. */
-export function nodeStatus(host: SimHost, { address, name, kubeletVersion }: NodeTraits): Record<string, unknown> {
+/** Returns the status that the kubelet writes at each start. The kubelet sets labels and taints only on a new Node. */
+export function nodeStatus(host: SimHost, { address, name, kubeletVersion }: NodeSettings): Record<string, unknown> {
     const { arch = "amd64", cpus = 2, memoryMiB = 8192 } = host.options;
     const amount = { cpu: String(cpus), memory: `${memoryMiB * 1024}Ki`, pods: "110" };
     return {
         addresses: [
-            ...address.split(",").map((one) => ({ address: one, type: "InternalIP" })),
+            ...address.split(",").map((ip) => ({ address: ip, type: "InternalIP" })),
             { address: name, type: "Hostname" },
         ],
         capacity: amount,
@@ -104,7 +105,7 @@ export function joinedCondition(joined: boolean, message: string, now: string): 
     return { type: "Joined", status: joined ? "True" : "False", message, lastTransitionTime: now };
 }
 
-/** `key=value:Effect` or `key:Effect`. */
+/** Parses `key=value:Effect` or `key:Effect`. */
 function parseTaint(text: string): Record<string, string> {
     const [keyAndValue = "", effect = "NoSchedule"] = text.split(":");
     const [key = "", value] = keyAndValue.split("=");

@@ -1,15 +1,17 @@
+/** Writes and reads the certificates and etcd data in a simulated controller's data directory. */
 import type { SimHost } from "../model/host";
 import { etcdLog } from "./etcd-log";
 import { type ClusterPki, kubeconfig } from "../model/pki";
 
-/** What the simulated k0s never reads but a real one has; nobody can use it. */
-const NOT_A_KEY = "-----BEGIN PRIVATE KEY-----\nc2ltdWxhdGVk\n-----END PRIVATE KEY-----\n";
+/** A placeholder for keys that a real controller has but the simulation never reads. */
+const PLACEHOLDER_KEY = "-----BEGIN PRIVATE KEY-----\nc2ltdWxhdGVk\n-----END PRIVATE KEY-----\n";
 
-/** The cluster's CA and what k0s makes with it before it joins etcd (`rejoin-wiped-host.txt`). */
+/** Writes the cluster's CA and the certificates that k0s issues before it joins etcd (recording `rejoin-wiped-host.txt`). */
 export function writeKubernetesPki(host: SimHost, dataDir: string, pki: ClusterPki, localApi: string): void {
     const write = (name: string, content: string): void => host.files.write(`${dataDir}/pki/${name}`, content, 0o640);
     write("ca.crt", pki.ca);
-    for (const name of ["ca.key", "sa.key", "front-proxy-ca.key", "server.key", "k0s-api.key"]) write(name, NOT_A_KEY);
+    for (const name of ["ca.key", "sa.key", "front-proxy-ca.key", "server.key", "k0s-api.key"])
+        write(name, PLACEHOLDER_KEY);
     write("admin.crt", pki.admin.cert);
     write("admin.key", pki.admin.key);
     write("admin.conf", kubeconfig(localApi, pki.ca, pki.admin));
@@ -19,7 +21,7 @@ export function writeKubernetesPki(host: SimHost, dataDir: string, pki: ClusterP
 export function writeEtcdPki(host: SimHost, dataDir: string, pki: ClusterPki): void {
     const write = (name: string, content: string): void => host.files.write(`${dataDir}/pki/${name}`, content, 0o640);
     write("etcd/ca.crt", pki.etcdCa);
-    write("etcd/ca.key", NOT_A_KEY);
+    write("etcd/ca.key", PLACEHOLDER_KEY);
     write("etcd/server.crt", pki.etcdServer.cert);
     write("etcd/server.key", pki.etcdServer.key);
     write("etcd/peer.crt", pki.etcdServer.cert);
@@ -28,10 +30,10 @@ export function writeEtcdPki(host: SimHost, dataDir: string, pki: ClusterPki): v
     write("apiserver-etcd-client.key", pki.etcdClient.key);
 }
 
-/** What etcd keeps on disk of whom it is. */
+/** The identity that etcd stores on disk. */
 export interface EtcdData {
     readonly clusterId: string;
-    /** Hexadecimal. */
+    /** The member ID in hexadecimal. */
     readonly memberId: string;
 }
 
@@ -43,13 +45,13 @@ export function etcdLogPath(dataDir: string): string {
     return `${dataDir}/etcd/member/wal/0000000000000000-0000000000000000.wal`;
 }
 
-/** `etcdId`: etcd's own cluster id. */
+/** Writes the database and the log. `etcdId` is etcd's own cluster ID, whereas `data.clusterId` is the Kubernetes cluster's. */
 export function writeEtcdData(host: SimHost, dataDir: string, data: EtcdData, etcdId: bigint): void {
     host.files.write(databasePath(dataDir), JSON.stringify(data), 0o600);
     host.files.write(etcdLogPath(dataDir), etcdLog(BigInt(`0x${data.memberId}`), etcdId), 0o600);
 }
 
-/** What is there before etcd has been told whom it joins. */
+/** Writes the empty database that exists before a joining etcd has reached a peer. */
 export function writeEmptyDatabase(host: SimHost, dataDir: string): void {
     host.files.write(databasePath(dataDir), "", 0o600);
 }
@@ -58,7 +60,7 @@ export function hasEmptyDatabase({ files }: SimHost, dataDir: string): boolean {
     return files.text(databasePath(dataDir)) !== undefined && files.text(etcdLogPath(dataDir)) === undefined;
 }
 
-/** undefined: there is no database. */
+/** Returns undefined if the host has no etcd database. */
 export function readEtcdData(host: SimHost, dataDir: string): EtcdData | undefined {
     const text = host.files.text(databasePath(dataDir));
     if (text === undefined) return undefined;

@@ -1,14 +1,18 @@
-/** Pod CIDRs, and kube-router's state on a host. */
+/** Simulates pod CIDR allocation, kube-router's state on a host, and the creation of pod sandboxes. */
 import type { SimHost } from "../model/host";
 import { type KubeObject, RESOURCES } from "../model/store";
 import type { SimCluster } from "./cluster";
+import { podSyncErrorLine } from "./system-pods";
 
 export const ROUTER_CONFIG = "/etc/cni/net.d/10-kuberouter.conflist";
 const NAMESPACE = "kube-system";
 
 const allocated = new WeakMap<SimCluster, number>();
 
-/** Like the controller manager, continues after the last allocation, so a deleted Node's range is not reused soon. */
+/**
+ * Allocates the next range after the last allocation, as the controller manager does, so a deleted Node's range is not
+ * reused soon.
+ */
 export function nextPodCidr(cluster: SimCluster): string {
     const used = cluster.store.list(RESOURCES.nodes).map(({ spec }) => spec?.["podCIDR"]);
     for (let index = allocated.get(cluster) ?? 0; ; index += 1) {
@@ -19,7 +23,7 @@ export function nextPodCidr(cluster: SimCluster): string {
     }
 }
 
-/** kube-router adds the Node's CIDR to those that it finds. The first pod gives the bridge its address. */
+/** kube-router adds the Node's CIDR to the ranges in the existing CNI file. The first pod gives the bridge its address. */
 export function startRouter({ store }: SimCluster, host: SimHost, nodeName: string): void {
     const cidr = String(store.get(RESOURCES.nodes, nodeName)?.spec?.["podCIDR"]);
     const ranges = [...new Set([...rangesOn(host), cidr])].map((subnet) => [{ subnet }]);
@@ -32,7 +36,7 @@ export function rangesOn({ files }: SimHost): string[] {
     return [...(files.text(ROUTER_CONFIG) ?? "").matchAll(/"subnet":"([^"]+)"/g)].map(([, cidr = ""]) => cidr);
 }
 
-/** As the bridge plugin: returns why the pod gets no address. */
+/** Simulates the bridge CNI plugin. Returns the error if the pod gets no address. */
 function addPod(host: SimHost): string | undefined {
     if (host.cniError !== undefined) return host.cniError;
     for (const gateway of rangesOn(host).map((cidr) => cidr.replace(".0/", ".1/"))) {
@@ -71,8 +75,10 @@ function startSandbox(cluster: SimCluster, pod: KubeObject): void {
 }
 
 function sandboxErrorLine(pod: string, cause: string, time: string): string {
-    const quoted = JSON.stringify;
-    const error = `failed to "CreatePodSandbox" for "${pod}" with CreatePodSandboxError: ${quoted(`failed to setup network for sandbox: ${cause}`)}`;
-    const klog = `E0101 00:00:00.000000     412 pod_workers.go:1324] "Error syncing pod, skipping" err=${quoted(error)} pod="${NAMESPACE}/${pod}"`;
-    return `time="${time}" level=info msg=${quoted(klog)} component=kubelet stream=stderr`;
+    const message = JSON.stringify(`failed to setup network for sandbox: ${cause}`);
+    return podSyncErrorLine(
+        pod,
+        `failed to "CreatePodSandbox" for "${pod}" with CreatePodSandboxError: ${message}`,
+        time,
+    );
 }

@@ -1,9 +1,9 @@
-/** The etcd of k0s's releases (`embedded-bins/Makefile.variables`). */
+/** The etcd version that each k0s release embeds (from k0s's `embedded-bins/Makefile.variables`). */
 import { objectOrEmpty } from "../../../../provider/model/raw-object";
 import { isOlder } from "../../../../provider/model/k0s-version";
 import type { NodeConfig } from "./node-config";
 
-/** Each entry holds from its release on. Releases in between are left out if no rule tells them apart. */
+/** Each entry applies from its k0s release onwards. Releases that no version rule distinguishes are omitted. */
 const ETCD = [
     ["v1.32.2+k0s.0", "3.5.18"],
     ["v1.33.1+k0s.0", "3.5.21"],
@@ -14,13 +14,13 @@ const ETCD = [
     ["v1.37.0+k0s.0", "3.7.1"],
 ] as const;
 
-export function etcdOf(k0sVersion: string): string {
+export function embeddedEtcdVersion(k0sVersion: string): string {
     return ETCD.findLast(([first]) => !isOlder(k0sVersion, first))?.[1] ?? "3.5.17";
 }
 
-/** An entry of `extraArgs` that this release's etcd exits on. */
+/** Returns the first flag in `extraArgs` that makes this release's etcd exit, if any. */
 export function unknownEtcdFlag({ version, raw }: NodeConfig): string | undefined {
-    const etcd = etcdOf(version);
+    const etcd = embeddedEtcdVersion(version);
     return Object.keys(objectOrEmpty(objectOrEmpty(raw.spec?.storage?.etcd)["extraArgs"])).find(
         (name) =>
             (name === "enable-v2" && !isOlder(etcd, "3.6.0")) ||

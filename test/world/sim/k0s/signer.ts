@@ -1,3 +1,4 @@
+/** Simulates the certificate signer of kube-controller-manager. */
 import { type KubeObject, RESOURCES } from "../model/store";
 import type { SimCluster } from "./cluster";
 
@@ -6,7 +7,7 @@ interface Status {
     readonly certificate?: string;
 }
 
-/** kube-controller-manager: signs a request for a client certificate once it is approved, a moment later. */
+/** Signs an approved request for a client certificate asynchronously. */
 export function signApproved({ pki, store, world }: SimCluster, { metadata, spec = {}, status }: KubeObject): void {
     const { conditions = [], certificate } = (status ?? {}) as Status;
     if (certificate !== undefined || !conditions.some(({ type }) => type === "Approved")) return;

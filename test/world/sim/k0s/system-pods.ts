@@ -1,10 +1,11 @@
+/** Simulates the DaemonSets that k0s deploys, and their pods. */
 import type { SimHost } from "../model/host";
 import { type KubeObject, RESOURCES } from "../model/store";
 import type { SimCluster } from "./cluster";
 
 const NAMESPACE = "kube-system";
 
-/** Simulated clusters have none of k0s's DaemonSets unless a test adds them. Each kubelet starts their pods when it registers. */
+/** Adds a DaemonSet; a simulated cluster has none by default. Each kubelet starts the DaemonSet's pod when it registers. */
 export function addDaemonSet({ store }: SimCluster, name: string, namespace = NAMESPACE): void {
     const labels = namespace !== NAMESPACE ? {} : { "k0s.k0sproject.io/stack": name.replace("-", "") };
     const spec = { template: { spec: { tolerations: [{ operator: "Exists" }] } } };
@@ -45,10 +46,14 @@ function neverPull(component: string): string {
     return `Container image "quay.io/k0sproject/${component}:v1" is not present with pull policy of Never`;
 }
 
-/** What k0s logs each time its kubelet fails to start the pod. */
+/** Returns the line that k0s logs each time its kubelet cannot start a pod because the image is missing. */
 export function missingImageLine(component: string, nodeName: string, time: string): string {
-    const quoted = JSON.stringify;
-    const error = `failed to "StartContainer" for "${component}" with ErrImageNeverPull: ${quoted(neverPull(component))}`;
-    const klog = `E0101 00:00:00.000000     412 pod_workers.go:1324] "Error syncing pod, skipping" err=${quoted(error)} pod="${NAMESPACE}/${component}-${nodeName}"`;
-    return `time="${time}" level=info msg=${quoted(klog)} component=kubelet stream=stderr`;
+    const error = `failed to "StartContainer" for "${component}" with ErrImageNeverPull: ${JSON.stringify(neverPull(component))}`;
+    return podSyncErrorLine(`${component}-${nodeName}`, error, time);
+}
+
+/** Formats the kubelet's "Error syncing pod" message as k0s logs it. */
+export function podSyncErrorLine(pod: string, error: string, time: string): string {
+    const klog = `E0101 00:00:00.000000     412 pod_workers.go:1324] "Error syncing pod, skipping" err=${JSON.stringify(error)} pod="${NAMESPACE}/${pod}"`;
+    return `time="${time}" level=info msg=${JSON.stringify(klog)} component=kubelet stream=stderr`;
 }

@@ -1,3 +1,4 @@
+/** Encodes and decodes k0s join tokens. */
 import { gunzipSync, gzipSync } from "node:zlib";
 import { parse, stringify } from "yaml";
 import { httpsUrl, serverOf } from "../model/address";
@@ -7,7 +8,7 @@ export type TokenRole = "controller" | "worker";
 
 export interface JoinToken {
     readonly role: TokenRole;
-    /** Host and port of the server it names. */
+    /** The host and port of the server to join through. */
     readonly host: string;
     readonly port: number;
     readonly ca: string;
@@ -17,7 +18,7 @@ export interface JoinToken {
 
 const USERS = { controller: "controller-bootstrap", worker: "kubelet-bootstrap" } as const;
 
-/** As `k0s token create` prints it: base64 of a gzipped kubeconfig (observed.md 8). */
+/** Encodes a token as `k0s token create` prints it: a gzipped kubeconfig in base64 (observed.md 8). */
 export function encodeToken({ role, host, port, ca, id, secret }: JoinToken): string {
     const text = stringify(
         {
@@ -43,7 +44,7 @@ interface TokenConfig {
     readonly users: readonly { readonly name: string; readonly user: { readonly token: string } }[];
 }
 
-/** undefined: blank, a comment, or something else that is no token. */
+/** Returns undefined if the text is not a token, for example if it is blank or a comment. */
 export function decodeToken(text: string | undefined): JoinToken | undefined {
     try {
         const config = parse(gunzipSync(Buffer.from((text ?? "").trim(), "base64")).toString()) as TokenConfig;

@@ -1,3 +1,4 @@
+/** A simulated `k0s worker` process. */
 import type { Duplex } from "node:stream";
 import { parse } from "yaml";
 import { httpsUrl, serverOf } from "../model/address";
@@ -10,38 +11,38 @@ import { tokenServer } from "./node-config";
 import { missingImageLine } from "./system-pods";
 import { decodeToken } from "./token";
 
-const RETRY = 5;
-const POD_RETRY = 12;
-/** The kubelet's own where the cluster has node-local load balancing; kubelet.conf stays as it is (k0s 1.36.3, nllb). */
+const RETRY_SECONDS = 5;
+const POD_RETRY_SECONDS = 12;
+/** The kubelet's kubeconfig with node-local load balancing. k0s 1.36.3 leaves kubelet.conf unchanged in that case. */
 export const NLLB_KUBECONFIG = "/run/k0s/nllb/kubeconfig.yaml";
-const NODE_LOCAL = "https://127.0.0.1:7443";
+const NODE_LOCAL_URL = "https://127.0.0.1:7443";
 
 interface Kubeconfig {
     readonly clusters?: readonly { readonly cluster?: Readonly<Record<string, string>> }[];
 }
 
-/** `k0s worker`: bootstrap with the token, or start with the kubeconfig it has. */
+/** The worker bootstraps with a join token, or starts with its existing kubelet.conf. */
 export class WorkerDaemon extends K0sDaemon {
     private kubelet: Kubelet | undefined;
 
     listener(port: number): ((stream: Duplex) => void) | undefined {
-        return port === 10250 && this.kubelet?.running === true ? (stream) => this.ignore(stream) : undefined;
+        return port === 10250 && this.kubelet?.running === true ? (stream) => this.discardInput(stream) : undefined;
     }
 
-    /** At once as it is long after it joined: for setting the scene. */
-    settle(cluster: SimCluster): SimCluster {
+    /** Starts the worker instantly as an established node of the cluster. Used for test setup. */
+    startEstablished(cluster: SimCluster): SimCluster {
         const [controller] = cluster.daemons;
         if (controller === undefined) throw new Error("a worker needs a controller");
         const { host, port } = tokenServer(controller.config, "worker");
         this.writeFiles(cluster, httpsUrl(host, port));
-        this.newKubelet(cluster).settle();
+        this.newKubelet(cluster).startEstablished();
         this.watchBalancer(httpsUrl(host, port));
         this.statusAnswers = true;
         return cluster;
     }
 
     protected run(): void {
-        this.later(this.world.random.within(TIMING.workerRegisters), () => this.bootstrap());
+        this.schedule(this.randomDelay(TIMING.workerRegisters), () => this.bootstrap());
     }
 
     protected stopped(): void {
@@ -50,21 +51,23 @@ export class WorkerDaemon extends K0sDaemon {
     }
 
     private bootstrap(): void {
-        const known = this.host.files.text(`${this.config.dataDir}/kubelet.conf`);
+        const kubeletConf = this.host.files.text(`${this.config.dataDir}/kubelet.conf`);
         const token = decodeToken(this.tokenText());
-        if (known === undefined && token === undefined) {
+        if (kubeletConf === undefined && token === undefined) {
             return this.crashSoon(
                 "Error: neither regular nor bootstrap kubeconfig files exist and no join token given; dunno how to make kubelet authenticate to API server",
             );
         }
-        const server = known === undefined ? httpsUrl(token?.host ?? "", token?.port ?? 0) : serverIn(known);
-        const cluster = this.clusterAt(server) ?? (known === undefined ? undefined : this.cachedCluster(known));
-        const accepted = known !== undefined || (token !== undefined && cluster?.accepts(token) === true);
+        const server =
+            kubeletConf === undefined ? httpsUrl(token?.host ?? "", token?.port ?? 0) : serverIn(kubeletConf);
+        const cluster =
+            this.clusterAt(server) ?? (kubeletConf === undefined ? undefined : this.cachedCluster(kubeletConf));
+        const accepted = kubeletConf !== undefined || (token !== undefined && cluster?.acceptsToken(token) === true);
         if (cluster === undefined || !accepted) {
             this.unit.log(`failed to reach the API server ${server}`);
-            return this.later(RETRY, () => this.bootstrap());
+            return this.schedule(RETRY_SECONDS, () => this.bootstrap());
         }
-        if (known !== undefined && caIn(known) !== cluster.pki.ca) {
+        if (kubeletConf !== undefined && caIn(kubeletConf) !== cluster.pki.ca) {
             return this.crashSoon(
                 "Error: the k0s worker node credentials are invalid, the node needs to be rejoined into the cluster with a fresh bootstrap token",
             );
@@ -72,7 +75,7 @@ export class WorkerDaemon extends K0sDaemon {
         this.writeFiles(cluster, server);
         this.startKubelet(cluster);
         this.watchBalancer(server);
-        this.later(TIMING.workerReady + TIMING.workerStatus, () => (this.statusAnswers = true));
+        this.schedule(TIMING.workerReady + TIMING.workerStatus, () => (this.statusAnswers = true));
     }
 
     /** A kubelet that reaches no API server through a network load balancer stops renewing its Lease. */
@@ -84,15 +87,15 @@ export class WorkerDaemon extends K0sDaemon {
             ?.targets.map(() => network.route(this.host, host, port).verdict);
         if (attempts?.includes("open") === false) this.kubelet?.stop();
         else if (attempts !== undefined && this.kubelet?.running === false) this.kubelet.start(TIMING.workerReady);
-        if (attempts !== undefined) this.later(TIMING.kubeletRenews, () => this.watchBalancer(server));
+        if (attempts !== undefined) this.schedule(TIMING.kubeletRenews, () => this.watchBalancer(server));
     }
 
-    /** Without its balancer the kubelet cannot reach the API, so only the log tells why. */
+    /** Without the node-local balancer's image, the kubelet cannot reach the API, and only the log shows the cause. */
     private startKubelet(cluster: SimCluster): void {
-        if (!hasNodeLocal(cluster) || !this.host.missingImages.has("nllb"))
+        if (!hasNodeLocalBalancing(cluster) || !this.host.missingImages.has("nllb"))
             return this.newKubelet(cluster).start(TIMING.workerReady);
         this.unit.log(missingImageLine("nllb", this.config.nodeName, cluster.now()));
-        this.later(POD_RETRY, () => this.startKubelet(cluster));
+        this.schedule(POD_RETRY_SECONDS, () => this.startKubelet(cluster));
     }
 
     private writeFiles(cluster: SimCluster, server: string): void {
@@ -101,8 +104,8 @@ export class WorkerDaemon extends K0sDaemon {
         files.write(`${dataDir}/kubelet.conf`, kubeconfig(server, cluster.pki.ca, cluster.pki.kubelet), 0o600);
         files.write(`${dataDir}/worker-profile.yaml`, "{}\n");
         files.write("/run/k0s/kubelet/ca.crt", cluster.pki.ca);
-        if (hasNodeLocal(cluster)) {
-            files.write(NLLB_KUBECONFIG, kubeconfig(NODE_LOCAL, cluster.pki.ca, cluster.pki.kubelet), 0o600);
+        if (hasNodeLocalBalancing(cluster)) {
+            files.write(NLLB_KUBECONFIG, kubeconfig(NODE_LOCAL_URL, cluster.pki.ca, cluster.pki.kubelet), 0o600);
         }
         files.mkdir(kubeletRootDir);
     }
@@ -116,26 +119,25 @@ export class WorkerDaemon extends K0sDaemon {
         const { host, port } = serverOf(server);
         const route = this.world.network.route(this.host, host, port);
         if (route.verdict !== "open") return undefined;
-        return this.world.clusters.find((one) => one.daemonAt(route.host) !== undefined && one.etcd.works);
+        return this.world.clusters.find((cluster) => cluster.daemonAt(route.host) !== undefined && cluster.etcd.works);
     }
 
     /** With node-local load balancing, k0s also tries the API servers in its cached worker profile (`loadProfile` in its source). */
-    private cachedCluster(known: string): SimCluster | undefined {
-        const own = this.world.clusters.find((one) => one.pki.ca === caIn(known) && hasNodeLocal(one));
-        // The cache names the controllers of a restored cluster only once the worker has reached it.
-        if (own?.backup !== undefined && !own.kubelets.has(this.config.nodeName)) return undefined;
-        const servers = [...(own?.daemons ?? [])].map(({ config }) => tokenServer(config, "worker"));
-        return servers.map(({ host, port }) => this.clusterAt(httpsUrl(host, port))).find((one) => one === own);
-    }
-
-    private tokenText(): string | undefined {
-        const { tokenFile } = this.config;
-        return tokenFile === undefined ? undefined : this.host.files.text(tokenFile);
+    private cachedCluster(kubeletConf: string): SimCluster | undefined {
+        const cached = this.world.clusters.find(
+            (cluster) => cluster.pki.ca === caIn(kubeletConf) && hasNodeLocalBalancing(cluster),
+        );
+        // The cache lists the controllers of a restored cluster only after the worker has reached that cluster.
+        if (cached?.backup !== undefined && !cached.kubelets.has(this.config.nodeName)) return undefined;
+        const servers = [...(cached?.daemons ?? [])].map(({ config }) => tokenServer(config, "worker"));
+        return servers
+            .map(({ host, port }) => this.clusterAt(httpsUrl(host, port)))
+            .find((cluster) => cluster === cached);
     }
 }
 
-/** Part of the worker profile, which the controllers make of the cluster's configuration. */
-function hasNodeLocal({ daemons }: SimCluster): boolean {
+/** The setting reaches workers through the worker profile, which the controllers derive from the cluster configuration. */
+function hasNodeLocalBalancing({ daemons }: SimCluster): boolean {
     const [controller] = daemons;
     return controller?.config.raw.spec?.network?.nodeLocalLoadBalancing?.enabled === true;
 }

@@ -1,52 +1,50 @@
-/** A timer of the simulation. */
+/** The simulation's clock and timer queue. */
+
 export interface SimTimer {
     cancel(): void;
 }
 
-interface Event {
+interface ScheduledAction {
     readonly due: number;
-    readonly order: number;
     readonly action: () => void;
 }
 
 /**
- * Simulated time in seconds since the start. What is due runs in the order of its due times, and while it runs the clock
- * shows its due time, so that distances do not depend on how busy this machine is. Real time only sets the pace.
+ * Counts simulated seconds since the start. Timers run in the order of their due times, and the clock shows a timer's
+ * due time while that timer runs, so intervals do not depend on CPU load. Real time only sets the pace.
  */
 export class SimClock {
-    private readonly queue: Event[] = [];
+    private readonly queue: ScheduledAction[] = [];
     private readonly startedAt = performance.now();
     private readonly epoch = Date.now();
     private skipped = 0;
     private current = 0;
-    private acting = false;
+    private isRunningAction = false;
     private closed = false;
-    private order = 0;
-    private alarm: NodeJS.Timeout | undefined;
+    private realTimer: NodeJS.Timeout | undefined;
 
-    /** `speed`: simulated seconds for one real second; 0: time passes only by `advance`. */
+    /** `speed` is the number of simulated seconds per real second. At 0, only `advance` moves the clock. */
     constructor(readonly speed: number) {}
 
     get now(): number {
-        return this.acting ? this.current : this.paced;
+        return this.isRunningAction ? this.current : this.pacedTime;
     }
 
-    /** Milliseconds since 1970 of a simulated moment, as the simulated servers store it. */
+    /** Converts a simulated time to milliseconds since 1970, as the simulated servers store it. */
     wallOf(seconds: number): number {
         return this.epoch + seconds * 1000;
     }
 
-    /** How far real time is ahead of simulated time (negative: behind), in milliseconds: ages stay right when added. */
+    /** The milliseconds by which real time is ahead of simulated time. Adding this offset to a timestamp preserves its age. */
     get drift(): number {
         return Date.now() - this.wallOf(this.now);
     }
 
     after(seconds: number, action: () => void): SimTimer {
-        const event = { due: this.now + Math.max(0, seconds), order: (this.order += 1), action };
-        const later = (other: Event): boolean => other.due > event.due;
-        const at = this.queue.findIndex(later);
-        this.queue.splice(at < 0 ? this.queue.length : at, 0, event);
-        this.setAlarm();
+        const event = { due: this.now + Math.max(0, seconds), action };
+        const index = this.queue.findIndex(({ due }) => due > event.due);
+        this.queue.splice(index < 0 ? this.queue.length : index, 0, event);
+        this.scheduleRealTimer();
         return {
             cancel: () => {
                 const index = this.queue.indexOf(event);
@@ -59,14 +57,14 @@ export class SimClock {
         return new Promise((resolve) => void this.after(seconds, resolve));
     }
 
-    /** Everything that comes from outside happens at one moment, after all that is due before it. */
-    act<T>(action: () => T): T {
-        if (this.acting) return action();
-        this.runUntil(this.paced);
-        return this.at(this.now, action);
+    /** Runs all timers that are due, then runs the action with the clock stopped. External calls into the model use this method. */
+    runAtomically<T>(action: () => T): T {
+        if (this.isRunningAction) return action();
+        this.runUntil(this.pacedTime);
+        return this.runAt(this.now, action);
     }
 
-    /** Jumps ahead and runs on the way what is due. */
+    /** Moves the clock forward and runs the timers that become due. */
     advance(seconds: number): void {
         const target = this.now + seconds;
         this.skipped += seconds;
@@ -76,37 +74,37 @@ export class SimClock {
     close(): void {
         this.closed = true;
         this.queue.length = 0;
-        clearTimeout(this.alarm);
+        clearTimeout(this.realTimer);
     }
 
-    private get paced(): number {
+    private get pacedTime(): number {
         return this.skipped + ((performance.now() - this.startedAt) / 1000) * this.speed;
     }
 
     private runUntil(target: number): void {
         for (let next = this.queue[0]; next !== undefined && next.due <= target; next = this.queue[0]) {
             this.queue.shift();
-            this.at(next.due, next.action);
+            this.runAt(next.due, next.action);
         }
-        this.setAlarm();
+        this.scheduleRealTimer();
     }
 
-    private at<T>(moment: number, action: () => T): T {
-        const nested = this.acting;
-        this.acting = true;
-        this.current = moment;
+    private runAt<T>(time: number, action: () => T): T {
+        const nested = this.isRunningAction;
+        this.isRunningAction = true;
+        this.current = time;
         try {
             return action();
         } finally {
-            this.acting = nested;
+            this.isRunningAction = nested;
         }
     }
 
-    private setAlarm(): void {
-        clearTimeout(this.alarm);
+    private scheduleRealTimer(): void {
+        clearTimeout(this.realTimer);
         const next = this.queue[0];
         if (next === undefined || this.speed === 0 || this.closed) return;
-        const delay = Math.max(0, ((next.due - this.paced) / this.speed) * 1000);
-        this.alarm = setTimeout(() => this.runUntil(this.paced), Math.min(delay, 2 ** 31 - 1)).unref();
+        const delay = Math.max(0, ((next.due - this.pacedTime) / this.speed) * 1000);
+        this.realTimer = setTimeout(() => this.runUntil(this.pacedTime), Math.min(delay, 2 ** 31 - 1)).unref();
     }
 }

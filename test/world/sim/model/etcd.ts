@@ -1,3 +1,4 @@
+/** A model of etcd's membership, quorum and leader election. */
 import { TIMING } from "../timing";
 import { httpsUrl } from "./address";
 import type { SimClock, SimTimer } from "./clock";
@@ -6,23 +7,23 @@ import type { Random } from "./random";
 
 export interface EtcdMember {
     readonly id: bigint;
-    /** "" until it started for the first time. */
+    /** The name is empty until the member first starts. */
     name: string;
     readonly peerAddress: string;
     learner: boolean;
 }
 
-/** The running etcd of one host. */
+/** The running etcd process of one host. */
 export interface EtcdProcess {
-    /** Its machine runs and the process is not hung. */
+    /** True if the machine is powered on and the process is not hung. */
     readonly alive: boolean;
     reaches(other: EtcdProcess): boolean;
 }
 
-/** gRPC status codes that etcd uses. */
-export const GRPC = { deadlineExceeded: 4, notFound: 5, failedPrecondition: 9, unavailable: 14 } as const;
+/** The gRPC status codes that the simulated etcd returns. */
+export const GRPC = { unknown: 2, notFound: 5, failedPrecondition: 9, unimplemented: 12, unavailable: 14 } as const;
 
-/** An answer of etcd that is an error, as gRPC clients see it. */
+/** An error response of etcd, as gRPC clients see it. */
 export class EtcdError extends Error {
     constructor(
         readonly code: number,
@@ -32,21 +33,21 @@ export class EtcdError extends Error {
     }
 }
 
-/** Membership, quorum and leadership of one etcd cluster (etcd 3.6, strict-reconfig-check, one learner at a time). */
+/** Models etcd 3.6 with `strict-reconfig-check` and at most one learner. */
 export class EtcdCluster {
-    /** Another one after a restore. */
+    /** The cluster ID, which a restore changes. */
     id: bigint;
     term = 2;
     leaderId: bigint | undefined;
-    /** Simulated seconds that each request takes. */
+    /** The simulated duration of each request. */
     slowness = 0;
     dbSize = 3_000_000;
     alarms: { readonly memberId: bigint; readonly alarm: "NOSPACE" | "CORRUPT" }[] = [];
-    private readonly list = new Map<bigint, EtcdMember>();
+    private readonly membersById = new Map<bigint, EtcdMember>();
     private readonly processes = new Map<bigint, EtcdProcess>();
-    private lost = false;
-    private gapUntil = 0;
-    private gapAnswered = true;
+    private wasQuorumLost = false;
+    private writesBlockedUntil = 0;
+    private hasFailedWrite = true;
     private election: SimTimer | undefined;
 
     constructor(
@@ -59,7 +60,7 @@ export class EtcdCluster {
     }
 
     get members(): readonly EtcdMember[] {
-        return [...this.list.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
+        return [...this.membersById.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
     }
 
     get voters(): readonly EtcdMember[] {
@@ -67,14 +68,14 @@ export class EtcdCluster {
     }
 
     member(id: bigint): EtcdMember | undefined {
-        return this.list.get(id);
+        return this.membersById.get(id);
     }
 
     isAlive(id: bigint): boolean {
         return this.processes.get(id)?.alive === true;
     }
 
-    /** Can that member commit something: does it reach a majority of the voters, itself among them? */
+    /** Returns true if the member reaches a majority of the voters, counting itself, and can therefore commit. */
     hasQuorum(from: bigint): boolean {
         const own = this.processes.get(from);
         if (own?.alive !== true) return false;
@@ -86,21 +87,21 @@ export class EtcdCluster {
         return reached.length >= majority(this.voters.length);
     }
 
-    /** Some member has a quorum. */
+    /** True if at least one member has a quorum. */
     get works(): boolean {
         return this.members.some(({ id }) => this.hasQuorum(id));
     }
 
-    /** Resolves when something asked of `from` is committed; fails as etcd does after its time-out. */
+    /** Resolves when a request to the member `from` is committed. Without a quorum, rejects after etcd's request timeout. */
     async committed(from: bigint): Promise<void> {
         if (this.slowness > 0) await this.clock.wait(this.slowness);
-        if (this.clock.now < this.gapUntil) return this.acrossGap(from);
+        if (this.clock.now < this.writesBlockedUntil) return this.waitForNewLeader(from);
         if (this.hasQuorum(from) && this.leaderId !== undefined) return;
         await this.clock.wait(TIMING.etcdRequest);
         if (!this.hasQuorum(from)) throw new EtcdError(GRPC.unavailable, "request timed out");
     }
 
-    /** The first member of a new cluster. */
+    /** Creates the first member of a new cluster. */
     bootstrap(name: string, peerAddress: string): EtcdMember {
         const member = this.insert({ id: this.random.id(), name, peerAddress, learner: false });
         this.leaderId = member.id;
@@ -117,119 +118,122 @@ export class EtcdCluster {
         return this.insert({ id: this.random.id(), name: "", peerAddress, learner });
     }
 
-    /** A settled member, without the steps on the way. */
+    /** Adds a member directly, without etcd's checks. */
     insert(member: EtcdMember): EtcdMember {
-        this.list.set(member.id, member);
-        this.changed(member);
+        this.membersById.set(member.id, member);
+        this.onMemberChanged(member);
         return member;
     }
 
     start(id: bigint, name: string, process: EtcdProcess): void {
-        const member = this.list.get(id);
+        const member = this.membersById.get(id);
         if (member === undefined) throw new Error(`member ${id} was removed`);
         this.processes.set(id, process);
         if (member.name !== name) {
             member.name = name;
-            this.changed(member);
+            this.onMemberChanged(member);
         }
         this.checkLeader();
     }
 
-    /** From a backup, while nothing runs: another cluster, of members with the same names and other IDs. */
+    /**
+     * Simulates a restore from a backup while all members are stopped. The cluster and its members get new IDs, but
+     * keep their names.
+     */
     restore(): void {
         const before = this.members;
-        this.list.clear();
+        this.membersById.clear();
         this.processes.clear();
         this.id = this.random.id();
         for (const member of before) this.insert({ ...member, id: this.random.id() });
     }
 
-    /** The process ended, or cannot be reached any more. */
+    /** Records that the member's process has exited or become unreachable. */
     stop(id: bigint): void {
         this.processes.delete(id);
         this.checkLeader();
     }
 
     promote(id: bigint): void {
-        const member = this.list.get(id);
+        const member = this.membersById.get(id);
         if (member === undefined) throw new EtcdError(GRPC.notFound, "member not found");
         member.learner = false;
-        this.changed(member);
+        this.onMemberChanged(member);
     }
 
-    /** Checks as etcd does (observed.md 6). Whether it can be committed is `committed`'s business. */
+    /** Removes a member after etcd's safety checks (observed.md 6). Callers check the quorum with `waitForCommit`. */
     remove(id: bigint): void {
-        const member = this.list.get(id);
+        const member = this.membersById.get(id);
         if (member === undefined) throw new EtcdError(GRPC.notFound, "member not found");
         if (!member.learner) this.checkRemoval(member);
-        this.list.delete(id);
+        this.membersById.delete(id);
         this.processes.delete(id);
         this.events.add("etcd", `${id.toString(16)} removed`);
         this.checkLeader();
         this.onMembersChanged();
     }
 
-    moveLeader(asked: bigint, to: bigint): void {
-        if (asked !== this.leaderId) throw new EtcdError(GRPC.failedPrecondition, "not leader");
-        const target = this.list.get(to);
+    moveLeader(receiver: bigint, to: bigint): void {
+        if (receiver !== this.leaderId) throw new EtcdError(GRPC.failedPrecondition, "not leader");
+        const target = this.membersById.get(to);
         if (target === undefined || target.learner) {
             throw new EtcdError(GRPC.failedPrecondition, "bad leader transferee");
         }
-        this.lead(to);
+        this.setLeader(to);
     }
 
-    /** Something outside changed: power, firewall, a hung process. */
+    /** Starts an election if the leader has lost its quorum. Call this after a change of power, firewall or process state. */
     checkLeader(): void {
-        this.noticeQuorum();
+        this.recordQuorumLoss();
         const { leaderId } = this;
-        if (leaderId !== undefined && this.list.has(leaderId) && this.hasQuorum(leaderId)) return;
+        if (leaderId !== undefined && this.membersById.has(leaderId) && this.hasQuorum(leaderId)) return;
         if (leaderId !== undefined) {
             this.leaderId = undefined;
-            this.gapUntil = this.clock.now + TIMING.writeGap;
-            this.gapAnswered = false;
+            this.writesBlockedUntil = this.clock.now + TIMING.writeGap;
+            this.hasFailedWrite = false;
             this.events.add("leader", "etcd has no leader");
         }
         this.election?.cancel();
         this.election = this.clock.after(TIMING.election, () => {
             const next = this.voters.find(({ id }) => this.hasQuorum(id));
-            if (next !== undefined) this.lead(next.id);
+            if (next !== undefined) this.setLeader(next.id);
         });
     }
 
-    /** Every majority is gone, whatever the reason. */
-    private noticeQuorum(): void {
-        const lost = this.list.size > 0 && !this.works;
-        if (lost && !this.lost) this.events.add("leader", "etcd has no quorum");
-        this.lost = lost;
+    /** Logs an event when the cluster loses its quorum, for any reason. */
+    private recordQuorumLoss(): void {
+        const lost = this.membersById.size > 0 && !this.works;
+        if (lost && !this.wasQuorumLost) this.events.add("leader", "etcd has no quorum");
+        this.wasQuorumLost = lost;
     }
 
-    private lead(id: bigint): void {
+    private setLeader(id: bigint): void {
         this.leaderId = id;
         this.term += 1;
-        this.events.add("leader", `etcd leader is ${this.list.get(id)?.name ?? ""}`);
+        this.events.add("leader", `etcd leader is ${this.membersById.get(id)?.name ?? ""}`);
     }
 
     private checkRemoval(member: EtcdMember): void {
         const others = this.voters.filter((voter) => voter !== member);
         const needed = majority(others.length);
         if (others.filter(({ name }) => name !== "").length < needed) {
-            const why = "re-configuration failed due to not enough started members";
-            throw new EtcdError(GRPC.failedPrecondition, why);
+            const reason = "re-configuration failed due to not enough started members";
+            throw new EtcdError(GRPC.failedPrecondition, reason);
         }
         const alive = others.filter(({ id }) => this.isAlive(id)).length;
         if (this.isAlive(member.id) && alive < needed) throw new EtcdError(GRPC.unavailable, "unhealthy cluster");
     }
 
-    /** One request ends with a failure, the others when the gap is over (observed.md 4: one write answered 500). */
-    private async acrossGap(from: bigint): Promise<void> {
-        const first = !this.gapAnswered;
-        this.gapAnswered = true;
-        await this.clock.wait(this.gapUntil - this.clock.now);
+    /** During an election, the first request fails and the others complete afterwards (observed.md 4: one write returned 500). */
+    private async waitForNewLeader(from: bigint): Promise<void> {
+        const first = !this.hasFailedWrite;
+        this.hasFailedWrite = true;
+        await this.clock.wait(this.writesBlockedUntil - this.clock.now);
         if (first) throw new EtcdError(GRPC.unavailable, "leader changed");
         await this.committed(from);
     }
 
-    private changed(member: EtcdMember): void {
+    private onMemberChanged(member: EtcdMember): void {
         const { id, name, peerAddress, learner } = member;
         const state = name === "" ? "unstarted" : "started";
         this.events.add("etcd", `${id.toString(16)}, ${state}, ${name}, ${peerUrl(peerAddress)}, ${learner}`);
@@ -237,7 +241,7 @@ export class EtcdCluster {
     }
 }
 
-/** As k0s's `EtcdConfig.GetPeerURL` (storage.go, 1.36.3). */
+/** Builds the URL like k0s's `EtcdConfig.GetPeerURL` (storage.go in k0s 1.36.3). */
 export function peerUrl(peerAddress: string): string {
     return httpsUrl(peerAddress, 2380);
 }

@@ -1,21 +1,33 @@
+/** The event log of a simulation, on which tests make their assertions. */
 import type { SimClock } from "./clock";
 
-/** What happened, with its simulated time. */
+/** One event with its simulated time. */
 export interface SimEvent {
-    /** Seconds since the start. */
+    /** The simulated seconds since the start. */
     readonly at: number;
     readonly kind:
-        | "program" // a program of the fixed vocabulary ran on a host: `what` is its name
-        | "refused" // a program found itself on another machine than it was meant for, and did nothing
-        | "stream" // a file's content went off or onto a host
-        | "api-write" // a client changed something through the API: `what` is method and path
-        | "etcd-write" // a client changed etcd's membership or leadership
-        | "etcd" // the member list changed: `what` is the member as `etcdctl member list` prints it
-        | "object" // an EtcdMember or ControlNode changed
-        | "node" // a Node changed: `what` is `<name> Ready`, `<name> NotReady` or `<name> deleted`
-        | "host" // power, service and other changes of a host
-        | "leader" // the etcd or k0s leader changed
-        | "problem"; // something that must never happen
+        /** A provider script ran on a host. `what` is the script's name. */
+        | "program"
+        /** A script's identity check found the wrong machine, so the script did nothing. */
+        | "refused"
+        /** A file was uploaded to or downloaded from a host. */
+        | "stream"
+        /** A client wrote to the Kubernetes API. `what` is the method and path. */
+        | "api-write"
+        /** A client changed etcd's membership, leadership or data. */
+        | "etcd-write"
+        /** The member list changed. `what` is the member as `etcdctl member list` prints it. */
+        | "etcd"
+        /** An EtcdMember or ControlNode changed. */
+        | "object"
+        /** A Node changed. `what` is `<name> Ready`, `<name> NotReady` or `<name> deleted`. */
+        | "node"
+        /** The power, services or other state of a host changed. */
+        | "host"
+        /** The etcd leader or the k0s leader changed. */
+        | "leader"
+        /** An invariant was violated. */
+        | "problem";
     readonly host?: string;
     readonly what: string;
     readonly values?: Readonly<Record<string, string>>;
@@ -23,18 +35,18 @@ export interface SimEvent {
 
 export class EventLog {
     readonly all: SimEvent[] = [];
-    /** Hears of each event as it happens. */
+    /** Called for each new event. */
     listener: ((event: SimEvent) => void) | undefined;
 
     constructor(private readonly clock: SimClock) {}
 
-    add(kind: SimEvent["kind"], what: string, more: Pick<SimEvent, "host" | "values"> = {}): void {
-        const event: SimEvent = { at: this.clock.now, kind, what, ...more };
+    add(kind: SimEvent["kind"], what: string, details: Pick<SimEvent, "host" | "values"> = {}): void {
+        const event: SimEvent = { at: this.clock.now, kind, what, ...details };
         this.all.push(event);
         this.listener?.(event);
     }
 
-    of(...kinds: readonly SimEvent["kind"][]): SimEvent[] {
+    ofKind(...kinds: readonly SimEvent["kind"][]): SimEvent[] {
         return this.all.filter((event) => kinds.includes(event.kind));
     }
 }

@@ -1,4 +1,5 @@
-import { createHash } from "node:crypto";
+/** The in-memory file system of a simulated host. */
+import { sha256Hex } from "./checksum";
 
 export interface Owner {
     readonly user: string;
@@ -6,17 +7,17 @@ export interface Owner {
     readonly mode: number;
 }
 
-/** The files of a simulated host. Paths are absolute and plain. Directories exist by `mkdir` or by what is in them. */
+/** Paths must be absolute and normalized. Writing a file creates its parent directories. */
 export class FileSystem {
     private readonly files = new Map<
         string,
-        { readonly content: Buffer; readonly mode: number; readonly written: number }
+        { readonly content: Buffer; readonly mode: number; readonly mtime: number }
     >();
     private readonly directories = new Set<string>(["/"]);
-    /** Of paths that are not root's, and modes of directories. */
+    /** The owners of paths that root does not own, and the modes of directories. */
     private readonly owners = new Map<string, Owner>();
-    /** In place of a clock: every writing is a second of its own. */
-    private writings = 0;
+    /** Serves as the modification time: each write counts as one second. */
+    private writeCount = 0;
 
     read(path: string): Buffer | undefined {
         return this.files.get(path)?.content;
@@ -35,13 +36,13 @@ export class FileSystem {
         return known ?? { user: "root", group: "root", mode: this.mode(path) ?? 0o755 };
     }
 
-    /** Size and time of writing. */
+    /** Returns the file's size and modification time, separated by a space. */
     written(path: string): string {
-        const { content, written } = this.files.get(path) ?? { content: "", written: 0 };
-        return `${content.length} ${written}`;
+        const { content, mtime } = this.files.get(path) ?? { content: "", mtime: 0 };
+        return `${content.length} ${mtime}`;
     }
 
-    /** `chown` and `chmod`. */
+    /** Applies `chown` and `chmod`. */
     own(path: string, owner: Owner): void {
         this.owners.set(path, owner);
         const file = this.files.get(path);
@@ -52,12 +53,12 @@ export class FileSystem {
         if (this.isDirectory(path)) throw new Error(`${path} is a directory`);
         this.mkdir(parentOf(path));
         this.owners.delete(path);
-        this.writings += 1;
-        this.files.set(path, { content: Buffer.from(content), mode, written: this.writings });
+        this.writeCount += 1;
+        this.files.set(path, { content: Buffer.from(content), mode, mtime: this.writeCount });
     }
 
     mkdir(path: string): void {
-        for (let at = path; at !== "/"; at = parentOf(at)) this.directories.add(at);
+        for (let directory = path; directory !== "/"; directory = parentOf(directory)) this.directories.add(directory);
     }
 
     isFile(path: string): boolean {
@@ -76,7 +77,7 @@ export class FileSystem {
         return ((this.mode(path) ?? 0) & 0o100) !== 0;
     }
 
-    /** Names in a directory, sorted. */
+    /** Returns the sorted names of a directory's entries. */
     list(directory: string): string[] {
         const prefix = directory === "/" ? "/" : `${directory}/`;
         const inside = [...this.files.keys(), ...this.directories].filter(
@@ -85,10 +86,10 @@ export class FileSystem {
         return [...new Set(inside.map((path) => path.slice(prefix.length).split("/")[0] ?? ""))].sort();
     }
 
-    /** Everything there is, a line each: to compare two moments. */
+    /** Returns one line per file and directory, so that a test can compare two states. */
     inventory(): string[] {
         const files = [...this.files].map(([path, { content, mode }]) => {
-            return `${path} ${mode.toString(8)} ${createHash("sha256").update(content).digest("hex")}`;
+            return `${path} ${mode.toString(8)} ${sha256Hex(content)}`;
         });
         return [...files, ...[...this.directories].map((path) => `${path}/`)].sort();
     }
@@ -98,7 +99,7 @@ export class FileSystem {
         this.files.delete(path);
     }
 
-    /** Removes a directory with all in it, or a file. */
+    /** Removes a file, or a directory with its content. */
     removeTree(path: string): void {
         this.removeContent(path);
         this.files.delete(path);

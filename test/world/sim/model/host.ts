@@ -1,3 +1,4 @@
+/** A simulated machine with files, services, power state, a firewall and injectable faults. */
 import type { Duplex } from "node:stream";
 import { FileSystem } from "./file-system";
 import { k0sProgram } from "./k0s-program";
@@ -6,100 +7,99 @@ import type { World } from "./world";
 import { newSshKey } from "../../support/ssh-key";
 
 export interface HostOptions {
-    /** What the provider calls it by: `host`. */
+    /** The primary address, which tests pass to the provider as `host`. */
     readonly address: string;
-    /** Further addresses of the machine. */
+    /** Additional addresses of the machine. */
     readonly addresses?: readonly string[];
-    /** The kernel's host name; default: the host's name in the simulation. */
+    /** The kernel's host name. Default: the host's name in the simulation. */
     readonly hostName?: string;
     readonly machineId?: string;
-    /** Go's names; default `amd64`. */
+    /** The architecture as Go names it. Default: `amd64`. */
     readonly arch?: "amd64" | "arm64" | "arm";
     readonly osRelease?: string;
     readonly cpus?: number;
     readonly memoryMiB?: number;
     readonly diskFreeMiB?: number;
     readonly cgroup?: 1 | 2;
-    /** The version that its etcd reports, if that is not the one that its k0s embeds. */
+    /** The version that etcd reports. Default: the version that the host's k0s embeds. */
     readonly etcd?: string;
     readonly selinux?: "enforcing" | "permissive" | "disabled";
     readonly init?: "systemd" | "openrc" | "other";
-    /** Seconds its clock is ahead. */
+    /** The seconds by which the host's clock is ahead. */
     readonly clockSkew?: number;
-    /** Further mount points at or below the data directory. */
+    /** Additional mount points at or below the data directory. */
     readonly mounts?: readonly string[];
-    /** A k0s program of that version lies in `/usr/local/bin/k0s`; default: none. */
+    /** The version of a preinstalled `/usr/local/bin/k0s`. Default: no binary. */
     readonly k0s?: string;
-    /** sudo wants this password of users other than root; default: none is needed. */
+    /** The password that sudo requires from users other than root. Default: no password. */
     readonly sudoPassword?: string;
 }
 
-/** Packets that a host drops. A field left out fits all. */
+/** Selects packets that a host drops. An omitted field matches every packet. */
 export interface FirewallRule {
     readonly port?: number;
-    /** Address of the sender; `outside`: whoever is not a simulated host. */
+    /** The sender's address, or `outside` for any client that is not a simulated host. */
     readonly from?: string;
 }
 
-/** A service of a host besides those of k0s. */
-type Accept = (stream: Duplex) => void;
+/** Accepts a connection to one of the host's ports. */
+type ConnectionHandler = (stream: Duplex) => void;
 
 const DEBIAN = 'ID=debian\nVERSION_ID="12"\nPRETTY_NAME="Debian GNU/Linux 12 (bookworm)"\n';
 const SSH_PORT = 22;
 
-/** A machine: files, services, power, network. */
 export class SimHost {
     files = new FileSystem();
     units: ServiceManager;
     powered = true;
-    /** How often it was powered on again; its boot ID follows from this. */
+    /** The number of reboots, from which the boot ID is derived. */
     boots = 0;
-    /** How long it is off during a reboot. */
+    /** The downtime during a reboot. */
     bootSeconds = 45;
-    /** What a process list of it would show of our logins. */
+    /** The command lines of all SSH commands, as a process list would show them. */
     readonly commandLines: string[] = [];
-    /** Users, each with a group of its name. */
+    /** The user accounts. Each user has a group with the same name. */
     readonly users = new Set(["root"]);
     machineId: string;
     hostName: string;
-    /** PEM (OpenSSH) of the SSH host key. */
-    hostKey = newHostKey();
-    /** Whose certificate its kubelet has, from its first registration until a reset. */
+    /** The private SSH host key in OpenSSH format. */
+    hostKey = newSshKey();
+    /** The Node name in the kubelet's certificate. The first registration sets the name, and a reset clears it. */
     kubeletName: string | undefined;
-    /** k0s is killed before it can carry out its next leave (k0s#8141). */
+    /** If true, k0s is killed before it completes its next leave (k0s#8141). */
     revokesNextLeave = false;
-    /** k0s on it creates its EtcdMember, and the write of the status fails, which it only logs (observed.md 3). */
+    /** If true, k0s creates its EtcdMember but fails to write the status, and only logs that failure (observed.md 3). */
     losesMemberStatus = false;
-    /** etcd on it does not answer, as after SIGSTOP. */
+    /** If true, etcd does not respond, as after SIGSTOP. */
     etcdHung = false;
-    /** Programs that fail from now on: name → what they print on stderr. */
+    /** Maps the name of each script that must fail to its stderr output. */
     readonly failing = new Map<string, string>();
-    /** System pods whose image it lacks and may not pull: `nllb`, or the name of a DaemonSet. */
+    /** The pods whose image is missing and cannot be pulled: `nllb`, or the name of a DaemonSet or application. */
     readonly missingImages = new Set<string>();
-    /** Its CNI plugin fails with this message from now on. */
+    /** If set, the CNI plugin fails with this message. */
     cniError: string | undefined;
     /** The addresses of `kube-bridge`, which a reboot deletes. */
     gateways: string[] = [];
-    /** Pod CIDRs that kube-router still routes to nodes that are gone. A reboot deletes them. */
+    /** The pod CIDRs that kube-router still routes to deleted nodes. A reboot deletes these routes. */
     routes: string[] = [];
-    /** Pod traffic between nodes that does not arrive. */
+    /** The direction in which the host drops pod traffic between nodes. */
     dropsPodTraffic: "inbound" | "outbound" | undefined;
-    /** Its kubelet rejects new pods. */
+    /** If true, the kubelet rejects new pods. */
     hasDiskPressure = false;
-    /** It has a tool that reports whether a reboot is required. */
+    /** Whether the host has a tool that reports whether a reboot is required. */
     reportsReboots = true;
-    /** The simulated second until which a command of an earlier connection holds the command lock. */
+    /** The simulated time until which a command from an earlier connection holds the command lock. */
     commandRunsUntil = 0;
-    /** Ports on which it rejects new connections from other hosts. */
+    /** The ports on which the host rejects new connections from other hosts. */
     rejectedPorts: readonly number[] = [];
     runsCloudInit = false;
     hasCloudInitFailed = false;
     /** The free space of volumes in MiB, by mount point. */
     readonly volumes = new Map<string, number>();
-    /** `AllowTcpForwarding no` in its sshd_config. */
+    /** If true, sshd_config has `AllowTcpForwarding no`. */
     forbidsForwarding = false;
     private readonly rules: FirewallRule[] = [];
-    private acceptSsh: Accept | undefined;
+    private acceptSsh: ConnectionHandler | undefined;
 
     constructor(
         readonly world: World,
@@ -109,7 +109,7 @@ export class SimHost {
         this.machineId = options.machineId ?? world.random.hex(32);
         this.hostName = options.hostName ?? name;
         this.units = new ServiceManager(this);
-        this.furnish();
+        this.createBaseFiles();
     }
 
     get address(): string {
@@ -124,18 +124,18 @@ export class SimHost {
         return this.options.mounts ?? [];
     }
 
-    onSsh(accept: Accept): void {
+    onSsh(accept: ConnectionHandler): void {
         this.acceptSsh = accept;
     }
 
-    /** What takes connections on that port, if anything does. `to`: the address they are made to. */
-    listener(port: number, fromItself: boolean, to: string): Accept | undefined {
+    /** Returns the handler that listens on the port, if any. `to` is the connection's destination address. */
+    listener(port: number, fromItself: boolean, to: string): ConnectionHandler | undefined {
         if (port === SSH_PORT) return this.acceptSsh;
         if (!fromItself && this.rejectedPorts.includes(port)) return undefined;
         return this.units.daemon?.listener(port, fromItself, to);
     }
 
-    drops(from: SimHost | undefined, port: number): boolean {
+    dropsPackets(from: SimHost | undefined, port: number): boolean {
         if (from === this) return false;
         const sender = from?.addresses ?? ["outside"];
         return this.rules.some(
@@ -145,11 +145,11 @@ export class SimHost {
         );
     }
 
-    /** Drops what fits the rule from now on, as a firewall without an answer does. */
+    /** Silently drops all packets that match the rule. */
     firewall(rule: FirewallRule): void {
         this.world.act(() => {
             this.rules.push(rule);
-            this.happened(`firewall ${JSON.stringify(rule)}`);
+            this.recordEvent(`firewall ${JSON.stringify(rule)}`);
             this.world.connectivityChanged();
         });
     }
@@ -157,19 +157,19 @@ export class SimHost {
     clearFirewall(): void {
         this.world.act(() => {
             this.rules.length = 0;
-            this.happened("firewall off");
+            this.recordEvent("firewall off");
             this.world.connectivityChanged();
         });
     }
 
-    /** Power cut: no answer to anything. */
+    /** Cuts the power, so that the host stops responding. */
     powerOff(): void {
         this.world.act(() => {
             this.powered = false;
             this.rejectedPorts = [];
             this.gateways = [];
             this.routes = [];
-            this.happened("power off");
+            this.recordEvent("power off");
             this.units.powerOff();
             this.world.disconnect(this);
         });
@@ -179,31 +179,31 @@ export class SimHost {
         this.world.act(() => {
             this.powered = true;
             this.boots += 1;
-            this.happened("power on");
+            this.recordEvent("power on");
             this.files.removeTree("/run/k0s");
             this.units.powerOn();
         });
     }
 
-    /** Somebody stops the service by hand. */
+    /** Stops the k0s service as an administrator would. */
     stopService(): void {
         this.world.act(() => {
-            this.happened("service stopped by hand");
+            this.recordEvent("service stopped by hand");
             this.units.installed?.stop();
         });
     }
 
     startService(): void {
         this.world.act(() => {
-            this.happened("service started by hand");
+            this.recordEvent("service started by hand");
             this.units.installed?.start();
         });
     }
 
-    /** The k0s process dies (SIGKILL); systemd starts it again after 10 s. */
+    /** Kills the k0s process with SIGKILL. systemd restarts the process after 10 s. */
     killK0s(): void {
         this.world.act(() => {
-            this.happened("k0s killed");
+            this.recordEvent("k0s killed");
             this.units.installed?.crash("killed");
         });
     }
@@ -211,41 +211,37 @@ export class SimHost {
     hangEtcd(hung = true): void {
         this.world.act(() => {
             this.etcdHung = hung;
-            this.happened(hung ? "etcd hangs" : "etcd goes on");
+            this.recordEvent(hung ? "etcd hangs" : "etcd goes on");
             this.world.connectivityChanged();
         });
     }
 
-    /** A new machine in place of this one: same address and name, other machine id, host key and an empty disk. */
+    /** Replaces the machine. The address and name stay the same; the machine ID and host key change, and the disk is empty. */
     wipe(): void {
         this.world.act(() => {
-            this.happened("replaced by a blank machine");
+            this.recordEvent("replaced by a blank machine");
             this.units.powerOff();
             this.world.disconnect(this);
             this.files = new FileSystem();
             this.units = new ServiceManager(this);
             this.machineId = this.world.random.hex(32);
-            this.hostKey = newHostKey();
+            this.hostKey = newSshKey();
             this.kubeletName = undefined;
             this.gateways = [];
             this.routes = [];
             this.powered = true;
-            this.furnish();
+            this.createBaseFiles();
         });
     }
 
-    happened(what: string): void {
-        this.world.events.add("host", what, { host: this.name });
+    recordEvent(description: string): void {
+        this.world.events.add("host", description, { host: this.name });
     }
 
-    private furnish(): void {
+    private createBaseFiles(): void {
         this.files.write("/etc/os-release", this.options.osRelease ?? DEBIAN);
         for (const directory of ["/usr/local/bin", "/var/lib", "/var/log", "/run", "/tmp"]) this.files.mkdir(directory);
         for (const mount of this.mounts) this.files.mkdir(mount);
         if (this.options.k0s !== undefined) this.files.write("/usr/local/bin/k0s", k0sProgram(this.options.k0s), 0o755);
     }
-}
-
-function newHostKey(): string {
-    return newSshKey();
 }

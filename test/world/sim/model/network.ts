@@ -1,34 +1,35 @@
+/** The simulated network: routing, DNS names, load balancers and floating addresses. */
 import type { Duplex } from "node:stream";
 import type { TargetGroup } from "../../support/target-group";
-import { oneSpelling } from "./address";
+import { canonicalAddress } from "./address";
 import type { SimHost } from "./host";
 
-/** What a connection meets. `host`: whose machine answers. */
+/** The result of a connection attempt. `host` is the machine that the address leads to. */
 export type Route =
     | { readonly verdict: "open"; readonly host: SimHost; readonly accept: (stream: Duplex) => void }
     | { readonly verdict: "refused" | "blocked"; readonly host: SimHost | undefined };
 
 interface Balancer {
     readonly hosts: readonly SimHost[];
-    /** Port of its own → port of the hosts; none: all ports are theirs. */
+    /** Maps each frontend port to a backend port. If the map is empty, every port is forwarded unchanged. */
     readonly ports: Readonly<Record<number, number>>;
-    /** The next host to try; undefined for a failover balancer, which always starts with the first. */
-    turn: number | undefined;
+    /** The round-robin position. A failover balancer has none, because it always starts with the first host. */
+    nextIndex: number | undefined;
 }
 
-/** The one network all simulated machines are on. */
+/** All machines of a simulation share one network. */
 export class Network {
     private readonly machines = new Map<string, SimHost>();
     private readonly balancers = new Map<string, Balancer>();
     /** Network load balancers by address. */
     readonly targetGroups = new Map<string, TargetGroup<SimHost>>();
-    /** What the network's name server knows besides the names of the machines. */
+    /** The DNS records other than the machines' host names. */
     readonly names = new Map<string, readonly string[]>();
-    /** Where addresses lead that a cloud has moved. */
-    private readonly elastic = new Map<string, SimHost>();
+    /** The current machine of each floating address that was reassigned. */
+    private readonly movedAddresses = new Map<string, SimHost>();
 
     add(host: SimHost): void {
-        for (const address of host.addresses.map(oneSpelling)) {
+        for (const address of host.addresses.map(canonicalAddress)) {
             if (this.machines.has(address)) throw new Error(`two hosts have the address ${address}`);
             this.machines.set(address, host);
         }
@@ -38,50 +39,52 @@ export class Network {
         return [...new Set(this.machines.values())];
     }
 
-    /** Connections to that address go to the next of these hosts on which the port is open. */
+    /** Adds a load balancer that forwards each connection to the next host on which the port is open. */
     balance(
         address: string,
         hosts: readonly SimHost[],
         ports: Readonly<Record<number, number>> = {},
         isFailover = false,
     ): void {
-        this.balancers.set(oneSpelling(address), { hosts, ports, turn: isFailover ? undefined : 0 });
+        this.balancers.set(canonicalAddress(address), { hosts, ports, nextIndex: isFailover ? undefined : 0 });
     }
 
-    /** Whoever comes from outside meets each at the address of the other one; among themselves machines have other addresses. */
-    swap(one: SimHost, other: SimHost): void {
-        for (const address of this.knownAs(one)) this.elastic.set(address, other);
-        for (const address of this.knownAs(other)) this.elastic.set(address, one);
+    /** Swaps the addresses of two machines for external clients. Traffic between machines is unaffected. */
+    swap(first: SimHost, second: SimHost): void {
+        for (const address of this.addressAndNamesOf(first)) this.movedAddresses.set(address, second);
+        for (const address of this.addressAndNamesOf(second)) this.movedAddresses.set(address, first);
     }
 
-    private knownAs({ address }: SimHost): string[] {
+    private addressAndNamesOf({ address }: SimHost): string[] {
         const names = [...this.names].filter(([, addresses]) => addresses.includes(address)).map(([name]) => name);
-        return [oneSpelling(address), ...names];
+        return [canonicalAddress(address), ...names];
     }
 
     moveBack(): void {
-        this.elastic.clear();
+        this.movedAddresses.clear();
     }
 
-    /** Another machine answers at its address. */
+    /** Returns true if the host's address leads to another machine. */
     isMoved({ address }: SimHost): boolean {
-        return this.elastic.has(oneSpelling(address));
+        return this.movedAddresses.has(canonicalAddress(address));
     }
 
     get areMoved(): boolean {
-        return this.elastic.size > 0;
+        return this.movedAddresses.size > 0;
     }
 
     addressesOf(name: string): readonly string[] {
-        return this.names.get(name) ?? this.byName(name)?.addresses ?? [];
+        return this.names.get(name) ?? this.findByHostName(name)?.addresses ?? [];
     }
 
-    /** `from` undefined: from outside, through the bastion. */
-    route(from: SimHost | undefined, asked: string, port: number): Route {
-        const address = oneSpelling(asked);
+    /** Routes a connection. `from` is undefined for an external client, which connects through the bastion. */
+    route(from: SimHost | undefined, destination: string, port: number): Route {
+        const address = canonicalAddress(destination);
         if (from !== undefined && !from.powered) return { verdict: "blocked", host: undefined };
-        if (from !== undefined && isLoopback(address)) return this.arrive(from, port, true, address);
-        const zones = this.names.get(address)?.filter((one) => this.targetGroups.has(one) || this.balancers.has(one));
+        if (from !== undefined && isLoopback(address)) return this.connectTo(from, port, true, address);
+        const zones = this.names
+            .get(address)
+            ?.filter((zone) => this.targetGroups.has(zone) || this.balancers.has(zone));
         if (zones !== undefined && zones.length > 0) return this.firstOpen(from, zones, port);
         const group = this.targetGroups.get(address);
         if (group !== undefined) {
@@ -89,23 +92,23 @@ export class Network {
             return target ? this.route(undefined, target.address, port) : { verdict: "blocked", host: undefined };
         }
         const balancer = this.balancers.get(address);
-        if (balancer !== undefined) return this.balanced(from, balancer, port);
-        const moved = from === undefined ? this.elastic.get(address) : undefined;
-        const host = moved ?? this.machines.get(address) ?? this.named(address);
-        if (host === undefined && from !== undefined) return this.toPod(from, address);
-        if (host === undefined || !host.powered || host.drops(from, port)) return { verdict: "blocked", host };
-        const to = host.addresses.map(oneSpelling).includes(address) ? address : host.address;
-        return this.arrive(host, port, host === from, to);
+        if (balancer !== undefined) return this.routeThroughBalancer(from, balancer, port);
+        const moved = from === undefined ? this.movedAddresses.get(address) : undefined;
+        const host = moved ?? this.machines.get(address) ?? this.resolve(address);
+        if (host === undefined && from !== undefined) return this.routeToPod(from, address);
+        if (host === undefined || !host.powered || host.dropsPackets(from, port)) return { verdict: "blocked", host };
+        const to = host.addresses.map(canonicalAddress).includes(address) ? address : host.address;
+        return this.connectTo(host, port, host === from, to);
     }
 
-    /** A client tries the addresses of a name in their order. */
+    /** Tries the addresses of a DNS name in order, as a client does. */
     private firstOpen(from: SimHost | undefined, [first = "", ...rest]: readonly string[], port: number): Route {
         const route = this.route(from, first, port);
         return route.verdict === "open" || rest.length === 0 ? route : this.firstOpen(from, rest, port);
     }
 
     /** No simulated pod listens, so a connection that arrives is refused. */
-    private toPod(from: SimHost, address: string): Route {
+    private routeToPod(from: SimHost, address: string): Route {
         const network = address.replace(/\d+$/, "");
         const host = [from, ...this.hosts].find(({ gateways }) => gateways.includes(`${network}1/24`));
         const isDropped = host !== from && (from.dropsPodTraffic === "outbound" || host?.dropsPodTraffic === "inbound");
@@ -113,31 +116,31 @@ export class Network {
         return { verdict: arrives ? "refused" : "blocked", host };
     }
 
-    private balanced(from: SimHost | undefined, balancer: Balancer, given: number): Route {
+    private routeThroughBalancer(from: SimHost | undefined, balancer: Balancer, frontendPort: number): Route {
         const { hosts, ports } = balancer;
-        const port = Object.keys(ports).length === 0 ? given : ports[given];
+        const port = Object.keys(ports).length === 0 ? frontendPort : ports[frontendPort];
         if (port === undefined) return { verdict: "refused", host: undefined };
         const routes = hosts.map((backend) => this.route(from, backend.address, port));
         const open = routes.filter(({ verdict }) => verdict === "open");
         return (
-            open[balancer.turn === undefined ? 0 : balancer.turn++ % open.length] ?? {
+            open[balancer.nextIndex === undefined ? 0 : balancer.nextIndex++ % open.length] ?? {
                 verdict: "refused",
                 host: undefined,
             }
         );
     }
 
-    private arrive(host: SimHost, port: number, fromItself: boolean, to: string): Route {
+    private connectTo(host: SimHost, port: number, fromItself: boolean, to: string): Route {
         const accept = host.listener(port, fromItself, to);
         return accept === undefined ? { verdict: "refused", host } : { verdict: "open", host, accept };
     }
 
-    private named(name: string): SimHost | undefined {
+    private resolve(name: string): SimHost | undefined {
         const [address = name] = this.names.get(name) ?? [];
-        return this.machines.get(oneSpelling(address)) ?? this.byName(name);
+        return this.machines.get(canonicalAddress(address)) ?? this.findByHostName(name);
     }
 
-    private byName(name: string): SimHost | undefined {
+    private findByHostName(name: string): SimHost | undefined {
         return this.hosts.find((host) => host.hostName.toLowerCase() === name.toLowerCase());
     }
 }

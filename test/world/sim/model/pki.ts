@@ -1,17 +1,18 @@
+/** Creates the certificates and kubeconfigs of simulated clusters. */
 import { stringify } from "yaml";
 import { type Leaf, TestCa } from "../../support/pki";
 
-/** What a k0s cluster has of certificates. */
+/** The certificate authorities and certificates of one k0s cluster. */
 export interface ClusterPki {
     readonly ca: string;
-    /** What kube-controller-manager does with a request that is approved. */
+    /** Signs an approved certificate request, as kube-controller-manager does. */
     readonly sign: (request: string, seconds: number) => Promise<string>;
     readonly etcdCa: string;
-    /** Groups `system:masters`, as in `admin.conf`. */
+    /** A client certificate in the group `system:masters`, as in `admin.conf`. */
     readonly admin: Leaf;
     readonly kubelet: Leaf;
     readonly apiServer: Leaf;
-    /** Serving certificates for the other controllers, which each have their own. */
+    /** Serving certificates for the other controllers, because each controller has its own. */
     readonly otherApiServers: readonly Leaf[];
     readonly etcdServer: Leaf;
     readonly etcdClient: Leaf;
@@ -37,20 +38,21 @@ export async function createPki(): Promise<ClusterPki> {
     };
 }
 
-/** Clusters for which certificates are ready in every simulation. */
-const READY = 3;
+/** The number of clusters for which each simulation has certificates ready. */
+const POOL_SIZE = 3;
 
 let shared: Promise<readonly ClusterPki[]> | undefined;
 
 /**
- * Certificates are made asynchronously, clusters at one moment: some are kept ready. The first clusters of every simulation
- * of this process have the same ones, which saves making them; clusters of one simulation never share any.
+ * Keeps certificates ready, because they are created asynchronously but a cluster is created synchronously. To save
+ * time, all simulations in a process start with the same pool. Two clusters of one simulation never take the same
+ * certificates.
  */
 export class PkiPool {
     private constructor(private readonly ready: ClusterPki[]) {}
 
-    static async filled(): Promise<PkiPool> {
-        shared ??= Promise.all(Array.from({ length: READY }, createPki));
+    static async create(): Promise<PkiPool> {
+        shared ??= Promise.all(Array.from({ length: POOL_SIZE }, createPki));
         return new PkiPool([...(await shared)]);
     }
 
@@ -62,7 +64,7 @@ export class PkiPool {
     }
 }
 
-/** A kubeconfig as k0s writes `admin.conf` and `kubelet.conf`. */
+/** Returns a kubeconfig in the format in which k0s writes `admin.conf` and `kubelet.conf`. */
 export function kubeconfig(server: string, ca: string, { cert, key }: Leaf): string {
     return stringify(
         {

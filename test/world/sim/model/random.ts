@@ -1,11 +1,13 @@
-/** A range of the timing table, or one value. */
+/** A seeded pseudo-random number generator. */
+
+/** A duration from the timing table: a fixed value or a range. */
 export type Range = number | readonly [from: number, to: number];
 
-/** Repeatable randomness: the same seed gives the same cluster, member for member. */
+/** The same seed produces the same sequence, and therefore the same cluster. */
 export class Random {
     constructor(private state: number) {}
 
-    /** 0 ≤ x < 1 (mulberry32). */
+    /** Returns a number in [0, 1), using the mulberry32 algorithm. */
     next(): number {
         this.state = (this.state + 0x6d2b79f5) | 0;
         let mixed = Math.imul(this.state ^ (this.state >>> 15), 1 | this.state);
@@ -22,7 +24,7 @@ export class Random {
         return Array.from({ length: digits }, () => Math.floor(this.next() * 16).toString(16)).join("");
     }
 
-    /** Lower-case letters and digits. */
+    /** Returns a string of lower-case letters and digits. */
     word(length: number): string {
         return Array.from({ length }, () => Math.floor(this.next() * 36).toString(36)).join("");
     }
@@ -31,7 +33,7 @@ export class Random {
         return [8, 4, 4, 4, 12].map((digits) => this.hex(digits)).join("-");
     }
 
-    /** A member or cluster id, any unsigned 64-bit number but 0. */
+    /** Returns an etcd member or cluster ID: an unsigned 64-bit number other than 0. */
     id(): bigint {
         return BigInt(`0x${this.hex(16)}`) || 1n;
     }

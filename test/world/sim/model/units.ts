@@ -1,3 +1,4 @@
+/** A model of systemd and the k0s units on a simulated host. */
 import type { Duplex } from "node:stream";
 import { splitCommandLine } from "../../../../provider/adapters/host/unit-command";
 import { TIMING } from "../timing";
@@ -6,47 +7,47 @@ import type { SimHost } from "./host";
 
 export type UnitName = "k0scontroller" | "k0sworker";
 
-/** A running k0s. */
+/** A running k0s process. */
 export interface Daemon {
     readonly invocationId: string;
-    /** The status socket answers. */
+    /** Whether the status socket responds. */
     readonly statusAnswers: boolean;
     listener(port: number, fromItself: boolean, to: string): ((stream: Duplex) => void) | undefined;
-    /** What every start writes to the host first. */
+    /** Writes the files that k0s creates at every start. */
     prepare(): void;
     start(): void;
-    /** `clean`: by SIGTERM, leases are released; otherwise as if it were killed. */
+    /** Stops the process. A `clean` stop corresponds to SIGTERM and releases Leases; `killed` corresponds to SIGKILL. */
     end(how: "clean" | "killed"): void;
 }
 
-/** One unit of systemd, as `k0s install` writes it: Restart=always, RestartSec=10, KillMode=process. */
+/** A systemd unit as `k0s install` writes it: Restart=always, RestartSec=10, KillMode=process. */
 export class Unit {
     active: "active" | "inactive" | "activating" | "failed" = "inactive";
     enabled = true;
     restarts = 0;
     daemon: Daemon | undefined;
     readonly journal: string[] = [];
-    private pause: SimTimer | undefined;
+    private restartTimer: SimTimer | undefined;
 
     constructor(
         readonly host: SimHost,
         readonly name: UnitName,
-        private loaded: readonly string[],
+        private loadedArgs: readonly string[],
     ) {}
 
-    /** As systemd has read them. */
+    /** The command line that systemd has loaded. */
     get args(): readonly string[] {
-        return this.loaded;
+        return this.loadedArgs;
     }
 
-    /** What the unit file says now. */
+    /** The command line in the current unit file. */
     get command(): string {
         return /^ExecStart=(.*)$/m.exec(this.host.files.text(this.file) ?? "")?.[1] ?? "";
     }
 
-    /** `systemctl daemon-reload`. */
+    /** Simulates `systemctl daemon-reload`. */
     reread(): void {
-        this.loaded = splitCommandLine(this.command);
+        this.loadedArgs = splitCommandLine(this.command);
     }
 
     get file(): string {
@@ -64,40 +65,40 @@ export class Unit {
 
     start(): void {
         if (this.active === "active") return;
-        this.pause?.cancel();
+        this.restartTimer?.cancel();
         this.restarts = 0;
         this.run();
     }
 
-    /** Runs without the steps of a start: `settle` puts the daemon where it would be long after. */
-    runSettled<T>(settle: (daemon: Daemon) => T): T {
+    /** Starts the unit without the startup sequence. `initialize` puts the daemon directly into its steady state. */
+    startEstablished<T>(initialize: (daemon: Daemon) => T): T {
         this.active = "active";
         this.daemon = this.newDaemon();
         this.daemon.prepare();
-        return settle(this.daemon);
+        return initialize(this.daemon);
     }
 
     stop(): void {
-        this.pause?.cancel();
+        this.restartTimer?.cancel();
         this.end("clean");
         this.active = "inactive";
     }
 
-    /** The daemon ends by itself; systemd starts it again. */
+    /** Simulates a crash of the daemon, which systemd then restarts. */
     crash(line: string): void {
         if (this.active !== "active") return;
         this.log(line);
         this.end("killed");
         this.active = "activating";
-        this.pause = this.host.world.clock.after(TIMING.restartPause, () => {
+        this.restartTimer = this.host.world.clock.after(TIMING.restartPause, () => {
             this.restarts += 1;
             this.run();
         });
     }
 
-    /** Without a trace in its state: the machine is off. */
-    cut(): void {
-        this.pause?.cancel();
+    /** Kills the daemon without a restart or a log line, as a power loss does. */
+    kill(): void {
+        this.restartTimer?.cancel();
         this.end("killed");
         this.active = "inactive";
     }
@@ -108,7 +109,7 @@ export class Unit {
 
     private run(): void {
         this.active = "active";
-        this.host.happened(`${this.name} runs`);
+        this.host.recordEvent(`${this.name} runs`);
         this.daemon = this.newDaemon();
         this.daemon.start();
     }
@@ -153,17 +154,17 @@ export class ServiceManager {
         return unit;
     }
 
-    /** The unit file is gone; a daemon that runs goes on. */
+    /** Kills the unit's daemon and deletes the unit file. */
     remove(name: UnitName): void {
         const unit = this.units.get(name);
         if (unit === undefined) return;
-        unit.cut();
+        unit.kill();
         this.units.delete(name);
         this.host.files.remove(unit.file);
     }
 
     powerOff(): void {
-        for (const unit of this.units.values()) unit.cut();
+        for (const unit of this.units.values()) unit.kill();
     }
 
     powerOn(): void {

@@ -1,3 +1,4 @@
+/** The state and services that all parts of one simulation share. */
 import type { SimCluster } from "../k0s/cluster";
 import type { SimClock } from "./clock";
 import type { EventLog } from "./events";
@@ -8,29 +9,28 @@ import type { Random } from "./random";
 import type { Daemon, Unit } from "./units";
 import type { Duplex } from "node:stream";
 
-/** What all parts of one simulation share. */
 export interface World {
     readonly clock: SimClock;
     readonly random: Random;
     readonly events: EventLog;
     readonly network: Network;
-    readonly pkis: PkiPool;
+    readonly pkiPool: PkiPool;
     readonly clusters: SimCluster[];
-    /** Content by URL, for hosts that download. */
+    /** The files that hosts can download, by URL. */
     readonly downloads: Map<string, Buffer>;
-    /** Fresh Nodes go NotReady once, as real ones do. */
-    readonly wobble: boolean;
-    /** Seconds that the clocks of all machines are ahead of this process's. */
+    /** Whether each new Node briefly becomes NotReady once, as real Nodes do. */
+    readonly flapNewNodes: boolean;
+    /** The seconds by which the clocks of all machines are ahead of this process's clock. */
     readonly clockSkew: number;
-    /** Servers that take connections to a controller's ports. */
+    /** The servers that accept connections to a controller's ports. */
     readonly servers: {
         api(host: SimHost, stream: Duplex): void;
         etcd(host: SimHost, stream: Duplex): void;
     };
     newDaemon(unit: Unit): Daemon;
     act<T>(action: () => T): T;
-    /** Power, firewall or a hung process: quorum may have been lost or won. */
+    /** Re-evaluates etcd's quorum after a change of power, firewall or process state. */
     connectivityChanged(): void;
-    /** All open connections of that machine break. */
+    /** Closes all open connections of the machine. */
     disconnect(host: SimHost): void;
 }

@@ -1,37 +1,38 @@
-import { createHash } from "node:crypto";
+/** Simulates the provider's scripts that read, write, upload and download files, and the script that runs hooks. */
+import { sha256Hex } from "../model/checksum";
 import type { SimHost } from "../model/host";
 import { versionOfProgram } from "../model/k0s-program";
 import { type FileSystem, parentOf } from "../model/file-system";
-import { type Program, ProgramFailure } from "./program";
+import { type Program, ScriptFailure } from "./program";
 
-const TEMPORARY = ".pulumi-mke-upload-";
+const UPLOAD_PREFIX = ".pulumi-mke-upload-";
 
 export const readFiles: Program = ({ files }, values) => {
     const limit = Number(values.get("LIMIT"));
-    const answers = values.lines("FILES").map((path) => {
+    const results = values.lines("FILES").map((path) => {
         if (!files.exists(path)) return "absent";
         const content = files.read(path);
         if (content === undefined) return `failed ${path} is not a regular file`;
         if (content.length > limit) return `failed ${path} has ${content.length} bytes; at most ${limit} are read`;
         return `file ${content.length} ${content.toString("base64")}`;
     });
-    return `${answers.join("\n")}\n`;
+    return `${results.join("\n")}\n`;
 };
 
 export const writeFile: Program = (host, values) => {
     const path = values.get("FILE");
-    notDirectory(host, path);
+    rejectDirectory(host, path);
     const content = Buffer.from(values.get("CONTENT"), "base64");
-    if (content.length !== Number(values.get("SIZE"))) throw new ProgramFailure(`writing ${path} failed`);
+    if (content.length !== Number(values.get("SIZE"))) throw new ScriptFailure(`writing ${path} failed`);
     host.files.write(path, content, parseInt(values.get("MODE"), 8));
     return "";
 };
 
 export const moveFile: Program = (host, values) => {
     const [from, to] = [values.get("FROM"), values.get("FILE")];
-    notDirectory(host, to);
+    rejectDirectory(host, to);
     const content = host.files.read(from);
-    if (content === undefined) throw new ProgramFailure(`mv: cannot stat '${from}': No such file or directory`);
+    if (content === undefined) throw new ScriptFailure(`mv: cannot stat '${from}': No such file or directory`);
     host.files.write(to, content, host.files.isExecutable(from) ? 0o755 : 0o600);
     host.files.remove(from);
     return "";
@@ -39,7 +40,7 @@ export const moveFile: Program = (host, values) => {
 
 export const removeFiles: Program = (host, values) => {
     for (const path of values.lines("FILES")) {
-        notDirectory(host, path);
+        rejectDirectory(host, path);
         host.files.remove(path);
     }
     const directory = values.get("EMPTY_DIRECTORY");
@@ -51,29 +52,29 @@ export const exists: Program = ({ files }, values) => (files.exists(values.get("
 
 export const fileSize: Program = ({ files }, values) => {
     const path = values.get("FILE");
-    if (files.isDirectory(path)) throw new ProgramFailure(`${path} is not a regular file`);
+    if (files.isDirectory(path)) throw new ScriptFailure(`${path} is not a regular file`);
     const content = files.read(path);
     return content === undefined ? "absent" : String(content.length);
 };
 
 export const sha256: Program = ({ files }, values) => {
     const content = files.read(values.get("FILE"));
-    return content === undefined ? "absent" : `${sumOf(content)}\n`;
+    return content === undefined ? "absent" : `${sha256Hex(content)}\n`;
 };
 
 export const uploadBegin: Program = (host, values) => {
     const path = values.get("FILE");
-    notDirectory(host, path);
+    rejectDirectory(host, path);
     const partial = `${parentOf(path)}/.pulumi-mke-partial`;
     const directory = host.files.isDirectory(partial) ? partial : parentOf(path);
-    for (const one of [parentOf(path), directory]) removeUploads(host.files, one);
-    const temporary = `${directory}/${TEMPORARY}${host.world.random.word(6)}`;
+    for (const parent of [parentOf(path), directory]) removeUploads(host.files, parent);
+    const temporary = `${directory}/${UPLOAD_PREFIX}${host.world.random.word(6)}`;
     host.files.write(temporary, "", 0o600);
     return temporary;
 };
 
 export function removeUploads(files: FileSystem, directory: string): void {
-    for (const name of files.list(directory)) if (name.startsWith(TEMPORARY)) files.remove(`${directory}/${name}`);
+    for (const name of files.list(directory)) if (name.startsWith(UPLOAD_PREFIX)) files.remove(`${directory}/${name}`);
 }
 
 export const uploadFinish: Program = (host, values) => {
@@ -81,17 +82,17 @@ export const uploadFinish: Program = (host, values) => {
     const content = host.files.read(temporary) ?? Buffer.alloc(0);
     host.files.remove(temporary);
     if (content.length !== Number(values.get("SIZE"))) {
-        throw new ProgramFailure(`${content.length} of ${values.get("SIZE")} bytes arrived`);
+        throw new ScriptFailure(`${content.length} of ${values.get("SIZE")} bytes arrived`);
     }
-    if (sumOf(content) !== values.get("SHA256")) {
-        throw new ProgramFailure(`sha256 of the upload is ${sumOf(content)}, not ${values.get("SHA256")}`);
+    if (sha256Hex(content) !== values.get("SHA256")) {
+        throw new ScriptFailure(`sha256 of the upload is ${sha256Hex(content)}, not ${values.get("SHA256")}`);
     }
     const path = values.get("FILE");
     if (values.get("NEW") === "yes" && host.files.exists(path))
-        throw new ProgramFailure(`${path} was created by another process during the upload`);
+        throw new ScriptFailure(`${path} was created by another process during the upload`);
     const [user = "", group = ""] = values.get("OWNER").split(":");
     if ([user, group].some((name) => name !== "0" && !host.users.has(name))) {
-        throw new ProgramFailure(`chown: invalid user: '${values.get("OWNER")}'`);
+        throw new ScriptFailure(`chown: invalid user: '${values.get("OWNER")}'`);
     }
     const mode = parseInt(values.get("MODE"), 8);
     host.files.write(path, content, mode);
@@ -101,40 +102,46 @@ export const uploadFinish: Program = (host, values) => {
 
 export const download: Program = (host, values) => {
     const path = values.get("FILE");
-    notDirectory(host, path);
+    rejectDirectory(host, path);
     const content = host.world.downloads.get(values.get("URL"));
-    if (content === undefined) throw new ProgramFailure("curl: (22) The requested URL returned error: 404", 22);
-    const wanted = values.get("SHA256");
-    if (wanted !== "" && sumOf(content) !== wanted) {
-        throw new ProgramFailure(`sha256 of the download is ${sumOf(content)}, not ${wanted}`);
+    if (content === undefined) throw new ScriptFailure("curl: (22) The requested URL returned error: 404", 22);
+    const expected = values.get("SHA256");
+    if (expected !== "" && sha256Hex(content) !== expected) {
+        throw new ScriptFailure(`sha256 of the download is ${sha256Hex(content)}, not ${expected}`);
     }
     host.files.write(path, content, 0o755);
     return "";
 };
 
-/** Knows the commands that tests use in hooks: `echo`, a single `touch`, `exit`, `sleep`, and `iptables -I` or `-D` for a port. */
+/**
+ * Supports the commands that tests use in hooks: `echo`, a single `touch`, `exit`, `sleep`, and `iptables -I` or `-D`
+ * for a port.
+ */
 export const runCommand: Program = (host, values) => {
     const { files, world } = host;
     if (world.clock.now < host.commandRunsUntil) return "busy";
-    const [word, ...rest] = values.get("COMMAND").split(" ");
+    const [command, ...rest] = values.get("COMMAND").split(" ");
     const text = rest.join(" ");
-    if (word === "exit") return `${text}\nit failed\n`;
-    if (word === "sleep") {
+    if (command === "exit") return `${text}\nit failed\n`;
+    if (command === "sleep") {
         host.commandRunsUntil = world.clock.now + Number(text);
         return world.clock.wait(Number(text)).then(() => "0\n\n");
     }
-    if (word === "iptables" && (rest[0] === "-I" || rest[0] === "-D")) {
+    if (command === "iptables" && (rest[0] === "-I" || rest[0] === "-D")) {
         const port = Number(rest[rest.indexOf("--dport") + 1]);
-        host.rejectedPorts = [...host.rejectedPorts.filter((one) => one !== port), ...(rest[0] === "-I" ? [port] : [])];
+        host.rejectedPorts = [
+            ...host.rejectedPorts.filter((other) => other !== port),
+            ...(rest[0] === "-I" ? [port] : []),
+        ];
     }
-    if (word === "touch") files.write(text, files.read(text) ?? "", 0o644);
-    return `0\n${word === "echo" ? text : ""}\n`;
+    if (command === "touch") files.write(text, files.read(text) ?? "", 0o644);
+    return `0\n${command === "echo" ? text : ""}\n`;
 };
 
 export const swapBinary: Program = ({ files }, values) => {
     const [path, staged, previous] = [values.get("FILE"), values.get("STAGED"), values.get("PREVIOUS")];
     const content = files.read(staged);
-    if (content === undefined) throw new ProgramFailure(`${staged} is missing or not executable`);
+    if (content === undefined) throw new ScriptFailure(`${staged} is missing or not executable`);
     if (!files.exists(previous)) files.write(previous, files.read(path) ?? "", 0o755);
     files.write(path, content, 0o755);
     files.remove(staged);
@@ -147,10 +154,6 @@ export const k0sVersion: Program = ({ files }, values) => {
     return version === undefined ? "" : `${version}\n`;
 };
 
-function sumOf(content: Buffer): string {
-    return createHash("sha256").update(content).digest("hex");
-}
-
-function notDirectory({ files }: SimHost, path: string): void {
-    if (files.isDirectory(path)) throw new ProgramFailure(`${path} is a directory`);
+function rejectDirectory({ files }: SimHost, path: string): void {
+    if (files.isDirectory(path)) throw new ScriptFailure(`${path} is a directory`);
 }

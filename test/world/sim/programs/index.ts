@@ -1,17 +1,18 @@
+/** Dispatches each of the provider's host scripts to the function that simulates it. */
 import type { ScriptName } from "../../../../provider/adapters/host/script-protocol";
 import type { SimHost } from "../model/host";
-import type { DecodedProgram } from "../servers/wire";
+import type { DecodedScript } from "../servers/wire";
 import * as files from "./files";
-import { ownValues, refusedHere } from "./guard";
+import { withoutGuardVariables, checkMachineIdentity } from "./guard";
 import * as k0s from "./k0s";
-import * as material from "./material";
+import * as managedFiles from "./material";
 import { checkReset } from "./preserve";
 import { probe } from "./probe";
-import { type Program, ProgramFailure, type ProgramOutput, Values } from "./program";
+import { type Program, ScriptFailure, type ScriptOutput, Values } from "./program";
 import * as restore from "./restore";
 import * as service from "./service";
 
-const PROGRAMS: Readonly<Record<ScriptName, Program>> = {
+const HANDLERS: Readonly<Record<ScriptName, Program>> = {
     probe,
     "read-files": files.readFiles,
     "write-file": files.writeFile,
@@ -38,19 +39,19 @@ const PROGRAMS: Readonly<Record<ScriptName, Program>> = {
     reset: k0s.reset,
     "check-reset": checkReset,
     "clean-up": k0s.cleanUp,
-    "describe-files": material.describeFiles,
-    "list-files": material.listFiles,
-    "list-images": material.listImages,
+    "describe-files": managedFiles.describeFiles,
+    "list-files": managedFiles.listFiles,
+    "list-images": managedFiles.listImages,
     "list-listeners": service.listListeners,
-    "make-directories": material.makeDirectories,
-    "own-files": material.ownFiles,
-    "unknown-names": material.unknownNames,
-    "remove-material": material.removeMaterial,
-    "selinux-rules": material.selinuxRules,
-    "selinux-label": material.selinuxLabel,
-    "find-units": material.findUnits,
-    unit: material.unit,
-    resolve: material.resolve,
+    "make-directories": managedFiles.makeDirectories,
+    "own-files": managedFiles.ownFiles,
+    "unknown-names": managedFiles.unknownNames,
+    "remove-material": managedFiles.removeMaterial,
+    "selinux-rules": managedFiles.selinuxRules,
+    "selinux-label": managedFiles.selinuxLabel,
+    "find-units": managedFiles.findUnits,
+    unit: managedFiles.unit,
+    resolve: managedFiles.resolve,
     "run-command": files.runCommand,
     "reboot-required": service.rebootRequired,
     reboot: service.reboot,
@@ -59,32 +60,32 @@ const PROGRAMS: Readonly<Record<ScriptName, Program>> = {
     "delete-pod-routes": k0s.deletePodRoutes,
 };
 
-/** Values that hold secrets or bulk are not kept in the log of events. */
+/** Variables with secrets or bulk data, which the event log omits. */
 const NOT_LOGGED = new Set(["CONTENT", "URL"]);
 
-/** Carries out what a program means on the model of its host. A program that is not known is a problem of its own. */
-export async function runProgram(host: SimHost, decoded: DecodedProgram): Promise<ProgramOutput> {
+/** Applies a script's effect to the simulated host. An unknown script is logged as an invariant violation. */
+export async function runScript(host: SimHost, decoded: DecodedScript): Promise<ScriptOutput> {
     const { name, values } = decoded;
     const { events } = host.world;
-    const program = Object.hasOwn(PROGRAMS, name) ? PROGRAMS[name as ScriptName] : undefined;
-    if (program === undefined) {
-        events.add("problem", `the simulation does not know the program ${name}`, { host: host.name });
-        return { exitCode: 127, stdout: "", stderr: `the simulation does not know the program ${name}\n` };
+    const handler = Object.hasOwn(HANDLERS, name) ? HANDLERS[name as ScriptName] : undefined;
+    if (handler === undefined) {
+        events.add("problem", `the simulation does not know the script ${name}`, { host: host.name });
+        return { exitCode: 127, stdout: "", stderr: `the simulation does not know the script ${name}\n` };
     }
-    const refused = refusedHere(host, decoded);
-    if (refused !== undefined) {
+    const refusal = checkMachineIdentity(host, decoded);
+    if (refusal !== undefined) {
         events.add("refused", name, { host: host.name });
-        return refused;
+        return refusal;
     }
-    const shown = ownValues(values).filter(([key]) => !NOT_LOGGED.has(key));
-    events.add("program", name, { host: host.name, values: Object.fromEntries(shown) });
-    const broken = host.failing.get(name);
-    if (broken !== undefined) return { exitCode: 1, stdout: "", stderr: `${broken}\n` };
+    const logged = withoutGuardVariables(values).filter(([key]) => !NOT_LOGGED.has(key));
+    events.add("program", name, { host: host.name, values: Object.fromEntries(logged) });
+    const injectedError = host.failing.get(name);
+    if (injectedError !== undefined) return { exitCode: 1, stdout: "", stderr: `${injectedError}\n` };
     try {
-        const stdout = await host.world.act(() => program(host, new Values(name, values)));
+        const stdout = await host.world.act(() => handler(host, new Values(name, values)));
         return { exitCode: 0, stdout, stderr: "" };
     } catch (error) {
-        if (error instanceof ProgramFailure) {
+        if (error instanceof ScriptFailure) {
             return { exitCode: error.exitCode, stdout: "", stderr: `${error.message}\n` };
         }
         events.add("problem", `the simulated ${name} failed: ${(error as Error).stack}`, { host: host.name });

@@ -1,10 +1,11 @@
-import { createHash } from "node:crypto";
+/** Simulates the provider's scripts that manage extra files, directories, image bundles and systemd units on a host. */
+import { sha256Hex } from "../model/checksum";
 import type { SimHost } from "../model/host";
 import { parentOf } from "../model/file-system";
 import { removeUploads } from "./files";
-import { type Program, ProgramFailure } from "./program";
+import { type Program, ScriptFailure } from "./program";
 
-/** Nothing else is owned by anybody else on a fresh machine. */
+/** The owner of new directories. */
 const ROOT = { user: "root", group: "root" };
 const IMAGES = "/var/lib/k0s/images";
 
@@ -17,17 +18,17 @@ export const describeFiles: Program = (host, values) =>
 export const listFiles: Program = ({ files }, values) => {
     const directory = values.get("DIRECTORY");
     if (!files.isDirectory(directory)) return "";
-    const inside = files.list(directory).flatMap((name) => {
+    const paths = files.list(directory).flatMap((name) => {
         const path = `${directory}/${name}`;
         return files.isDirectory(path) ? files.list(path).map((inner) => `${path}/${inner}`) : [path];
     });
-    return inside
+    return paths
         .filter((path) => files.isFile(path))
         .map((path) => `${path}\n`)
         .join("");
 };
 
-/** The content of a bundle that k0s cannot import. It imports any other at once. */
+/** The content of a bundle that k0s cannot import. k0s imports every other bundle immediately. */
 export const CORRUPT_BUNDLE = "not an image archive";
 
 /** A simulated bundle holds one image, whose name is the file's content. */
@@ -48,7 +49,7 @@ export const makeDirectories: Program = ({ files }, values) => {
         const [mode = "", ...rest] = line.split(" ");
         const path = rest.join(" ");
         if (files.isDirectory(path)) continue;
-        if (!files.isDirectory(parentOf(path))) throw new ProgramFailure(`mkdir: cannot create directory '${path}'`);
+        if (!files.isDirectory(parentOf(path))) throw new ScriptFailure(`mkdir: cannot create directory '${path}'`);
         files.mkdir(path);
         files.own(path, { ...ROOT, mode: parseInt(mode, 8) });
     }
@@ -59,10 +60,10 @@ export const ownFiles: Program = (host, values) => {
     for (const line of values.lines("OWNERS")) {
         const [mode = "", owner = "", ...rest] = line.split(" ");
         const [user = "", group = ""] = owner.split(":");
-        if (!host.users.has(user)) throw new ProgramFailure(`chown: invalid user: '${owner}'`);
-        if (!host.users.has(group)) throw new ProgramFailure(`chown: invalid group: '${owner}'`);
+        if (!host.users.has(user)) throw new ScriptFailure(`chown: invalid user: '${owner}'`);
+        if (!host.users.has(group)) throw new ScriptFailure(`chown: invalid group: '${owner}'`);
         const path = rest.join(" ");
-        if (!host.files.exists(path)) throw new ProgramFailure(`chown: cannot access '${path}'`);
+        if (!host.files.exists(path)) throw new ScriptFailure(`chown: cannot access '${path}'`);
         host.files.own(path, { user, group, mode: parseInt(mode, 8) });
     }
     return "";
@@ -83,13 +84,13 @@ export const removeMaterial: Program = ({ files }, values) => {
     return "";
 };
 
-/** No simulated host has the tools; those with SELinux in their facts are for tests of decisions. */
+/** Always fails, because no simulated host has the SELinux tools. */
 export const selinuxRules: Program = () => {
-    throw new ProgramFailure("semanage is not installed on the host: install policycoreutils-python-utils");
+    throw new ScriptFailure("semanage is not installed on the host: install policycoreutils-python-utils");
 };
 
 export const selinuxLabel: Program = () => {
-    throw new ProgramFailure("semanage: not found");
+    throw new ScriptFailure("semanage: not found");
 };
 
 export const findUnits: Program = ({ files }, values) =>
@@ -100,14 +101,14 @@ export const findUnits: Program = ({ files }, values) =>
         .map((path) => `${path}\n`)
         .join("");
 
-/** The services of others are no more than their files here: what was done is an event. */
+/** Units other than k0s's do not run in the simulation, so each action is only logged as an event. */
 export const unit: Program = (host, values) => {
     const name = values.get("UNIT");
     const action = values.get("ACTION");
     if (action === "up" && !host.files.isFile(`/etc/systemd/system/${name}`)) {
-        throw new ProgramFailure(`Failed to enable unit: Unit file ${name} does not exist.`);
+        throw new ScriptFailure(`Failed to enable unit: Unit file ${name} does not exist.`);
     }
-    host.happened(`unit ${name} ${action}`);
+    host.recordEvent(`unit ${name} ${action}`);
     return "";
 };
 
@@ -115,12 +116,12 @@ function describe({ files }: SimHost, path: string): string {
     if (!files.exists(path)) return "absent";
     const { user, group, mode } = files.owner(path);
     const content = files.read(path);
-    const sum = content === undefined ? "-" : createHash("sha256").update(content).digest("hex");
+    const checksum = content === undefined ? "-" : sha256Hex(content);
     const kind = content === undefined ? "directory" : "file";
-    return `${kind} ${mode.toString(8)} ${user} ${group} ${sum} ${files.written(path)}`;
+    return `${kind} ${mode.toString(8)} ${user} ${group} ${checksum} ${files.written(path)}`;
 }
 
-/** As the network's name server has them. */
+/** Resolves names with the simulated network's DNS records. */
 export const resolve: Program = ({ world: { network } }, values) =>
     values
         .lines("NAMES")

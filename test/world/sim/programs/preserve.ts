@@ -1,8 +1,9 @@
+/** Simulates `lib-preserve.sh`, which saves files before a reset, on a file system without links or mounts. */
 import type { SimHost } from "../model/host";
 import type { Program, Values } from "./program";
 
-/** Models `lib-preserve.sh` on a file system without links and mounts. */
-function toPreserve({ files }: SimHost, values: Values): string[] {
+/** Returns the paths to save: the encryption keys, and all unknown entries of the data and kubelet directories. */
+function pathsToPreserve({ files }: SimHost, values: Values): string[] {
     const data = values.get("DATA_DIR");
     const kubelet = values.get("KUBELET_ROOT_DIR") || `${data}/kubelet`;
     const disposable = values.lines("DISPOSABLE");
@@ -10,7 +11,7 @@ function toPreserve({ files }: SimHost, values: Values): string[] {
         files.list(directory).flatMap((name) => {
             const path = `${directory}/${name}`;
             if (path === kubelet || known.includes(name) || name.startsWith(".pulumi-mke-")) return [];
-            const holdsDisposable = [...disposable, kubelet].some((one) => `${one}/`.startsWith(`${path}/`));
+            const holdsDisposable = [...disposable, kubelet].some((other) => `${other}/`.startsWith(`${path}/`));
             return holdsDisposable ? unknownIn(path, []) : [path];
         });
     return [
@@ -25,7 +26,7 @@ function reportOf(paths: readonly string[]): string {
 }
 
 export const checkReset: Program = (host, values) => {
-    const paths = toPreserve(host, values);
+    const paths = pathsToPreserve(host, values);
     const store = values.get("PRESERVE_DIR");
     const isBlocked = paths.length > 0 && host.files.isFile(store);
     return reportOf(paths) + (isBlocked ? `unpreservable\t${store} is not a directory\n` : "");
@@ -34,7 +35,7 @@ export const checkReset: Program = (host, values) => {
 /** Saves the files and returns the report lines. */
 export function preserveFiles(host: SimHost, values: Values): string {
     const { files } = host;
-    const paths = toPreserve(host, values);
+    const paths = pathsToPreserve(host, values);
     if (paths.length === 0) return "";
     const store = values.get("PRESERVE_DIR");
     const destination = `${store}/${files.list(store).length + 1}`;

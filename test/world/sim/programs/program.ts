@@ -1,24 +1,25 @@
+/** The types shared by the functions that simulate the provider's host scripts. */
 import type { SimHost } from "../model/host";
 
-export interface ProgramOutput {
+export interface ScriptOutput {
     readonly exitCode: number;
     readonly stdout: string | Buffer;
     readonly stderr: string;
 }
 
-/** The meaning of one program of `provider/adapters/host/scripts`: values in, output out. */
+/** Simulates one script of `provider/adapters/host/scripts`, and returns the script's standard output. */
 export type Program = (host: SimHost, values: Values) => string | Buffer | Promise<string | Buffer>;
 
-/** A program's values; asking for one that was not sent is an error of the simulation or of the adapter. */
+/** The variables passed to a script. Reading a missing variable throws, because that is a bug in the simulation or the adapter. */
 export class Values {
     constructor(
-        private readonly program: string,
+        private readonly scriptName: string,
         readonly all: Readonly<Record<string, string>>,
     ) {}
 
     get(name: string): string {
         const value = this.all[name];
-        if (value === undefined) throw new Error(`the program ${this.program} needs ${name}`);
+        if (value === undefined) throw new Error(`the script ${this.scriptName} needs ${name}`);
         return value;
     }
 
@@ -29,8 +30,8 @@ export class Values {
     }
 }
 
-/** The program ends with that exit code and text on stderr. */
-export class ProgramFailure extends Error {
+/** Makes the script exit with this code and print the message on stderr. */
+export class ScriptFailure extends Error {
     constructor(
         message: string,
         readonly exitCode = 1,

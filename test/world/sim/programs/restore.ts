@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+/** Simulates backup archives and the provider's scripts that restore a cluster and fence old controllers. */
 import { posix } from "node:path";
 import { parse } from "yaml";
 import { type TarEntry, packTarGz } from "../../../../provider/adapters/backup/tar";
@@ -10,31 +10,28 @@ import { SimCluster } from "../k0s/cluster";
 import type { ControllerDaemon } from "../k0s/controller";
 import { readyCondition } from "../k0s/objects";
 import { writeEtcdData } from "../k0s/pki-files";
+import { sha256Hex } from "../model/checksum";
 import type { FileSystem } from "../model/file-system";
 import { RESOURCES } from "../model/store";
-import { type Program, ProgramFailure, type Values } from "./program";
-import { requireProgram } from "./service";
+import { type Program, ScriptFailure, type Values } from "./program";
+import { requireK0sBinary } from "./service";
 
 const MKE_CRD = "mkeconfigs.mke.mirantis.com";
-/** The objects stay in the simulation; this entry of the archive holds `<etcd cluster ID> <index in its backups>`. */
+/** The Kubernetes objects stay in memory. This archive entry refers to them as `<etcd cluster ID> <index in cluster.backups>`. */
 const REFERENCE = "manifests/simulation";
 
-/** An archive with the layout of a real one. */
-export function archiveOf({ host, cluster, config, unit }: ControllerDaemon, values: Values): Buffer {
-    if (cluster === undefined) throw new ProgramFailure("Error: failed to get k0s status");
+/** Creates a backup archive with the same layout as a real one. */
+export function createArchive({ host, cluster, config, unit }: ControllerDaemon, values: Values): Buffer {
+    if (cluster === undefined) throw new ScriptFailure("Error: failed to get k0s status");
     const { files } = host;
     const entry = (path: string, content: string | Buffer | undefined, source = ""): TarEntry => {
         return { path, ...files.owner(source), modified: new Date(), content: Buffer.from(content ?? "") };
     };
     const copy = (path: string, source: string): TarEntry => entry(path, files.read(source), source);
-    const below = (name: string): string[] => filesBelow(files, `${config.dataDir}/${name}`);
-    const omits = values.get("BUNDLES") === "omit";
+    const dataFiles = (name: string): string[] => filesBelow(files, `${config.dataDir}/${name}`);
+    const omitsBundles = values.get("BUNDLES") === "omit";
     const isNew = (path: string): boolean =>
-        values.all["NEW_BUNDLES"]?.includes(
-            createHash("sha256")
-                .update(files.read(path) ?? "")
-                .digest("hex"),
-        ) === true;
+        values.all["NEW_BUNDLES"]?.includes(sha256Hex(files.read(path) ?? "")) === true;
     const controlNode = JSON.stringify({ status: { k0sVersion: config.version } });
     const keys: [string, string][] = [[`/registry/autopilot.k0sproject.io/controlnodes/${host.hostName}`, controlNode]];
     if (cluster.store.get(RESOURCES.crds, MKE_CRD) !== undefined)
@@ -51,10 +48,13 @@ export function archiveOf({ host, cluster, config, unit }: ControllerDaemon, val
     const entries = [
         entry("pulumi-mke/manifest.json", values.all["MANIFEST"]),
         copy("pulumi-mke/k0scontroller.service", unit.file),
-        entry("pulumi-mke/image-bundles", (omits ? below("images") : []).map((path) => `0 0 0 ${path}\n`).join("")),
+        entry(
+            "pulumi-mke/image-bundles",
+            (omitsBundles ? dataFiles("images") : []).map((path) => `0 0 0 ${path}\n`).join(""),
+        ),
         ...values.lines("FILES").flatMap((path) => (files.isFile(path) ? [copy(`pulumi-mke/files${path}`, path)] : [])),
         entry("etcd-snapshot.db", etcdSnapshot({ clusterId: cluster.id, members: cluster.etcd.members, keys })),
-        ...[...below("pki"), ...below("images").filter((path) => !omits && !isNew(path))].map((path) =>
+        ...[...dataFiles("pki"), ...dataFiles("images").filter((path) => !omitsBundles && !isNew(path))].map((path) =>
             copy(posix.relative(config.dataDir, path), path),
         ),
         entry(REFERENCE, reference),
@@ -63,17 +63,17 @@ export function archiveOf({ host, cluster, config, unit }: ControllerDaemon, val
     return Buffer.concat([...packTarGz(entries)]);
 }
 
-/** As in k0s, the only member gets the peer address of the k0s.yaml in the archive. */
+/** As in k0s, the restored cluster's only member gets its peer address from the k0s.yaml in the archive. */
 export const restore: Program = async (host, values) => {
     const { files, world } = host;
     const dataDir = values.get("DATA_DIR");
-    requireProgram(host, values.get("K0S"));
-    if (files.exists(`${dataDir}/etcd/member`)) throw new ProgramFailure(`${dataDir}/etcd/member exists`);
+    requireK0sBinary(host, values.get("K0S"));
+    if (files.exists(`${dataDir}/etcd/member`)) throw new ScriptFailure(`${dataDir}/etcd/member exists`);
     const entries = await entriesOf(files.read(values.get("ARCHIVE")) ?? Buffer.alloc(0));
     const textOf = (name: string): string => entries.find(({ path }) => path === name)?.content?.toString() ?? "";
     const [etcdId, index] = textOf(REFERENCE).split(" ");
     const origin = world.clusters.find(({ etcd }) => String(etcd.id) === etcdId);
-    if (origin === undefined) throw new Error("the archive is of no simulated cluster");
+    if (origin === undefined) throw new Error("the archive does not belong to a simulated cluster");
     const { spec } = parse(textOf("k0s.yaml")) as { spec: { storage: { etcd: { peerAddress: string } } } };
     world.act(() => {
         const cluster = new SimCluster(world, origin.pki, origin.backups[Number(index)]);
@@ -89,14 +89,15 @@ export const restore: Program = async (host, values) => {
 };
 
 export const fence: Program = ({ files, units }, values) => {
-    if (units.daemon !== undefined) throw new ProgramFailure("k0s is still running");
+    if (units.daemon !== undefined) throw new ScriptFailure("k0s is still running");
     units.remove("k0scontroller");
     const member = `${values.get("DATA_DIR")}/etcd/member`;
     if (!files.exists(member)) return "";
-    const kept = `${values.get("DIRECTORY")}/${files.list(values.get("DIRECTORY")).length}-etcd`;
-    for (const path of filesBelow(files, member)) files.rename(path, `${kept}/member${path.slice(member.length)}`);
+    const destination = `${values.get("DIRECTORY")}/${files.list(values.get("DIRECTORY")).length}-etcd`;
+    for (const path of filesBelow(files, member))
+        files.rename(path, `${destination}/member${path.slice(member.length)}`);
     files.removeTree(member);
-    return kept;
+    return destination;
 };
 
 function filesBelow(files: FileSystem, path: string): string[] {

@@ -1,14 +1,15 @@
+/** Simulates the provider's scripts that install and control the k0s service, and that reboot a host. */
 import { readConfig } from "../k0s/node-config";
 import type { SimHost } from "../model/host";
 import { versionOfProgram } from "../model/k0s-program";
 import type { Unit, UnitName } from "../model/units";
-import { type Program, ProgramFailure, type Values } from "./program";
+import { type Program, ScriptFailure, type Values } from "./program";
 
-/** Flags that k0s 1.36 refuses without a value. */
-const SWITCHES = new Set(["--enable-worker", "--no-taints", "--single", "--ignore-pre-flight-checks"]);
+/** Boolean flags, which k0s 1.36 writes to the unit with an explicit value. */
+const BOOLEAN_FLAGS = new Set(["--enable-worker", "--no-taints", "--single", "--ignore-pre-flight-checks"]);
 const SHUTDOWN_SECONDS = 3;
 const KUBELET_PORT = 10250;
-/** Made by `k0s install controller`, deleted by `k0s reset`. */
+/** The users that `k0s install controller` creates and `k0s reset` deletes. */
 export const K0S_USERS = ["etcd", "kube-apiserver", "konnectivity-server", "kube-scheduler"];
 const SECRET_LINE =
     /[A-Za-z0-9+/=]{200}|(^|[^a-z0-9])[a-z0-9]{6}\.[a-z0-9]{16}([^a-z0-9]|$)|password|private key|bearer /i;
@@ -21,24 +22,24 @@ function flagError(flags: readonly string[]): string | undefined {
 export const checkFlags: Program = (_, values) => flagError(values.lines("FLAGS")) ?? "";
 
 export const installService: Program = (host, values) => {
-    const k0s = requireProgram(host, values.get("K0S"));
+    const k0s = requireK0sBinary(host, values.get("K0S"));
     const role = values.get("ROLE");
     const name = `k0s${role}` as UnitName;
-    const flags = values.lines("FLAGS").map((flag) => (SWITCHES.has(flag) ? `${flag}=true` : flag));
+    const flags = values.lines("FLAGS").map((flag) => (BOOLEAN_FLAGS.has(flag) ? `${flag}=true` : flag));
     const error = flagError(flags);
-    if (error !== undefined) throw new ProgramFailure(error);
+    if (error !== undefined) throw new ScriptFailure(error);
     const config = flags.find((flag) => flag.startsWith("--config="))?.slice("--config=".length);
     if (config !== undefined) checkConfig(host, config);
     if (flags.includes("--force")) host.units.remove(name);
     if (host.units.get(name) !== undefined) {
         const file = `/etc/systemd/system/${name}.service`;
-        throw new ProgramFailure(`Error: failed to install ${role} service: Init already exists: ${file}`);
+        throw new ScriptFailure(`Error: failed to install ${role} service: Init already exists: ${file}`);
     }
-    // They become the environment of the service, not its arguments.
+    // `--env` flags become the service's environment, not its arguments.
     const args = flags.filter((flag) => flag !== "--force" && !/^(--env|-e)=/.test(flag));
     host.units.install(name, [k0s, role, ...args]);
     if (role === "controller") for (const user of K0S_USERS) host.users.add(user);
-    host.happened(`${name} installed`);
+    host.recordEvent(`${name} installed`);
     return "";
 };
 
@@ -47,16 +48,16 @@ export const service: Program = (host, values) => {
     const unit = unitOf(host, values);
     if (unit === undefined) {
         if (action === "disable" || action === "stop" || action === "end") return "";
-        throw new ProgramFailure(`there is no service ${values.get("SERVICE")}`);
+        throw new ScriptFailure(`there is no service ${values.get("SERVICE")}`);
     }
-    act(unit, action);
+    applyAction(unit, action);
     return "";
 };
 
 export const rebootRequired: Program = ({ files, reportsReboots }, values) =>
     files.exists(values.get("FLAG_FILE")) ? "yes" : reportsReboots ? "no" : "unknown";
 
-/** Only the kubelet's socket: the simulation runs no node-local balancer. */
+/** Lists only the kubelet's socket, because the simulation runs no node-local balancer. */
 export const listListeners: Program = (host) =>
     host.listener(KUBELET_PORT, true, "127.0.0.1") === undefined
         ? ""
@@ -85,10 +86,10 @@ export const journal: Program = (host, values) => {
         .join("");
 };
 
-/** The path itself, if a k0s program lies there. */
-export function requireProgram({ files }: SimHost, path: string): string {
+/** Returns the path, or fails like a shell if no k0s binary exists there. */
+export function requireK0sBinary({ files }: SimHost, path: string): string {
     if (!files.isExecutable(path) || versionOfProgram(files.read(path)) === undefined) {
-        throw new ProgramFailure(`sh: ${path}: not found`, 127);
+        throw new ScriptFailure(`sh: ${path}: not found`, 127);
     }
     return path;
 }
@@ -97,7 +98,7 @@ function unitOf(host: SimHost, values: Values): Unit | undefined {
     return host.units.get(values.get("SERVICE") as UnitName);
 }
 
-function act(unit: Unit, action: string): void {
+function applyAction(unit: Unit, action: string): void {
     switch (action) {
         case "start":
             return unit.start();
@@ -116,17 +117,17 @@ function act(unit: Unit, action: string): void {
             unit.enabled = false;
             return;
         default:
-            throw new ProgramFailure(`Unknown command verb ${action}.`);
+            throw new ScriptFailure(`Unknown command verb ${action}.`);
     }
 }
 
 function checkConfig(host: SimHost, path: string): void {
     if (!host.files.isFile(path))
-        throw new ProgramFailure(`Error: failed to get runtime config: open ${path}: no such file or directory`);
+        throw new ScriptFailure(`Error: failed to get runtime config: open ${path}: no such file or directory`);
     try {
         readConfig(host, path);
     } catch (error) {
-        throw new ProgramFailure(`Error: invalid node config: ${(error as Error).message}`);
+        throw new ScriptFailure(`Error: invalid node config: ${(error as Error).message}`);
     }
 }
 

@@ -1,3 +1,4 @@
+/** An SSH bastion on loopback that forwards connections into the simulated network. */
 import { createServer, type AddressInfo, type Server as NetServer, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { ParsedKey } from "ssh2";
@@ -14,25 +15,25 @@ interface Connection {
     readonly destroy: () => void;
 }
 
-/** The one server that listens: an SSH bastion on loopback, whose forwarded connections end inside the simulation. */
+/** Clients reach every simulated address through the bastion. */
 export class Bastion {
     static readonly byPort = new Map<number, Bastion>();
 
     private readonly listener: NetServer;
     private readonly sshd: Sshd;
     private readonly connections = new Set<Connection>();
-    /** Nobody is let in. */
-    private closed = false;
+    /** While true, the bastion rejects every login. */
+    private isBlocked = false;
 
     private constructor(world: World, hostKey: string, userKey: ParsedKey) {
         this.sshd = {
             hostKey: parseKey(hostKey),
             userKey,
-            admits: () => !this.closed,
+            allowsUser: () => !this.isBlocked,
             forward: forwardFrom(world, undefined),
         };
-        // Each command is some small messages back and forth, which must not wait for each other.
-        this.listener = createServer({ noDelay: true }, (socket) => this.accept(socket, onWire(socket)));
+        // Each command exchanges several small messages, which Nagle's algorithm would delay.
+        this.listener = createServer({ noDelay: true }, (socket) => this.accept(socket, tcpConnection(socket)));
     }
 
     static async start(world: World, hostKey: string, userKey: ParsedKey): Promise<Bastion> {
@@ -44,7 +45,7 @@ export class Bastion {
 
     connectInMemory(): MemorySocket {
         const socket = new MemorySocket(new Link());
-        this.accept(socket.peer, inMemory(socket));
+        this.accept(socket.peer, memoryConnection(socket));
         return socket;
     }
 
@@ -52,19 +53,17 @@ export class Bastion {
         return (this.listener.address() as AddressInfo).port;
     }
 
-    /**
-     * Its connections of now say nothing more, as when the process at their other end is suspended or killed. Answers how they go on.
-     */
+    /** Pauses all current connections, as if the client process were suspended or killed. Returns a function that resumes them. */
     hold(): () => void {
-        const held = [...this.connections];
-        for (const { hold } of held) hold();
-        return () => held.forEach(({ release }) => release());
+        const paused = [...this.connections];
+        for (const { hold } of paused) hold();
+        return () => paused.forEach(({ release }) => release());
     }
 
-    /** All connections break, and no others are made until it is opened again. */
-    shut(closed: boolean): void {
-        this.closed = closed;
-        if (closed) for (const { destroy } of this.connections) destroy();
+    /** Blocking closes all connections and rejects new ones until the bastion is unblocked. */
+    shut(isBlocked: boolean): void {
+        this.isBlocked = isBlocked;
+        if (isBlocked) for (const { destroy } of this.connections) destroy();
     }
 
     close(): Promise<void> {
@@ -80,7 +79,7 @@ export class Bastion {
     }
 }
 
-function onWire(socket: Socket): Connection {
+function tcpConnection(socket: Socket): Connection {
     return {
         hold: () => socket.pause().cork(),
         release: () => socket.resume().uncork(),
@@ -88,7 +87,7 @@ function onWire(socket: Socket): Connection {
     };
 }
 
-function inMemory({ link, peer }: MemorySocket): Connection {
+function memoryConnection({ link, peer }: MemorySocket): Connection {
     return {
         hold: () => link.hold(),
         release: () => link.release(),

@@ -1,3 +1,4 @@
+/** Serves etcd's gRPC API for simulated controllers, over TLS or in memory. */
 import { join } from "node:path";
 import type { Duplex } from "node:stream";
 import { loadPackageDefinition, Server, ServerCredentials, type handleUnaryCall } from "@grpc/grpc-js";
@@ -6,32 +7,32 @@ import { connect } from "node:net";
 import { root } from "../../support/root";
 import { ControllerDaemon } from "../k0s/controller";
 import type { SimCluster } from "../k0s/cluster";
-import { EtcdError, type EtcdMember, peerUrl } from "../model/etcd";
+import { EtcdError, type EtcdMember, GRPC, peerUrl } from "../model/etcd";
 import type { SimHost } from "../model/host";
 import type { World } from "../model/world";
-import { etcdOf } from "../k0s/releases";
+import { embeddedEtcdVersion } from "../k0s/releases";
 import { type Call, type Result, serveCalls } from "./in-memory/etcd";
 import { peek } from "./peek";
 
 type Message = Readonly<Record<string, unknown>>;
-type Handler = (seat: Seat, request: Message) => Promise<Message>;
+type Handler = (context: RequestContext, request: Message) => Promise<Message>;
 
-/** One member's view: who is asked. */
-interface Seat {
+/** The member that received a request, with its host and cluster. */
+interface RequestContext {
     readonly host: SimHost;
     readonly daemon: ControllerDaemon;
     readonly cluster: SimCluster;
     readonly member: EtcdMember;
 }
 
-const UNKNOWN = 2;
-const UNIMPLEMENTED = 12;
-const UNAVAILABLE = 14;
 const TLS_HANDSHAKE = 0x16;
 const PROTO = join(root, "node_modules", "etcd3", "proto", "rpc.proto");
-const SHUT_DOWN = new EtcdError(UNAVAILABLE, "server stopped");
+const SHUT_DOWN = new EtcdError(GRPC.unavailable, "server stopped");
 
-/** etcd's Cluster and Maintenance services, and what is used of its KV service, by gRPC with client certificates, one server for each controller's etcd. */
+/**
+ * Runs one server per controller, with the Cluster and Maintenance services and part of the KV service. Clients need a
+ * certificate.
+ */
 export class EtcdServers {
     private readonly servers = new Map<
         SimHost,
@@ -49,7 +50,7 @@ export class EtcdServers {
         const identity = { ...cluster.pki.etcdServer, ca: cluster.pki.etcdCa };
         peek(stream, ([first]) => {
             if (first === TLS_HANDSHAKE) void this.portOf(host, daemon, cluster).then((port) => relay(stream, port));
-            else serveCalls(stream, identity, (call) => this.answerInMemory(host, daemon, call));
+            else serveCalls(stream, identity, (call) => this.dispatchInMemory(host, daemon, call));
         });
     }
 
@@ -59,8 +60,8 @@ export class EtcdServers {
     }
 
     private portOf(host: SimHost, daemon: ControllerDaemon, cluster: SimCluster): Promise<number> {
-        const known = this.servers.get(host);
-        if (known?.daemon === daemon) return known.port;
+        const existing = this.servers.get(host);
+        if (existing?.daemon === daemon) return existing.port;
         const server = new Server();
         this.running.push(server);
         const services = loadPackageDefinition(definition()) as unknown as EtcdServices;
@@ -86,17 +87,17 @@ export class EtcdServers {
         const unary =
             (handle: Handler): handleUnaryCall<Message, Message> =>
             (call, done) => {
-                this.answer(host, daemon, handle, call.request).then(
+                this.dispatch(host, daemon, handle, call.request).then(
                     (response) => done(null, response),
                     (error: unknown) =>
-                        done(error instanceof EtcdError ? grpcError(error) : this.broken(error as Error)),
+                        done(error instanceof EtcdError ? grpcError(error) : this.reportBug(error as Error)),
                 );
             };
         return Object.fromEntries(Object.entries(handlers).map(([name, handle]) => [name, unary(handle)]));
     }
 
     /** Messages still pass through protobuf, which adds defaults and converts numbers and enums. */
-    private async answerInMemory(
+    private async dispatchInMemory(
         host: SimHost,
         daemon: ControllerDaemon,
         { service, method, request }: Call,
@@ -106,26 +107,31 @@ export class EtcdServers {
             methods.find(({ originalName }) => originalName === method),
             SERVICES[service]?.[method],
         ];
-        if (codec === undefined || handle === undefined) return { code: UNIMPLEMENTED, details: method };
+        if (codec === undefined || handle === undefined) return { code: GRPC.unimplemented, details: method };
         try {
             const decoded = codec.requestDeserialize(codec.requestSerialize(request)) as Message;
-            const response = await this.answer(host, daemon, handle, decoded);
+            const response = await this.dispatch(host, daemon, handle, decoded);
             return { response: codec.responseDeserialize(codec.responseSerialize(response)) };
         } catch (error) {
             if (error instanceof EtcdError) return { code: error.code, details: error.message };
-            return { code: UNKNOWN, details: this.broken(error as Error).message };
+            return { code: GRPC.unknown, details: this.reportBug(error as Error).message };
         }
     }
 
-    /** A hung etcd takes the call and never answers. */
-    private async answer(host: SimHost, daemon: ControllerDaemon, handle: Handler, request: Message): Promise<Message> {
+    /** Runs a request. A hung etcd accepts the request but never responds. */
+    private async dispatch(
+        host: SimHost,
+        daemon: ControllerDaemon,
+        handle: Handler,
+        request: Message,
+    ): Promise<Message> {
         if (host.etcdHung) await new Promise(() => undefined);
         const { cluster, member } = daemon;
-        if (!daemon.etcdRuns || cluster === undefined || member === undefined) throw SHUT_DOWN;
+        if (!daemon.isEtcdRunning || cluster === undefined || member === undefined) throw SHUT_DOWN;
         return handle({ host, daemon, cluster, member }, request);
     }
 
-    private broken(error: Error): Error {
+    private reportBug(error: Error): Error {
         this.world().events.add("problem", `the simulated etcd failed: ${error.stack}`);
         return error;
     }
@@ -144,58 +150,58 @@ interface EtcdServices {
 }
 
 const CLUSTER: Readonly<Record<string, Handler>> = {
-    memberList: async (seat, { linearizable }) => {
-        if (linearizable === true) await voterCommits(seat);
-        return { header: header(seat), members: seat.cluster.etcd.members.map(message) };
+    memberList: async (context, { linearizable }) => {
+        if (linearizable === true) await requireCommit(context);
+        return { header: header(context), members: context.cluster.etcd.members.map(memberMessage) };
     },
-    memberAdd: (seat, { peerURLs, isLearner }) =>
-        change(seat, `MemberAdd ${String(peerURLs)}`, () => {
+    memberAdd: (context, { peerURLs, isLearner }) =>
+        commitWrite(context, `MemberAdd ${String(peerURLs)}`, () => {
             const address = new URL((peerURLs as string[])[0] ?? "").hostname;
-            const member = seat.cluster.etcd.add(address, isLearner === true);
-            return { member: message(member), members: seat.cluster.etcd.members.map(message) };
+            const member = context.cluster.etcd.add(address, isLearner === true);
+            return { member: memberMessage(member), members: context.cluster.etcd.members.map(memberMessage) };
         }),
-    memberRemove: (seat, { ID }) =>
-        change(seat, `MemberRemove ${BigInt(ID as string).toString(16)}`, () => {
-            seat.cluster.etcd.remove(BigInt(ID as string));
-            return { members: seat.cluster.etcd.members.map(message) };
+    memberRemove: (context, { ID }) =>
+        commitWrite(context, `MemberRemove ${BigInt(ID as string).toString(16)}`, () => {
+            context.cluster.etcd.remove(BigInt(ID as string));
+            return { members: context.cluster.etcd.members.map(memberMessage) };
         }),
-    memberPromote: (seat, { ID }) =>
-        change(seat, `MemberPromote ${BigInt(ID as string).toString(16)}`, () => {
-            seat.cluster.etcd.promote(BigInt(ID as string));
-            return { members: seat.cluster.etcd.members.map(message) };
+    memberPromote: (context, { ID }) =>
+        commitWrite(context, `MemberPromote ${BigInt(ID as string).toString(16)}`, () => {
+            context.cluster.etcd.promote(BigInt(ID as string));
+            return { members: context.cluster.etcd.members.map(memberMessage) };
         }),
 };
 
 const MAINTENANCE: Readonly<Record<string, Handler>> = {
-    status: async (seat) => ({
-        header: header(seat),
-        version: seat.host.options.etcd ?? etcdOf(seat.daemon.config.version),
-        leader: (seat.cluster.etcd.leaderId ?? 0n).toString(),
-        raftTerm: seat.cluster.etcd.term,
-        isLearner: seat.member.learner,
-        dbSize: seat.cluster.etcd.dbSize,
-        dbSizeInUse: seat.cluster.etcd.dbSize,
+    status: async (context) => ({
+        header: header(context),
+        version: context.host.options.etcd ?? embeddedEtcdVersion(context.daemon.config.version),
+        leader: (context.cluster.etcd.leaderId ?? 0n).toString(),
+        raftTerm: context.cluster.etcd.term,
+        isLearner: context.member.learner,
+        dbSize: context.cluster.etcd.dbSize,
+        dbSizeInUse: context.cluster.etcd.dbSize,
     }),
-    defragment: (seat) => change(seat, "Defragment", () => ({})),
-    alarm: async (seat, { action, memberID }) => {
+    defragment: (context) => commitWrite(context, "Defragment", () => ({})),
+    alarm: async (context, { action, memberID }) => {
         if (action === "Deactivate") {
-            return change(seat, "AlarmDeactivate", () => {
-                const { etcd } = seat.cluster;
+            return commitWrite(context, "AlarmDeactivate", () => {
+                const { etcd } = context.cluster;
                 etcd.alarms = etcd.alarms.filter(({ memberId }) => memberId.toString() !== memberID);
                 return {};
             });
         }
-        await voterCommits(seat);
-        const alarms = seat.cluster.etcd.alarms.map(({ memberId, alarm }) => ({
+        await requireCommit(context);
+        const alarms = context.cluster.etcd.alarms.map(({ memberId, alarm }) => ({
             memberID: memberId.toString(),
             // etcd3's enum spells it `Nospace`; an unknown name would be sent as `None`.
             alarm: alarm.charAt(0) + alarm.slice(1).toLowerCase(),
         }));
-        return { header: header(seat), alarms };
+        return { header: header(context), alarms };
     },
-    moveLeader: (seat, { targetID }) =>
-        change(seat, `MoveLeader ${BigInt(targetID as string).toString(16)}`, () => {
-            seat.cluster.etcd.moveLeader(seat.member.id, BigInt(targetID as string));
+    moveLeader: (context, { targetID }) =>
+        commitWrite(context, `MoveLeader ${BigInt(targetID as string).toString(16)}`, () => {
+            context.cluster.etcd.moveLeader(context.member.id, BigInt(targetID as string));
             return {};
         }),
 };
@@ -205,24 +211,24 @@ interface Txn {
     readonly success: readonly { readonly request_put: { readonly key: Buffer; readonly value: Buffer } }[];
 }
 
-/** One key at a time, and changes only where its revision is the one that is named. */
+/** Supports reads of single keys, and transactions that compare `mod_revision`. */
 const KV: Readonly<Record<string, Handler>> = {
-    range: async (seat, { key }) => {
-        await voterCommits(seat);
-        const found = seat.cluster.kept.get(String(key));
+    range: async (context, { key }) => {
+        await requireCommit(context);
+        const found = context.cluster.etcdValues.get(String(key));
         const kvs = found === undefined ? [] : [{ key, value: found.value, mod_revision: String(found.revision) }];
-        return { header: header(seat), kvs, count: kvs.length };
+        return { header: header(context), kvs, count: kvs.length };
     },
-    compact: (seat) => change(seat, "Compact", () => ({})),
-    txn: async (seat, request) => {
+    compact: (context) => commitWrite(context, "Compact", () => ({})),
+    txn: async (context, request) => {
         const { compare, success } = request as unknown as Txn;
-        const { kept, store } = seat.cluster;
-        return change(seat, `Txn ${compare.map(({ key }) => key.toString()).join(" ")}`, () => {
-            const revisionOf = (key: Buffer): number => kept.get(key.toString())?.revision ?? 0;
+        const { etcdValues, store } = context.cluster;
+        return commitWrite(context, `Txn ${compare.map(({ key }) => key.toString()).join(" ")}`, () => {
+            const revisionOf = (key: Buffer): number => etcdValues.get(key.toString())?.revision ?? 0;
             const succeeded = compare.every(({ key, mod_revision }) => revisionOf(key) === Number(mod_revision));
             for (const { request_put } of succeeded ? success : []) {
                 const revision = Math.max(store.currentRevision, revisionOf(request_put.key)) + 1;
-                kept.set(request_put.key.toString(), { value: request_put.value, revision });
+                etcdValues.set(request_put.key.toString(), { value: request_put.value, revision });
             }
             return { succeeded };
         });
@@ -235,21 +241,21 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, Handler>>>> = {
     KV,
 };
 
-async function voterCommits({ cluster, member }: Seat): Promise<void> {
-    if (member.learner) throw new EtcdError(9, "rpc not supported for learner");
+async function requireCommit({ cluster, member }: RequestContext): Promise<void> {
+    if (member.learner) throw new EtcdError(GRPC.failedPrecondition, "rpc not supported for learner");
     await cluster.etcd.committed(member.id);
 }
 
-async function change(seat: Seat, what: string, action: () => Message): Promise<Message> {
-    await voterCommits(seat);
-    const { world } = seat.cluster;
+async function commitWrite(context: RequestContext, description: string, action: () => Message): Promise<Message> {
+    await requireCommit(context);
+    const { world } = context.cluster;
     return world.act(() => {
-        world.events.add("etcd-write", what, { host: seat.host.name });
-        return { ...action(), header: header(seat) };
+        world.events.add("etcd-write", description, { host: context.host.name });
+        return { ...action(), header: header(context) };
     });
 }
 
-function header({ cluster, member }: Seat): Message {
+function header({ cluster, member }: RequestContext): Message {
     return {
         cluster_id: cluster.etcd.id.toString(),
         member_id: member.id.toString(),
@@ -258,7 +264,7 @@ function header({ cluster, member }: Seat): Message {
     };
 }
 
-function message({ id, name, peerAddress, learner }: EtcdMember): Message {
+function memberMessage({ id, name, peerAddress, learner }: EtcdMember): Message {
     return {
         ID: id.toString(),
         name,

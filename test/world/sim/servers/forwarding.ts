@@ -1,9 +1,10 @@
+/** SSH port forwarding into the simulated network. */
 import type { SimHost } from "../model/host";
 import type { World } from "../model/world";
 import { TIMING } from "../timing";
 import { CONNECT_FAILED, PROHIBITED, type Sshd } from "./sshd";
 
-/** Opens forwarded connections where the simulated network leads them. `from` undefined: the bastion, outside. */
+/** Returns a handler that routes forwarded connections from a host. `from` is undefined for the bastion. */
 export function forwardFrom(world: World, from: SimHost | undefined): Sshd["forward"] {
     return (address, port, { accept, refuse }) => {
         if (from?.forbidsForwarding === true) return refuse(PROHIBITED, "open failed");

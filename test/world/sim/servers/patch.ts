@@ -1,10 +1,12 @@
-type Json = null | boolean | number | string | Json[] | { [key: string]: Json };
-type Tree = { [key: string]: Json };
+/** Applies JSON patches, merge patches and strategic merge patches for the simulated API server. */
 
-/** By what items of a list are the same in a strategic merge patch. */
+type Json = null | boolean | number | string | Json[] | { [key: string]: Json };
+type JsonObject = { [key: string]: Json };
+
+/** The field that identifies the items of each list in a strategic merge patch. */
 const MERGE_KEYS: Readonly<Record<string, string>> = { conditions: "type", addresses: "type", containers: "name" };
 
-/** Applies a patch of any of the three kinds to a copy. Throws Error on a JSON patch that does not fit. */
+/** Applies a patch to a copy of the object. Throws if a JSON patch does not match the object. */
 export function applyPatch(contentType: string, object: unknown, patch: unknown): unknown {
     const copy = structuredClone(object) as Json;
     if (contentType.startsWith("application/json-patch+json")) return jsonPatch(copy, patch as Operation[]);
@@ -12,8 +14,8 @@ export function applyPatch(contentType: string, object: unknown, patch: unknown)
 }
 
 function mergePatch(target: Json, patch: Json, strategic: boolean): Json {
-    if (!isTree(patch)) return patch;
-    const result: Tree = isTree(target) ? target : {};
+    if (!isObject(patch)) return patch;
+    const result: JsonObject = isObject(target) ? target : {};
     for (const [key, value] of Object.entries(patch)) {
         const mergeKey = MERGE_KEYS[key];
         const before = result[key] ?? null;
@@ -28,9 +30,9 @@ function mergePatch(target: Json, patch: Json, strategic: boolean): Json {
 function mergeLists(before: Json[], patch: Json[], key: string): Json[] {
     const result = [...before];
     for (const item of patch) {
-        const at = result.findIndex((other) => isTree(other) && isTree(item) && other[key] === item[key]);
-        if (at < 0) result.push(item);
-        else result[at] = mergePatch(result[at] ?? null, item, true);
+        const index = result.findIndex((other) => isObject(other) && isObject(item) && other[key] === item[key]);
+        if (index < 0) result.push(item);
+        else result[index] = mergePatch(result[index] ?? null, item, true);
     }
     return result;
 }
@@ -43,32 +45,32 @@ interface Operation {
 
 function jsonPatch(target: Json, operations: readonly Operation[]): Json {
     for (const { op, path, value = null } of operations) {
-        const steps = path
+        const segments = path
             .split("/")
             .slice(1)
-            .map((step) => step.replaceAll("~1", "/").replaceAll("~0", "~"));
-        const last = steps.pop();
-        const holder = steps.reduce<Json>((at, step) => childOf(at, step), target);
-        if (last !== undefined && Array.isArray(holder)) {
-            patchList(holder, { op, path, value }, last);
+            .map((segment) => segment.replaceAll("~1", "/").replaceAll("~0", "~"));
+        const last = segments.pop();
+        const parent = segments.reduce<Json>((node, segment) => childOf(node, segment), target);
+        if (last !== undefined && Array.isArray(parent)) {
+            patchList(parent, { op, path, value }, last);
             continue;
         }
-        if (last === undefined || !isTree(holder)) throw new Error(`the path ${path} is not there`);
+        if (last === undefined || !isObject(parent)) throw new Error(`the path ${path} does not exist`);
         if (op === "test") {
-            if (JSON.stringify(holder[last] ?? null) !== JSON.stringify(value)) throw new Error(`test ${path} failed`);
+            if (JSON.stringify(parent[last] ?? null) !== JSON.stringify(value)) throw new Error(`test ${path} failed`);
         } else if (op === "remove") {
-            if (!(last in holder)) throw new Error(`the path ${path} is not there`);
-            Reflect.deleteProperty(holder, last);
-        } else if (op === "add" || op === "replace") holder[last] = value;
+            if (!(last in parent)) throw new Error(`the path ${path} does not exist`);
+            Reflect.deleteProperty(parent, last);
+        } else if (op === "add" || op === "replace") parent[last] = value;
         else throw new Error(`the operation ${op} is not simulated`);
     }
     return target;
 }
 
-function patchList(list: Json[], { op, path, value = null }: Operation, step: string): void {
-    const index = step === "-" ? list.length : Number(step);
+function patchList(list: Json[], { op, path, value = null }: Operation, segment: string): void {
+    const index = segment === "-" ? list.length : Number(segment);
     if (!(index >= 0 && index <= list.length - (op === "add" ? 0 : 1)))
-        throw new Error(`the path ${path} is not there`);
+        throw new Error(`the path ${path} does not exist`);
     if (op === "test") {
         if (JSON.stringify(list[index]) !== JSON.stringify(value)) throw new Error(`test ${path} failed`);
     } else if (op === "add") list.splice(index, 0, value);
@@ -76,11 +78,11 @@ function patchList(list: Json[], { op, path, value = null }: Operation, step: st
     else throw new Error(`the operation ${op} is not simulated in a list`);
 }
 
-function childOf(at: Json, step: string): Json {
-    if (Array.isArray(at)) return at[Number(step)] ?? null;
-    return isTree(at) ? (at[step] ?? null) : null;
+function childOf(node: Json, segment: string): Json {
+    if (Array.isArray(node)) return node[Number(segment)] ?? null;
+    return isObject(node) ? (node[segment] ?? null) : null;
 }
 
-function isTree(value: Json): value is Tree {
+function isObject(value: Json): value is JsonObject {
     return typeof value === "object" && value !== null && !Array.isArray(value);
 }

@@ -1,9 +1,10 @@
+/** Inspects the start of a stream, so that a server can detect the protocol. */
 import type { Duplex } from "node:stream";
 
 /** Waits for the client's first bytes, and leaves them in the paused stream. */
-export function peek(stream: Duplex, then: (first: Buffer) => void): void {
+export function peek(stream: Duplex, onData: (first: Buffer) => void): void {
     stream.once("data", (first: Buffer) => {
         stream.pause().unshift(first);
-        then(first);
+        onData(first);
     });
 }

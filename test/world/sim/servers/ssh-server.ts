@@ -1,20 +1,21 @@
+/** The SSH server of a simulated host, which runs the provider's commands and forwards ports. */
 import type { Duplex } from "node:stream";
 import { type ParsedKey, utils } from "ssh2";
 import { type DecodedCommand, decodeCommand, decodeProgram, encodeResult } from "./wire";
 import type { SimHost } from "../model/host";
-import { runProgram } from "../programs";
+import { runScript } from "../programs";
 import { isUnguarded } from "../programs/guard";
 import { forwardFrom } from "./forwarding";
 import { type Channel, serveSsh, type Sshd } from "./sshd";
 
 const WRONG_PASSWORD = "Sorry, try again.\n";
 
-/** sshd of one simulated host: commands of the provider's vocabulary, and port forwarding. */
+/** Any command that the provider does not generate is logged as an invariant violation. */
 export class SshServer {
     private readonly sshd: Sshd;
     private readonly streams = new Set<Duplex>();
 
-    /** `user`: the only user who may log in. By default, any user with the key may. */
+    /** If `user` is given, only that user may log in. By default, any user with the key may log in. */
     constructor(
         private readonly host: SimHost,
         userKey: ParsedKey,
@@ -23,7 +24,7 @@ export class SshServer {
         this.sshd = {
             hostKey: parseKey(host.hostKey),
             userKey,
-            admits: (name) => user === undefined || name === user,
+            allowsUser: (name) => user === undefined || name === user,
             forward: forwardFrom(host.world, host),
             exec: (line, accept, reject) => {
                 host.commandLines.push(line);
@@ -41,7 +42,7 @@ export class SshServer {
         serveSsh(stream, this.sshd);
     }
 
-    /** All its connections break. */
+    /** Closes all open connections. */
     disconnect(): void {
         for (const stream of this.streams) stream.destroy();
     }
@@ -49,7 +50,7 @@ export class SshServer {
     private execute(channel: Channel, command: DecodedCommand): void {
         channel.on("error", () => undefined);
         const input = new Input(channel);
-        this.become(channel, input, command)
+        this.authorizeRoot(channel, input, command)
             .then((isRoot) => (isRoot ? this.run(channel, input, command) : undefined))
             .catch((error: unknown) => {
                 this.host.world.events.add("problem", String((error as Error).stack), { host: this.host.name });
@@ -57,18 +58,18 @@ export class SshServer {
             });
     }
 
-    /** sudo, where the host wants a password for it. */
-    private async become(channel: Channel, input: Input, { access, prompt }: DecodedCommand): Promise<boolean> {
-        const wanted = this.host.options.sudoPassword;
-        if (access === "root" || wanted === undefined) return true;
+    /** Simulates sudo, including the password prompt. Returns true if the command may run as root. */
+    private async authorizeRoot(channel: Channel, input: Input, { access, prompt }: DecodedCommand): Promise<boolean> {
+        const password = this.host.options.sudoPassword;
+        if (access === "root" || password === undefined) return true;
         if (access === "sudo") {
             channel.stderr.write("sudo: a password is required\n");
             exit(channel, 1);
             return false;
         }
-        for (let tries = 0; tries < 3; tries += 1) {
+        for (let attempt = 0; attempt < 3; attempt += 1) {
             channel.stderr.write(prompt ?? "");
-            if ((await input.line()) === wanted) return true;
+            if ((await input.line()) === password) return true;
             channel.stderr.write(WRONG_PASSWORD);
         }
         exit(channel, 1);
@@ -85,10 +86,10 @@ export class SshServer {
                 exit(channel, 1);
                 return;
             }
-            const program = decodeProgram(text);
-            if (isUnguarded(program))
-                host.world.events.add("problem", `${program.name} runs on any machine`, { host: host.name });
-            const { exitCode, stdout, stderr } = await runProgram(host, program);
+            const script = decodeProgram(text);
+            if (isUnguarded(script))
+                host.world.events.add("problem", `${script.name} has no machine identity check`, { host: host.name });
+            const { exitCode, stdout, stderr } = await runScript(host, script);
             if (stderr !== "") channel.stderr.write(stderr);
             channel.write(encodeResult(exitCode, stdout));
             exit(channel, 0);
@@ -97,11 +98,11 @@ export class SshServer {
         host.world.events.add("stream", `${task.kind} ${task.path}`, { host: host.name });
         if (task.kind === "take") {
             const content = await input.rest();
-            const isBegun = host.files.isFile(task.path);
-            if (isBegun) {
+            const exists = host.files.isFile(task.path);
+            if (exists) {
                 host.world.act(() => host.files.write(task.path, content, host.files.mode(task.path) ?? 0o644));
             }
-            exit(channel, isBegun ? 0 : 1);
+            exit(channel, exists ? 0 : 1);
             return;
         }
         const content = host.files.read(task.path);
@@ -111,7 +112,7 @@ export class SshServer {
     }
 }
 
-/** Standard input of a command: line by line at first, then all of the rest. */
+/** Reads the standard input of a command, first line by line and then to the end. */
 class Input {
     private buffer = Buffer.alloc(0);
     private ended = false;
@@ -124,7 +125,7 @@ class Input {
     }
 
     async line(): Promise<string> {
-        while (!this.buffer.includes("\n") && !this.ended) await this.more();
+        while (!this.buffer.includes("\n") && !this.ended) await this.nextChunk();
         const end = this.buffer.indexOf("\n");
         const line = this.buffer.subarray(0, end < 0 ? this.buffer.length : end).toString();
         this.buffer = this.buffer.subarray(end < 0 ? this.buffer.length : end + 1);
@@ -132,11 +133,11 @@ class Input {
     }
 
     async rest(): Promise<Buffer> {
-        while (!this.ended) await this.more();
+        while (!this.ended) await this.nextChunk();
         return this.buffer;
     }
 
-    private more(): Promise<void> {
+    private nextChunk(): Promise<void> {
         return new Promise((resolve) => this.waiting.push(resolve));
     }
 

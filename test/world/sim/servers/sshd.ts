@@ -1,8 +1,9 @@
+/** SSH authentication and channel handling, shared by the bastion and the simulated hosts. */
 import type { Duplex, Writable } from "node:stream";
 import { type AuthContext, type Connection, type ParsedKey, Server } from "ssh2";
 import { MemoryChannel } from "./in-memory/channel";
 
-/** RFC 4254 5.1. */
+/** Reason codes for a failed channel request (RFC 4254, section 5.1). */
 export const PROHIBITED = 1;
 export const CONNECT_FAILED = 2;
 
@@ -13,7 +14,7 @@ export interface Channel extends Duplex {
 }
 
 /** A client's request for a channel. */
-export interface Opening {
+export interface ChannelRequest {
     readonly accept: () => Channel;
     readonly refuse: (reason: number, text: string) => void;
 }
@@ -22,8 +23,8 @@ export interface Opening {
 export interface Sshd {
     readonly hostKey: ParsedKey;
     readonly userKey: ParsedKey;
-    readonly admits: (user: string) => boolean;
-    readonly forward: (address: string, port: number, opening: Opening) => void;
+    readonly allowsUser: (user: string) => boolean;
+    readonly forward: (address: string, port: number, opening: ChannelRequest) => void;
     readonly exec?: (line: string, accept: () => Channel, reject: () => void) => void;
 }
 
@@ -37,13 +38,13 @@ export function serveSsh(stream: Duplex, sshd: Sshd): void {
     server.injectSocket(stream as never);
 }
 
-export function isAuthorized({ admits, userKey }: Sshd, user: string, publicKey: Buffer): boolean {
-    return admits(user) && publicKey.equals(userKey.getPublicSSH());
+export function isAuthorized({ allowsUser, userKey }: Sshd, user: string, publicKey: Buffer): boolean {
+    return allowsUser(user) && publicKey.equals(userKey.getPublicSSH());
 }
 
 function serveWire(connection: Connection, sshd: Sshd): void {
     const { exec, forward } = sshd;
-    const refuse = explained(connection);
+    const refuse = withFailureReasons(connection);
     connection.on("error", () => undefined);
     connection.on("authentication", (context) => authenticate(context, sshd));
     connection.on("tcpip", (accept, reject, { destIP, destPort }) =>
@@ -73,17 +74,17 @@ interface Protocol {
 }
 
 /**
- * ssh2's server refuses a channel without a word, and always for one reason. OpenSSH says why: with `CONNECT_FAILED` the text of the error, and
- * "open failed" where it may not forward (serverloop.c, channels.c).
+ * Returns a function that rejects a channel with a reason, which ssh2's server cannot do. OpenSSH sends the error text
+ * with `CONNECT_FAILED`, and "open failed" if forwarding is prohibited (serverloop.c, channels.c).
  */
-function explained(connection: Connection): (reject: () => void, reason: number, text: string) => void {
+function withFailureReasons(connection: Connection): (reject: () => void, reason: number, text: string) => void {
     const protocol = (connection as unknown as { readonly _protocol: Protocol })._protocol;
     const send = protocol.channelOpenFail.bind(protocol);
-    let said: readonly [reason: number, text: string] | undefined;
-    protocol.channelOpenFail = (sender, code, text) => send(sender, ...(said ?? ([code, text] as const)));
+    let failure: readonly [reason: number, text: string] | undefined;
+    protocol.channelOpenFail = (sender, code, text) => send(sender, ...(failure ?? ([code, text] as const)));
     return (reject, reason, text) => {
-        said = [reason, text];
+        failure = [reason, text];
         reject();
-        said = undefined;
+        failure = undefined;
     };
 }

@@ -1,6 +1,6 @@
 /**
- * What a host makes of what the provider sends it (`adapters/host/command-line.ts`, `script-protocol.ts`). Strictly, so that nothing but what the
- * provider writes gets an answer.
+ * Decodes the commands and scripts that the provider sends to a host (`adapters/host/command-line.ts`,
+ * `script-protocol.ts`). The decoder is strict: it accepts only the exact format that the provider generates.
  */
 import { buildCommandLine, type RemoteTask, type RootAccess } from "../../../../provider/adapters/host/command-line";
 import { SCRIPT_HEADER_PREFIX, type ScriptVariables } from "../../../../provider/adapters/host/script-protocol";
@@ -14,7 +14,7 @@ export interface DecodedCommand {
 
 const LINE = /^(?:env LC_ALL=C (?:(sudo -n)|sudo -S -p (\S+)) )?sh -c '(?:echo (pulumi-mke-ready-(\S+)); )?([^']+)'$/;
 
-/** Reads what `buildCommandLine` wrote. undefined: something else. */
+/** Parses the output of `buildCommandLine`. Returns undefined for any other command. */
 export function decodeCommand(line: string): DecodedCommand | undefined {
     const parts = LINE.exec(line);
     if (parts === null) return undefined;
@@ -22,39 +22,39 @@ export function decodeCommand(line: string): DecodedCommand | undefined {
     const access = prompt !== undefined ? "sudo-with-password" : sudo !== undefined ? "sudo" : "root";
     const path = /(\/\S*)$/.exec(inner)?.[1] ?? "/";
     const tasks: readonly RemoteTask[] = [{ kind: "program" }, { kind: "send", path }, { kind: "take", path }];
-    const task = tasks.find((one) => buildCommandLine(one, access, nonce).line === line);
+    const task = tasks.find((candidate) => buildCommandLine(candidate, access, nonce).line === line);
     return task === undefined ? undefined : { task, access, ready, prompt };
 }
 
-export interface DecodedProgram {
+export interface DecodedScript {
     readonly name: string;
     readonly values: ScriptVariables;
-    /** All after the values, frame included. */
+    /** The text after the variables, including the result framing. */
     readonly body: string;
 }
 
 const END_OF_VALUES = "# end of values\n";
 const KEY = /^[A-Z][A-Z0-9_]*$/;
 
-/** Reads what `encodeScript` wrote, strictly. Throws on anything else. */
-export function decodeProgram(text: string): DecodedProgram {
+/** Parses the output of `encodeScript`. Throws on any other text. */
+export function decodeProgram(text: string): DecodedScript {
     const firstEnd = text.indexOf("\n");
     if (firstEnd < 0 || !text.startsWith(SCRIPT_HEADER_PREFIX)) throw new Error("not a pulumi-mke program");
     const values: Record<string, string> = {};
-    let at = firstEnd + 1;
-    while (!text.startsWith(END_OF_VALUES, at)) {
-        const { key, value, next } = readAssignment(text, at);
+    let offset = firstEnd + 1;
+    while (!text.startsWith(END_OF_VALUES, offset)) {
+        const { key, value, next } = readAssignment(text, offset);
         values[key] = value;
-        at = next;
+        offset = next;
     }
     return {
         name: text.slice(SCRIPT_HEADER_PREFIX.length, firstEnd),
         values,
-        body: text.slice(at + END_OF_VALUES.length),
+        body: text.slice(offset + END_OF_VALUES.length),
     };
 }
 
-/** What a shell prints that ran a program. */
+/** Frames a script's output and exit code as the real shell wrapper does. */
 export function encodeResult(exitCode: number, stdout: string | Buffer): Buffer {
     return Buffer.concat([
         Buffer.from("===== pulumi-mke begin\n"),
@@ -68,14 +68,14 @@ function readAssignment(text: string, start: number): { key: string; value: stri
     const key = text.slice(start, Math.max(start, equals));
     if (!KEY.test(key)) throw new Error("a program's values must be lines KEY='value'");
     let value = "";
-    let at = equals + 2;
+    let offset = equals + 2;
     for (;;) {
-        const quote = text.indexOf("'", at);
+        const quote = text.indexOf("'", offset);
         if (quote < 0) throw new Error(`the value of ${key} does not end`);
-        value += text.slice(at, quote);
+        value += text.slice(offset, quote);
         if (text.startsWith("'\\''", quote)) {
             value += "'";
-            at = quote + 4;
+            offset = quote + 4;
         } else if (text[quote + 1] === "\n") {
             return { key, value, next: quote + 2 };
         } else {

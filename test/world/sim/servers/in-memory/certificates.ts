@@ -1,3 +1,4 @@
+/** Certificate checks for the in-memory transport, which performs no TLS handshake. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 
 /** One side of mutual TLS, in PEM: the CA that it trusts, and its own certificate and key. */
@@ -7,7 +8,7 @@ export interface Identity {
     readonly key: string;
 }
 
-/** OpenSSL ignores virtual time. */
+/** OpenSSL ignores virtual time, so validity is checked against the real clock. */
 const realNow = Date.now;
 
 export function trustEachOther(client: Identity, server: Identity): boolean {

@@ -1,9 +1,10 @@
+/** In-memory replacements for SSH channels and TCP sockets. */
 import { Duplex } from "node:stream";
 import type { Sshd } from "../sshd";
 import type { HttpsService } from "./http";
 import type { Carrier, Link } from "./link";
 
-/** One end of an SSH channel. It ends and closes like ssh2's (lib/Channel.js), and can carry another SSH connection. */
+/** One end of an SSH channel. The channel ends and closes like ssh2's (lib/Channel.js), and can carry a nested SSH connection. */
 export class MemoryChannel extends Duplex implements Carrier {
     readonly peer: MemoryChannel;
     /** The server that has accepted this end. */
@@ -14,7 +15,7 @@ export class MemoryChannel extends Duplex implements Carrier {
     private outgoing: "open" | "eof" | "closed" = "open";
     private isSevered = false;
 
-    /** Creates both ends. `new` returns the client's. */
+    /** Creates both ends of the channel. `new` returns the client's end. */
     constructor(
         private readonly carrier: Carrier,
         client?: MemoryChannel,
@@ -96,7 +97,7 @@ export class MemoryChannel extends Duplex implements Carrier {
     }
 }
 
-/** The client's end of a TCP connection, which closes at once when it is destroyed. */
+/** The client's end of a TCP connection, which closes immediately when it is destroyed. */
 export class MemorySocket extends MemoryChannel {
     readonly remoteAddress = "127.0.0.1";
 

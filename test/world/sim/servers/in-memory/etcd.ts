@@ -1,4 +1,4 @@
-/** etcd calls as one line each, without gRPC and TLS. They still pass through the provider's tunnel. */
+/** In-memory etcd transport: each call is one line of text, without gRPC or TLS, and still passes through the provider's tunnel. */
 import { connect, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import type { Duplex } from "node:stream";
@@ -28,9 +28,9 @@ const connections = new WeakMap<Pool, Connection | "closed">();
 /** Replaces methods of etcd3's `ConnectionPool`, which also reconnects after a recoverable error. */
 export const POOL_METHODS = {
     async exec(this: Pool, service: string, method: string, request: object, options?: CallOptions): Promise<object> {
-        const known = connections.get(this);
-        if (known === "closed") throw new ClientClosedError(service);
-        const connection = known?.isRetired === false ? known : new Connection(this.options);
+        const existing = connections.get(this);
+        if (existing === "closed") throw new ClientClosedError(service);
+        const connection = existing?.isRetired === false ? existing : new Connection(this.options);
         connections.set(this, connection);
         const { deadline } = { ...this.callOptionsFactory(), ...options };
         const result = await connection.call({ service, method, request }, Number(deadline) - Date.now());
@@ -42,8 +42,8 @@ export const POOL_METHODS = {
     },
 
     close(this: Pool): void {
-        const known = connections.get(this);
-        if (known !== "closed") known?.retire();
+        const existing = connections.get(this);
+        if (existing !== "closed") existing?.retire();
         connections.set(this, "closed");
     },
 };
@@ -80,20 +80,20 @@ class Connection {
         });
     }
 
-    /** Pending calls may finish. */
+    /** Closes the connection after the pending calls have finished. */
     retire(): void {
         this.isRetired = true;
         if (this.pending.size === 0) this.socket.destroy();
     }
 }
 
-/** The first message is the client's identity. */
-export function serveCalls(stream: Duplex, server: Identity, answer: (call: Call) => Promise<Result>): void {
+/** Serves etcd calls on a stream. The first message must be the client's identity. */
+export function serveCalls(stream: Duplex, server: Identity, handle: (call: Call) => Promise<Result>): void {
     let isTrusted = false;
     read(stream, (message: Identity | Numbered<Call>) => {
         if (!("id" in message)) isTrusted = trustEachOther(message, server);
         else if (!isTrusted) stream.destroy();
-        else void answer(message).then((result) => write(stream, { id: message.id, ...result }));
+        else void handle(message).then((result) => write(stream, { id: message.id, ...result }));
     });
 }
 
@@ -111,7 +111,7 @@ function read(input: Duplex, receive: (message: never) => void): void {
         .on("error", () => undefined);
 }
 
-/** Undefined for a line that a dropped connection has cut short, or for another protocol. */
+/** Returns undefined for a line that a dropped connection has truncated, or that belongs to another protocol. */
 function parse(line: string): unknown {
     try {
         return deserialize(Buffer.from(line, "base64"));

@@ -1,7 +1,9 @@
 /**
- * A provider in this process can reach its simulation without SSH, TLS, HTTP and gRPC, which take most of a scene's CPU time. Only the
- * libraries are replaced: the provider's adapters and the simulated servers are the same, and keys and certificates are still checked.
- * SSH agents and passwords need the wire.
+ * Switches a process between real protocols ("wire") and in-memory calls ("memory").
+ *
+ * SSH, TLS, HTTP and gRPC take most of a test's CPU time. The in-memory transport replaces only those libraries: the
+ * provider's adapters and the simulated servers stay the same, and keys and certificates are still checked. SSH agents
+ * and passwords require the wire transport.
  */
 import http from "node:http";
 import net from "node:net";
@@ -32,11 +34,11 @@ export function currentTransport(): Transport {
     return current;
 }
 
-/** Call it while no connection is open. A process starts on the wire, and stays there if `TEST_TRANSPORT` is `wire`. */
+/** Selects the transport; no connection may be open. The default is "wire", which `TEST_TRANSPORT=wire` enforces. */
 export function useTransport(transport: Transport): void {
     if (process.env["TEST_TRANSPORT"] === "wire") return;
     current = transport;
-    for (const one of REPLACEMENTS) Object.assign(one.target, one[transport]);
+    for (const patch of REPLACEMENTS) Object.assign(patch.target, patch[transport]);
 }
 
 function replacement<T extends object>(

@@ -1,4 +1,6 @@
-/** Runs each message at the other end of a connection: later, and in order. */
+/** The ordered, asynchronous message queue of an in-memory connection. */
+
+/** Runs each message at the other end of a connection, asynchronously and in order. */
 export interface Carrier {
     send(message: () => void): void;
 }

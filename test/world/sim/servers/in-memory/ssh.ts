@@ -1,8 +1,9 @@
+/** An SSH client for the in-memory transport. */
 import { Client, type ClientCallback, type ClientChannel, type ConnectConfig, type ParsedKey } from "ssh2";
-import { CONNECT_FAILED, isAuthorized, type Opening, type Sshd } from "../sshd";
+import { CONNECT_FAILED, isAuthorized, type ChannelRequest, type Sshd } from "../sshd";
 import { MemoryChannel } from "./channel";
 
-/** The part of the provider's configuration that matters without the wire. */
+/** The part of the provider's ssh2 configuration that the in-memory client uses. */
 interface Config {
     readonly algorithms: { readonly serverHostKey: readonly string[] };
     readonly hostVerifier: (key: Buffer) => boolean;
@@ -11,12 +12,15 @@ interface Config {
     readonly keepaliveCountMax: number;
 }
 
-type Opened = (error: Error | undefined, channel?: ClientChannel) => void;
+type OpenCallback = (error: Error | undefined, channel?: ClientChannel) => void;
 
-/** On a `MemoryChannel`, calls the simulated sshd directly and fails with ssh2's errors. On any other stream, it is ssh2's client. */
+/**
+ * On a `MemoryChannel`, the client calls the simulated sshd directly and fails with ssh2's errors. On other streams, it
+ * behaves as ssh2's client.
+ */
 export class MemoryClient extends Client {
     private stream: MemoryChannel | undefined;
-    private readonly pending = new Set<Opened>();
+    private readonly pending = new Set<OpenCallback>();
 
     override connect(config: ConnectConfig): this {
         const { sock: stream } = config;
@@ -27,13 +31,13 @@ export class MemoryClient extends Client {
             this.emit("close");
             for (const done of this.pending) done(new Error("No response from server"));
         });
-        ask(stream, (sshd) => stream.peer.send(() => this.logIn(stream, sshd, config as unknown as Config)));
+        sendToServer(stream, (sshd) => stream.peer.send(() => this.logIn(stream, sshd, config as unknown as Config)));
         return this;
     }
 
     override exec(line: string, ...rest: readonly unknown[]): this {
         if (this.stream === undefined) return super.exec(line, ...(rest as [ClientCallback]));
-        return this.open(this.stream, rest.at(-1) as Opened, (sshd, opening) => {
+        return this.open(this.stream, rest.at(-1) as OpenCallback, (sshd, opening) => {
             if (sshd.exec === undefined) opening.refuse(CONNECT_FAILED, "");
             else sshd.exec(line, opening.accept, () => opening.fail(new Error("Unable to exec")));
         });
@@ -41,7 +45,7 @@ export class MemoryClient extends Client {
 
     override forwardOut(from: string, fromPort: number, address: string, port: number, done?: ClientCallback): this {
         if (this.stream === undefined) return super.forwardOut(from, fromPort, address, port, done);
-        return this.open(this.stream, done as Opened, (sshd, opening) => sshd.forward(address, port, opening));
+        return this.open(this.stream, done as OpenCallback, (sshd, opening) => sshd.forward(address, port, opening));
     }
 
     override end(): this {
@@ -80,15 +84,15 @@ export class MemoryClient extends Client {
         this.stream?.destroy();
     }
 
-    private open(stream: MemoryChannel, done: Opened, request: (sshd: Sshd, opening: Reply) => void): this {
+    private open(stream: MemoryChannel, done: OpenCallback, request: (sshd: Sshd, opening: Reply) => void): this {
         if (!stream.writable) throw new Error("Not connected");
         this.pending.add(done);
-        const reply: Opened = (...result) =>
+        const reply: OpenCallback = (...result) =>
             stream.peer.send(() => {
                 this.pending.delete(done);
                 done(...result);
             });
-        ask(stream, (sshd) =>
+        sendToServer(stream, (sshd) =>
             request(sshd, {
                 accept() {
                     const channel = new MemoryChannel(stream);
@@ -104,12 +108,12 @@ export class MemoryClient extends Client {
     }
 }
 
-interface Reply extends Opening {
+interface Reply extends ChannelRequest {
     readonly fail: (error: Error) => void;
 }
 
-/** A service other than sshd never responds. */
-function ask(stream: MemoryChannel, request: (sshd: Sshd) => void): void {
+/** Delivers a request to the sshd at the other end. Any other service never responds. */
+function sendToServer(stream: MemoryChannel, request: (sshd: Sshd) => void): void {
     stream.send(() => {
         if (stream.peer.sshd !== undefined) request(stream.peer.sshd);
     });

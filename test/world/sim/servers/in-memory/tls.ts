@@ -1,3 +1,4 @@
+/** Replacements for Node's TLS functions in the in-memory transport. */
 import { EventEmitter } from "node:events";
 import tls from "node:tls";
 import { type Identity, memoized, parseCertificate, trustEachOther } from "./certificates";
@@ -7,7 +8,7 @@ import type { HttpsService } from "./http";
 const { connect, createSecureContext } = tls;
 const identities = new WeakMap<tls.SecureContext, Identity>();
 
-/** Takes the place of a TLS socket whose handshake would succeed. */
+/** Replaces a TLS socket whose handshake would succeed. */
 export class MemoryTls extends EventEmitter {
     destroyed = false;
 
@@ -32,7 +33,7 @@ export class MemoryTls extends EventEmitter {
     }
 }
 
-/** `tls.connect`. A handshake that might fail is left to OpenSSL, so that its errors are the real ones. */
+/** Replaces `tls.connect`. A handshake that might fail is left to OpenSSL, so that the errors are real. */
 export function connectTls(options: tls.ConnectionOptions, ...rest: []): tls.TLSSocket | MemoryTls {
     const { socket, secureContext, rejectUnauthorized, servername = "" } = options;
     if (!(socket instanceof MemoryChannel) || socket.peer.https === undefined) return connect(options, ...rest);
@@ -43,7 +44,7 @@ export function connectTls(options: tls.ConnectionOptions, ...rest: []): tls.TLS
     return succeeds ? new MemoryTls(socket, socket.peer.https) : connect(options, ...rest);
 }
 
-/** `tls.createSecureContext`, once for each client identity. */
+/** Replaces `tls.createSecureContext`, and caches one context per client identity. */
 export function createContext(options: tls.SecureContextOptions = {}): tls.SecureContext {
     const { ca, cert, key, ...others } = options;
     const isIdentity = isPem(ca) && isPem(cert) && isPem(key) && !Object.values(others).some(Boolean);

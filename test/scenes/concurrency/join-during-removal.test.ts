@@ -1,12 +1,13 @@
+/** Tests one `pulumi up` that adds a worker while it removes a controller. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { RESOURCES, type Simulation, startSimulation } from ".";
-import { type ProviderProcess, ProviderProcesses } from "./processes";
-import { programOf } from "./program-of";
+import { RESOURCES, type Simulation, startSimulation } from "../../world/sim";
+import { type ProviderProcess, ProviderProcesses } from "./provider-processes";
+import { programOf } from "../../world/sim/program-of";
 
-/** One `pulumi up` that adds a worker and removes a controller, which no lock keeps apart. */
-describe("a worker's join beside the removal of the controller that it could join through", () => {
+/** No lock serializes these two operations. */
+describe("a worker's join during the removal of a controller that the worker could join through", () => {
     let sim: Simulation;
     let processes: ProviderProcesses;
     let run: ProviderProcess;
@@ -17,8 +18,8 @@ describe("a worker's join beside the removal of the controller that it could joi
         sim.host("w1", { address: "10.77.0.31" });
         sim.bootstrapController("c1");
         sim.addSettled("c2", "controller+worker");
-        processes = await ProviderProcesses.start({ life: 60, joinLife: 900 });
-        run = await processes.another();
+        processes = await ProviderProcesses.start({ leaseSeconds: 60, joinLeaseSeconds: 900 });
+        run = await processes.spawn();
     });
 
     afterEach(async function () {
@@ -27,21 +28,23 @@ describe("a worker's join beside the removal of the controller that it could joi
         await sim.close();
     });
 
-    const create = (kind: "controller" | "worker", name: string, more: RawObject = {}) =>
-        run.create(kind, programOf(sim, name, { preflight: { os: false, minDiskMiB: false }, ...more }));
-    const says = (what: RegExp): boolean => run.output.some((line) => what.test(line));
+    const create = (kind: "controller" | "worker", name: string, overrides: RawObject = {}) =>
+        run.create(kind, programOf(sim, name, { preflight: { os: false, minDiskMiB: false }, ...overrides }));
+    const hasLogged = (pattern: RegExp): boolean => run.output.some((line) => pattern.test(line));
     const apiServerOf = (name: string): unknown =>
         sim.cluster.store.get(RESOURCES.nodes, name)?.metadata.annotations?.["pulumi-mke/api-server"];
 
-    it("is waited for where it came first, and its worker counts", async () => {
+    it("makes the removal wait and then fail if the join started first", async () => {
         const { id, properties } = await create("controller", "c1");
         const joining = create("worker", "w1");
-        await sim.until("the way is checked", () => says(/w1: checking reachability … \d+ paths?/));
-        // so that its Node does not appear before the test wants it
+        await sim.until("the worker's reachability check has run", () =>
+            hasLogged(/w1: checking reachability … \d+ paths?/),
+        );
+        // Block the API, so that the Node does not register until the test allows it.
         sim.find("c1").firewall({ port: 6443, from: sim.find("w1").address });
         const removing = run.delete("controller", id, properties).catch((error: unknown) => error as Error);
         await sim.until("the removal waits", () =>
-            says(/c1: (waiting for this run's operations on w1|comparing versions)/),
+            hasLogged(/c1: (waiting for this run's operations on w1|comparing versions)/),
         );
         assert.equal(apiServerOf("w1"), undefined);
         sim.find("c1").clearFirewall();
@@ -52,13 +55,13 @@ describe("a worker's join beside the removal of the controller that it could joi
         sim.assertInvariants();
     });
 
-    it("goes through another controller where the removal came first", async () => {
+    it("uses another controller if the removal started first", async () => {
         const { id, properties } = await create("controller", "c1", { drain: { timeout: 100 } });
         sim.addPod("c1", { name: "db", blocked: true });
         const removing = run.delete("controller", id, properties);
-        await sim.until("the removal drains", () => says(/c1: draining …$/));
+        await sim.until("the removal is draining the Node", () => hasLogged(/c1: draining …$/));
         await create("worker", "w1");
-        assert.equal(says(/c1: draining … (?!\d+ s so far)/), false, "it did not wait for the removal");
+        assert.equal(hasLogged(/c1: draining … (?!\d+ s so far)/), false, "the join must not wait for the removal");
         assert.equal(apiServerOf("w1"), "https://10.77.0.12:6443");
         sim.cluster.store.delete(RESOURCES.pods, "db", "default");
         await removing;

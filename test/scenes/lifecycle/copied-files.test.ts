@@ -1,9 +1,10 @@
+/** Tests that the provider copies the files that k0s depends on to new nodes, and deletes them on removal. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { type SimHost, type Simulation, startSimulation } from ".";
-import { checked, created } from "./program-of";
-import { controller, newRun, worker } from "../support/provider";
+import { type SimHost, type Simulation, startSimulation } from "../../world/sim";
+import { checked, created } from "../../world/sim/program-of";
+import { controller, newRun, worker } from "../../world/support/provider";
 
 const ENCRYPTION = "/var/lib/k0s/encryption.cfg";
 const POLICY = "/etc/k0s/audit-policy.yaml";
@@ -20,8 +21,8 @@ const extraArgs = {
     "audit-log-path": AUDIT_LOG,
 };
 
-/** A cluster whose first controller has what MKE 4 puts there. */
-describe("what a simulated cluster holds beside k0s", () => {
+/** The first controller has the files that MKE 4 installs. */
+describe("copying cluster files to a new node", () => {
     let sim: Simulation;
     let c1: SimHost;
     let c2: SimHost;
@@ -46,31 +47,31 @@ describe("what a simulated cluster holds beside k0s", () => {
         await sim.close();
     });
 
-    const inputs = (host: SimHost, more: RawObject = {}): RawObject => ({
+    const inputs = (host: SimHost, overrides: RawObject = {}): RawObject => ({
         host: host.address,
         connection: sim.connectionArgs(host.name),
         cluster: { controllers: [{ host: c1.address, connection: sim.connectionArgs("c1") }] },
         owner: `test/${host.name}`,
-        ...more,
+        ...overrides,
     });
 
     async function create(
         kind: typeof controller,
         host: SimHost,
-        more: RawObject = {},
+        overrides: RawObject = {},
     ): Promise<{ id: string; outs: RawObject }> {
-        return created(kind, inputs(host, more));
+        return created(kind, inputs(host, overrides));
     }
 
-    /** What Pulumi keeps of it. */
+    /** Fails c2's join partway, and returns the state that Pulumi would store. */
     async function interruptedJoin(): Promise<{ readonly id: string; readonly properties: RawObject }> {
         c2.failing.set("install-service", "no space left on device");
-        let kept: { readonly id: string; readonly properties: RawObject } | undefined;
+        let state: { readonly id: string; readonly properties: RawObject } | undefined;
         await create(controller, c2).catch((error: unknown) => {
-            kept = error as typeof kept;
+            state = error as typeof state;
         });
-        assert.ok(kept?.id);
-        return kept;
+        assert.ok(state?.id);
+        return state;
     }
 
     const filesOf = ({ files }: SimHost): string[] =>
@@ -85,7 +86,7 @@ describe("what a simulated cluster holds beside k0s", () => {
             "/etc/pulumi-mke",
         ].filter((path) => files.exists(path));
 
-    it("arrives on a new controller with mode and owner, and is gone after its removal", async () => {
+    it("preserves mode and owner on a controller, and the removal deletes the copies", async () => {
         const { id, outs } = await create(controller, c2);
         assert.equal(c2.files.text(ENCRYPTION), SECRET);
         assert.deepEqual(c2.files.owner(ENCRYPTION), { user: "kube-apiserver", group: "root", mode: 0o600 });
@@ -99,7 +100,7 @@ describe("what a simulated cluster holds beside k0s", () => {
         sim.assertInvariants();
     });
 
-    it("stops the join where a file is on neither side, with nothing changed and no secret told", async () => {
+    it("refuses the join if a required file exists on neither host, without changes and without leaking a secret", async () => {
         c1.files.remove(POLICY);
         await assert.rejects(create(controller, c2), (error: Error) => {
             assert.match(error.message, /audit-policy\.yaml \(spec\.api\.extraArgs\.audit-policy-file\)/);
@@ -113,26 +114,26 @@ describe("what a simulated cluster holds beside k0s", () => {
         sim.assertInvariants();
     });
 
-    it("does not make a host foreign on which an interrupted join has left it", async () => {
-        const kept = await interruptedJoin();
+    it("lets an interrupted join resume on a host that already has the copies", async () => {
+        const state = await interruptedJoin();
         assert.equal(c2.files.text(ENCRYPTION), SECRET);
         c2.failing.clear();
         newRun();
-        const { outs } = await controller.update(kept.id, kept.properties, await checked(controller, inputs(c2)));
+        const { outs } = await controller.update(state.id, state.properties, await checked(controller, inputs(c2)));
         assert.equal(outs["status"], "ready");
         assert.equal(c2.files.owner(ENCRYPTION).user, "kube-apiserver");
-        await controller.delete(kept.id, outs);
+        await controller.delete(state.id, outs);
         assert.deepEqual(filesOf(c2), []);
     });
 
-    it("is taken away also when the node is removed before k0s was installed", async () => {
-        const kept = await interruptedJoin();
-        await controller.delete(kept.id, kept.properties);
+    it("is undone if the node is removed before k0s was installed", async () => {
+        const state = await interruptedJoin();
+        await controller.delete(state.id, state.properties);
         assert.deepEqual(filesOf(c2), []);
         sim.assertInvariants();
     });
 
-    it("has registry certificates for workers too", async () => {
+    it("includes registry certificates for workers", async () => {
         c1.files.write(`${CERTS}/ca.crt`, "CA", 0o644);
         const { id, outs } = await create(worker, w1);
         assert.deepEqual(filesOf(w1), [`${CERTS}/ca.crt`, "/etc/k0s", "/etc/pulumi-mke"]);
@@ -140,18 +141,18 @@ describe("what a simulated cluster holds beside k0s", () => {
         assert.deepEqual(filesOf(w1), []);
     });
 
-    it("has an etcd maintenance service for controllers", async () => {
+    it("includes the etcd maintenance service for controllers", async () => {
         c1.files.write(MAINTENANCE, "program", 0o755);
         c1.files.write(UNIT, `[Service]\nExecStart=${MAINTENANCE} serve\n`);
         const { id, outs } = await create(controller, c2);
         assert.deepEqual([c2.files.text(MAINTENANCE), c2.files.exists(UNIT)], ["program", true]);
         await controller.delete(id, outs);
         assert.deepEqual(filesOf(c2), []);
-        const done = sim.events
+        const actions = sim.events
             .filter(({ what, host }) => host === "c2" && what.startsWith("unit "))
             .map(({ what }) => what);
         assert.deepEqual(
-            done,
+            actions,
             ["up", "down", "forget"].map((action) => `unit etcd-maintenance.service ${action}`),
         );
     });

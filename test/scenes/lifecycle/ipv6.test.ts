@@ -1,16 +1,17 @@
+/** Tests adding, replacing and removing nodes in an IPv6 single-stack cluster. */
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { parse } from "yaml";
 import type { NodeProvider } from "../../../provider";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { impatientLocks } from "../support/interruption";
-import { RESOURCES, type Simulation, startSimulation } from ".";
-import { peerUrl } from "./model/etcd";
-import { checked, created, programOf } from "./program-of";
-import { controller, newRun, worker } from "../support/provider";
+import { impatientLocks } from "../../world/support/interruption";
+import { RESOURCES, type Simulation, startSimulation } from "../../world/sim";
+import { peerUrl } from "../../world/sim/model/etcd";
+import { checked, created, programOf } from "../../world/sim/program-of";
+import { controller, newRun, worker } from "../../world/support/provider";
 
 const FLAGS = ["--feature-gates=IPv6SingleStack=true"];
-/** single-stack-ipv6.md of k0s. */
+/** The CIDRs from k0s's single-stack-ipv6.md. */
 const NETWORK = { podCIDR: "fd10::/108", serviceCIDR: "fd20::/108" };
 const ADDRESSES = { c1: "fd00::11", c2: "fd00::12", c3: "fd00::13", w1: "fd00::31" };
 
@@ -19,25 +20,25 @@ interface Resource {
     readonly outs: RawObject;
 }
 
-interface Writing {
-    /** `spec.api` of a controller's k0s.yaml. */
+interface Variant {
+    /** Returns `spec.api` of a controller's k0s.yaml. */
     readonly api: (address: string) => RawObject;
-    /** How the program writes an address. */
-    readonly written?: (address: string) => string;
+    /** Returns the notation in which the Pulumi program specifies an address. */
+    readonly notation?: (address: string) => string;
 }
 
-const WRITINGS: Readonly<Record<string, Writing>> = {
-    "whose API servers listen on all addresses": { api: (address) => ({ address }) },
-    "whose API servers listen on their own address alone @long": {
+const VARIANTS: Readonly<Record<string, Variant>> = {
+    "supports the node lifecycle if the API servers listen on all addresses": { api: (address) => ({ address }) },
+    "supports the node lifecycle if each API server listens only on its own address @long": {
         api: (address) => ({ address, onlyBindToAddress: true }),
     },
-    "where the program does not write addresses as the machines do @long": {
+    "supports the node lifecycle if the program uses another address notation than the hosts @long": {
         api: (address) => ({ address }),
-        written: (address) => address.replace("fd00:", "FD00:0:0:"),
+        notation: (address) => address.replace("fd00:", "FD00:0:0:"),
     },
 };
 
-describe("the whole life of nodes in a cluster that has IPv6 alone,", function () {
+describe("an IPv6 single-stack cluster", function () {
     this.timeout("10m");
     impatientLocks();
     let sim: Simulation;
@@ -46,10 +47,10 @@ describe("the whole life of nodes in a cluster that has IPv6 alone,", function (
         await sim.close();
     });
 
-    const kindOf = (name: string): NodeProvider => (name.startsWith("w") ? worker : controller);
-    const assertSteady = async (resources: Readonly<Record<string, Resource>>): Promise<void> => {
+    const providerOf = (name: string): NodeProvider => (name.startsWith("w") ? worker : controller);
+    const assertNoDrift = async (resources: Readonly<Record<string, Resource>>): Promise<void> => {
         for (const [name, { id, outs }] of Object.entries(resources)) {
-            const { props } = await kindOf(name).read(id, outs);
+            const { props } = await providerOf(name).read(id, outs);
             assert.deepEqual([props?.["status"], props?.["drift"]], ["ready", []], name);
         }
     };
@@ -65,38 +66,38 @@ describe("the whole life of nodes in a cluster that has IPv6 alone,", function (
         return spec.api;
     };
 
-    it("in which a controller stays whose address the program writes in another way", async () => {
+    it("does not replace a controller when only the notation of its address changes", async () => {
         sim = await startSimulation({ speed: 60, wobble: false });
         for (const name of ["c1", "c2"] as const) sim.host(name, { address: ADDRESSES[name] });
         sim.bootstrapController("c1", { spec: { api: { address: ADDRESSES.c1 }, network: NETWORK } }, { flags: FLAGS });
-        const program = {
+        const args = {
             ...programOf(sim, "c2"),
             preflight: { os: false, minDiskMiB: false },
             backup: { skip: true },
         };
-        const { id, outs } = await created(controller, { ...program, privateAddress: "fd00::12" });
-        const other = { host: "FD00:0::12", privateAddress: "fd00:0:0::12" };
-        const news = await checked(controller, { ...program, ...other });
+        const { id, outs } = await created(controller, { ...args, privateAddress: "fd00::12" });
+        const respelled = { host: "FD00:0::12", privateAddress: "fd00:0:0::12" };
+        const news = await checked(controller, { ...args, ...respelled });
         assert.deepEqual((await controller.diff(id, outs, news)).replaces, []);
         const { outs: updated } = await controller.update(id, outs, news);
-        assert.deepEqual(updated, { ...outs, ...other });
+        assert.deepEqual(updated, { ...outs, ...respelled });
         assert.equal((await controller.diff(id, updated, news)).changes, false);
     });
 
-    for (const [which, { api, written = (address: string) => address }] of Object.entries(WRITINGS)) {
-        it(which, async () => {
+    for (const [title, { api, notation = (address: string) => address }] of Object.entries(VARIANTS)) {
+        it(title, async () => {
             sim = await startSimulation({ speed: 60, wobble: false });
             for (const [name, address] of Object.entries(ADDRESSES)) sim.host(name, { address });
             sim.bootstrapController("c1", { spec: { api: api(ADDRESSES.c1), network: NETWORK } }, { flags: FLAGS });
-            const login = (name: string): RawObject => ({
-                host: written(sim.find(name).address),
+            const connectionInputs = (name: string): RawObject => ({
+                host: notation(sim.find(name).address),
                 connection: sim.connectionArgs(name),
             });
             const add = (name: string, ...helpers: string[]): Promise<Resource> =>
-                created(kindOf(name), {
+                created(providerOf(name), {
                     ...programOf(sim, name),
-                    ...login(name),
-                    cluster: { controllers: helpers.map(login) },
+                    ...connectionInputs(name),
+                    cluster: { controllers: helpers.map(connectionInputs) },
                     preflight: { os: false, minDiskMiB: false },
                     ...(name.startsWith("w") ? {} : { backup: { skip: true } }),
                 });
@@ -106,13 +107,13 @@ describe("the whole life of nodes in a cluster that has IPv6 alone,", function (
             const w1 = await add("w1", "c1", "c2");
             assertMembers("c1", "c2");
             assert.deepEqual({ port: 6443, k0sApiPort: 9443, ...api(ADDRESSES.c2) }, apiOf("c2"));
-            await assertSteady({ c1, c2, w1 });
+            await assertNoDrift({ c1, c2, w1 });
 
-            // replaced by a machine at a new address, which is there before the old one goes
+            // Replace c2 with a machine at a new address, creating before deleting.
             const c3 = await add("c3", "c1", "c2");
             await controller.delete(c2.id, c2.outs);
             assertMembers("c1", "c3");
-            await assertSteady({ c1, c3, w1 });
+            await assertNoDrift({ c1, c3, w1 });
             await assert.rejects(controller.delete(c1.id, c1.outs), {
                 message: /worker w1 reaches the API through fd00::11/,
             });
@@ -127,7 +128,7 @@ describe("the whole life of nodes in a cluster that has IPv6 alone,", function (
                 ["c1"],
             );
             for (const name of ["c2", "c3", "w1"]) assert.equal(sim.find(name).units.installed, undefined, name);
-            await assertSteady({ c1 });
+            await assertNoDrift({ c1 });
             sim.assertInvariants();
         });
     }

@@ -1,22 +1,23 @@
+/** Tests how the provider maintains MkeConfig when it adds and removes nodes of an MKE 4 cluster. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { artifact } from "../support/registry-content";
-import { fakeRegistry, LOGIN, REPOSITORY } from "../support/registry-server";
-import { K0S_VERSION, k0sProgram, RESOURCES, type Simulation, startSimulation } from ".";
-import type { KubeObject } from "./model/store";
-import { hostEntry, MKE_CONFIGS, SimMke } from "./mke";
-import { checked, created } from "./program-of";
-import { controller, newRun, worker } from "../support/provider";
+import { artifact } from "../../world/support/registry-content";
+import { fakeRegistry, LOGIN, REPOSITORY } from "../../world/support/registry-server";
+import { K0S_VERSION, k0sProgram, RESOURCES, type Simulation, startSimulation } from "../../world/sim";
+import type { KubeObject } from "../../world/sim/model/store";
+import { hostEntry, MKE_CONFIGS, SimMke } from "../../world/sim/mke";
+import { checked, created } from "../../world/sim/program-of";
+import { controller, newRun, worker } from "../../world/support/provider";
 
 const RESTARTED = "kubectl.kubernetes.io/restartedAt";
 
-/** The provider on an MKE cluster of two controllers and a worker, which somebody made with mkectl. */
+/** The cluster has two controllers, and MkeConfig lists them and one worker, as after `mkectl apply`. */
 describe("the provider on a simulated MKE cluster", () => {
     let sim: Simulation;
     let mke: SimMke;
-    /** Everybody's entries; the last belongs to a machine that is none of ours. */
-    const others = [hostEntry("10.77.0.11"), hostEntry("10.77.0.12"), hostEntry("10.77.0.99", "worker")];
+    /** The initial entries of `spec.hosts`. The last entry belongs to a machine outside the simulation. */
+    const existingEntries = [hostEntry("10.77.0.11"), hostEntry("10.77.0.12"), hostEntry("10.77.0.99", "worker")];
 
     beforeEach(async () => {
         newRun();
@@ -25,34 +26,34 @@ describe("the provider on a simulated MKE cluster", () => {
         sim.host("w1", { address: "10.77.0.31" });
         sim.bootstrapController("c1");
         sim.addSettled("c2", "controller+worker");
-        mke = new SimMke(sim.cluster, others);
+        mke = new SimMke(sim.cluster, existingEntries);
     });
 
     afterEach(async () => {
         await sim.close();
     });
 
-    function inputs(name: string, more: RawObject): RawObject {
+    function inputs(name: string, overrides: RawObject): RawObject {
         return {
             host: sim.find(name).address,
             connection: sim.connectionArgs(name),
             cluster: {
-                controllers: ["c1", "c2"].map((one) => ({
-                    host: sim.find(one).address,
-                    connection: sim.connectionArgs(one),
+                controllers: ["c1", "c2"].map((other) => ({
+                    host: sim.find(other).address,
+                    connection: sim.connectionArgs(other),
                 })),
             },
             owner: `test/${name}`,
-            ...more,
+            ...overrides,
         };
     }
 
     async function create(
         kind: typeof controller,
         name: string,
-        more: RawObject = {},
+        overrides: RawObject = {},
     ): Promise<{ id: string; outs: RawObject }> {
-        return created(kind, inputs(name, more));
+        return created(kind, inputs(name, overrides));
     }
 
     const addresses = (): unknown[] => mke.hosts.map((host) => (host as { ssh: { address: string } }).ssh.address);
@@ -63,11 +64,11 @@ describe("the provider on a simulated MKE cluster", () => {
     const restarted = (namespace: string, name: string): boolean =>
         JSON.stringify(mke.deployment(namespace, name).spec?.["template"] ?? {}).includes(RESTARTED);
 
-    it("lists a controller, lets the add-ons scale and spread, and takes all of it back", async () => {
+    it("adds a controller's entry and waits for the add-ons to scale and restart, and reverts both on removal", async () => {
         const { id, outs } = await create(controller, "c3", { labels: { zone: "a" } });
         const { host, port, user } = sim.bastion;
         assert.deepEqual(mke.hosts, [
-            ...others,
+            ...existingEntries,
             {
                 role: "controller+worker",
                 ssh: {
@@ -78,28 +79,35 @@ describe("the provider on a simulated MKE cluster", () => {
         ]);
         assert.equal(mke.deployment("mke", "dex").status?.["readyReplicas"], 3);
         assert.ok(restarted("mke", "dex") && restarted("k0rdent", "kcm"));
-        // the release was away when the controller had joined, and the webhook never met that
+        // The release was not Ready right after the join, and the provider did not write during that time.
         assert.deepEqual(mke.rejected, []);
         sim.assertInvariants();
 
         await controller.delete(id, outs);
-        assert.deepEqual(mke.hosts, others);
+        assert.deepEqual(mke.hosts, existingEntries);
         assert.equal(mke.deployment("k0rdent", "kcm").status?.["readyReplicas"], 2);
         sim.assertInvariants();
     });
 
-    it("lists a worker, restarts nothing, and takes its entry out again", async () => {
-        const more = { mke: { keyPath: "/keys/worker.pem" }, installFlags: ["--debug"], privateAddress: "10.77.0.31" };
-        const { id, outs } = await create(worker, "w1", more);
+    it("adds and removes a worker's entry without restarting add-ons", async () => {
+        const overrides = {
+            mke: { keyPath: "/keys/worker.pem" },
+            installFlags: ["--debug"],
+            privateAddress: "10.77.0.31",
+        };
+        const { id, outs } = await create(worker, "w1", overrides);
         assert.deepEqual(addresses(), ["10.77.0.11", "10.77.0.12", "10.77.0.99", "10.77.0.31"]);
-        const own = mke.hosts[3] as { role: string; ssh: { keyPath: string }; installFlags: unknown };
-        assert.deepEqual([own.role, own.ssh.keyPath, own.installFlags], ["worker", "/keys/worker.pem", ["--debug"]]);
+        const entry = mke.hosts[3] as { role: string; ssh: { keyPath: string }; installFlags: unknown };
+        assert.deepEqual(
+            [entry.role, entry.ssh.keyPath, entry.installFlags],
+            ["worker", "/keys/worker.pem", ["--debug"]],
+        );
         assert.equal(restarted("mke", "dex"), false);
         await worker.delete(id, outs);
-        assert.deepEqual(mke.hosts, others);
+        assert.deepEqual(mke.hosts, existingEntries);
     });
 
-    it("writes nothing for a node that is listed already, and its removal is the same twice", async () => {
+    it("writes MkeConfig only once if a node is created or deleted twice", async () => {
         await create(worker, "w1");
         assert.equal(writes().length, 1);
         const { id, outs } = await create(worker, "w1");
@@ -108,35 +116,36 @@ describe("the provider on a simulated MKE cluster", () => {
         assert.equal(writes().length, 2);
         await worker.delete(id, outs);
         assert.equal(writes().length, 2);
-        assert.deepEqual(mke.hosts, others);
+        assert.deepEqual(mke.hosts, existingEntries);
     });
 
-    it("keeps what somebody else wrote at the same moment", async () => {
-        const theirs = hostEntry("10.77.0.98", "worker");
-        mke.faster = () => mke.edit((spec) => (spec["hosts"] = [theirs, ...(spec["hosts"] as unknown[])]));
+    it("preserves a concurrent change by another client", async () => {
+        const concurrentEntry = hostEntry("10.77.0.98", "worker");
+        mke.concurrentWrite = () =>
+            mke.edit((spec) => (spec["hosts"] = [concurrentEntry, ...(spec["hosts"] as unknown[])]));
         const { id, outs } = await create(worker, "w1");
         assert.deepEqual(addresses(), ["10.77.0.98", "10.77.0.11", "10.77.0.12", "10.77.0.99", "10.77.0.31"]);
-        mke.faster = () => mke.edit((spec) => (spec["hosts"] = (spec["hosts"] as unknown[]).slice(1)));
+        mke.concurrentWrite = () => mke.edit((spec) => (spec["hosts"] = (spec["hosts"] as unknown[]).slice(1)));
         await worker.delete(id, outs);
-        assert.deepEqual(mke.hosts, others);
+        assert.deepEqual(mke.hosts, existingEntries);
     });
 
-    it("waits for a webhook that is away", async () => {
-        mke.webhook = "away";
+    it("retries while the webhook is unavailable", async () => {
+        mke.webhook = "unavailable";
         const adding = create(worker, "w1");
-        await sim.until("a write was turned away", () => mke.rejected.length > 0);
+        await sim.until("the webhook has rejected a write", () => mke.rejected.length > 0);
         mke.webhook = undefined;
         await adding;
         assert.equal(addresses().at(-1), "10.77.0.31");
     });
 
-    it("fails with the webhook's words, and the next run does only what is left", async () => {
+    it("fails with the webhook's message, and the next run completes the remaining steps", async () => {
         mke.webhook = { denies: "hosts: the licence ends at three" };
-        let failed: RawObject | undefined;
+        let partialState: RawObject | undefined;
         await assert.rejects(
             create(worker, "w1"),
             (error: Error & { properties?: RawObject; id?: string; reasons?: string[] }) => {
-                failed = error.properties;
+                partialState = error.properties;
                 assert.match(
                     `${error.message} ${error.reasons?.join()}`,
                     /admission webhook "mkeconfig\.mke\.mirantis\.com" denied the request: hosts: the licence ends at three/,
@@ -144,25 +153,25 @@ describe("the provider on a simulated MKE cluster", () => {
                 return true;
             },
         );
-        assert.deepEqual(mke.hosts, others);
+        assert.deepEqual(mke.hosts, existingEntries);
         assert.equal(sim.find("w1").units.get("k0sworker")?.active, "active");
 
         mke.webhook = undefined;
-        const { outs } = await worker.update("id", failed ?? {}, await checked(worker, inputs("w1", {})));
+        const { outs } = await worker.update("id", partialState ?? {}, await checked(worker, inputs("w1", {})));
         assert.equal(outs["status"], "ready");
         assert.equal(addresses().at(-1), "10.77.0.31");
     });
 
-    it("keeps a controller in state until its entry is gone, and then does what follows a change of members", async () => {
+    it("keeps a controller in state until its entry is removed, and then restarts the add-ons", async () => {
         const { id, outs } = await create(controller, "c3");
         for (const [namespace, name] of [
             ["mke", "dex"],
             ["k0rdent", "kcm"],
         ] as const) {
-            const unmarked = (object: KubeObject): void => {
+            const clearRestart = (object: KubeObject): void => {
                 delete object.spec?.["template"];
             };
-            sim.cluster.store.update(RESOURCES.deployments, name, unmarked, namespace);
+            sim.cluster.store.update(RESOURCES.deployments, name, clearRestart, namespace);
         }
         mke.webhook = { denies: "hosts: frozen" };
         for (const run of ["the first", "a second"]) {
@@ -175,26 +184,26 @@ describe("the provider on a simulated MKE cluster", () => {
         }
         mke.webhook = undefined;
         await controller.delete(id, outs);
-        assert.deepEqual(mke.hosts, others);
+        assert.deepEqual(mke.hosts, existingEntries);
         assert.ok(restarted("mke", "dex") && restarted("k0rdent", "kcm"));
         assert.deepEqual(await controller.read(id, outs), {});
         sim.assertInvariants();
     });
 
-    it("changes nothing where the entry could not be written", async () => {
+    it("changes nothing if MkeConfig lists the host with another role", async () => {
         mke.edit((spec) => (spec["hosts"] = [hostEntry("10.77.0.31", "controller+worker")]));
         await assert.rejects(create(worker, "w1"), /MkeConfig lists 10\.77\.0\.31 with role "controller\+worker"/);
         assert.equal(sim.find("w1").units.installed, undefined);
         assert.deepEqual(writes(), []);
     });
 
-    it("installs with the flag of an external cloud provider", async () => {
+    it("installs k0s with --enable-cloud-provider if MkeConfig enables a cloud provider", async () => {
         mke.edit((spec) => (spec["cloudProvider"] = { enabled: true, provider: "aws" }));
         await create(worker, "w1");
         assert.ok(sim.find("w1").units.installed?.args.includes("--enable-cloud-provider"));
     });
 
-    it("brings k0s from MkeConfig's registry, and no login of it to the host", async () => {
+    it("downloads k0s from MkeConfig's registry without sending the credentials to the host", async () => {
         const registry = await fakeRegistry("basic");
         try {
             await registry.push("v1", artifact({ content: k0sProgram(K0S_VERSION), title: "k0s" }));
@@ -208,14 +217,14 @@ describe("the provider on a simulated MKE cluster", () => {
             await create(worker, "w1", { k0s: { ociArtifact: `${registry.name}/${REPOSITORY}:v1` } });
             assert.equal(sim.find("w1").units.get("k0sworker")?.active, "active");
             assert.ok(registry.requests.some((line) => line.startsWith("storage")));
-            const seen = JSON.stringify(sim.events);
-            assert.ok(!seen.includes(LOGIN.password));
+            const events = JSON.stringify(sim.events);
+            assert.ok(!events.includes(LOGIN.password));
         } finally {
             await registry.close();
         }
     });
 
-    it("starts nothing while an upgrade is unfinished", async () => {
+    it("refuses a join while an MKE upgrade is in progress", async () => {
         mke.edit((spec) => (spec["version"] = "v4.2.2"));
         sim.cluster.store.update(
             MKE_CONFIGS,

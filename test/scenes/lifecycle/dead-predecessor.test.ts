@@ -1,17 +1,18 @@
+/** Tests the replacement of a node whose old machine is unreachable. */
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { World } from "../support/interruption";
-import { controller, newRun } from "../support/provider";
-import { replaceNode, type Stored } from "../support/replacement";
-import { failFast } from "./fail-fast";
-import { RESOURCES } from "./index";
-import type { HostOptions } from "./model/host";
+import { World } from "../../world/support/interruption";
+import { controller, newRun } from "../../world/support/provider";
+import { replaceNode, type Stored } from "../../world/support/replacement";
+import { failFast } from "../../world/sim/fail-fast";
+import { RESOURCES } from "../../world/sim";
+import type { HostOptions } from "../../world/sim/model/host";
 
-const PERMITTED = { onUnreachable: "remove-from-cluster" };
+const ALLOW_REMOVAL = { onUnreachable: "remove-from-cluster" };
 
-describe("a successor and its unreachable predecessor", function () {
+describe("the replacement of an unreachable node", function () {
     this.timeout("5m");
     let world: World;
     let old: Stored;
@@ -19,14 +20,16 @@ describe("a successor and its unreachable predecessor", function () {
 
     afterEach(() => world.close());
 
-    const login = (): RawObject => ({ connection: { ...world.sim.connectionArgs(name), dialErrorLimit: 0 } });
+    const connectionInputs = (): RawObject => ({
+        connection: { ...world.sim.connectionArgs(name), dialErrorLimit: 0 },
+    });
 
-    async function adopt(node: string, more: RawObject = {}, successor: Partial<HostOptions> = {}): Promise<void> {
+    async function adopt(node: string, overrides: RawObject = {}, successor: Partial<HostOptions> = {}): Promise<void> {
         name = node;
         world = await World.start(["c2", "c3", "w1"], 80);
         failFast(world.sim);
         world.sim.host("new", { address: world.sim.find("c1").address.replace(/\d+$/, "99"), ...successor });
-        old = await world.create(name, { ...login(), ...more });
+        old = await world.create(name, { ...connectionInputs(), ...overrides });
         newRun();
     }
 
@@ -35,16 +38,19 @@ describe("a successor and its unreachable predecessor", function () {
         await world.sim.pass(300);
     }
 
-    const replace = (more: RawObject = PERMITTED): Promise<Stored> =>
-        replaceNode(old, world.inputs(name, { ...login(), host: world.sim.find("new").address, ...more }));
+    const replace = (overrides: RawObject = ALLOW_REMOVAL): Promise<Stored> =>
+        replaceNode(
+            old,
+            world.inputs(name, { ...connectionInputs(), host: world.sim.find("new").address, ...overrides }),
+        );
 
-    async function refused(expected: RegExp, more?: RawObject): Promise<void> {
-        await assert.rejects(replace(more), expected);
+    async function assertRefused(expected: RegExp, overrides?: RawObject): Promise<void> {
+        await assert.rejects(replace(overrides), expected);
         assert.deepEqual(world.sim.memberNames().sort(), ["c1", "c2", "c3"]);
     }
 
     for (const node of ["c3", "w1"]) {
-        it(`takes over the host name of dead ${node}, and the later delete leaves its Node alone`, async () => {
+        it(`takes over the host name of dead ${node}, and the later delete keeps the new Node`, async () => {
             await adopt(node, {}, { hostName: node });
             await powerOff();
             const { outs } = await replace();
@@ -56,41 +62,41 @@ describe("a successor and its unreachable predecessor", function () {
         });
     }
 
-    it("needs the user's permission, and a new host that passes preflight", async () => {
+    it("requires the user's permission, and a new host that passes preflight", async () => {
         await adopt("c3");
         await powerOff();
-        await refused(/PULUMI_MKE_REMOVE_UNREACHABLE=10\.\d+\.\d+\.13 pulumi up/, {});
-        await refused(/pre-flight/, { ...PERMITTED, preflight: { os: false, minCpus: 999 } });
+        await assertRefused(/PULUMI_MKE_REMOVE_UNREACHABLE=10\.\d+\.\d+\.13 pulumi up/, {});
+        await assertRefused(/pre-flight/, { ...ALLOW_REMOVAL, preflight: { os: false, minCpus: 999 } });
     });
 
-    it("needs a backup", async () => {
+    it("is refused if the backup fails", async () => {
         await adopt("c3");
         await powerOff();
         world.sim.find("c1").failing.set("backup", "no space left on device");
-        await refused(/no space left/);
+        await assertRefused(/no space left/);
     });
 
     it("honours retainOnDelete, even if the program has dropped it with this change", async () => {
         await adopt("c3", { lifecycle: { retainOnDelete: true } });
         await powerOff();
-        await refused(/has the option retainOnDelete/);
+        await assertRefused(/has the option retainOnDelete/);
     });
 
     it("does not remove a broken controller that responds to SSH", async () => {
         await adopt("c3");
         world.sim.find("c3").stopService();
         await world.sim.pass(300);
-        await refused(/responds to SSH/);
+        await assertRefused(/responds to SSH/);
     });
 
     it("does not remove an unreachable controller that still sends heartbeats", async () => {
         await adopt("c3", { timeouts: { ready: 1 } });
         for (const port of [22, 6443]) world.sim.find("c3").firewall({ port });
         closeAll();
-        await refused(/not proven dead: the kubelet of Node c3 renews its Lease/);
+        await assertRefused(/not proven dead: the kubelet of Node c3 renews its Lease/);
     });
 
-    it("does not remove a controller that comes back during the backup", async () => {
+    it("does not remove a controller that recovers during the backup", async () => {
         await adopt("c3");
         await powerOff();
         const { sim } = world;
@@ -102,14 +108,14 @@ describe("a successor and its unreachable predecessor", function () {
                 sim.advance(120);
             });
         });
-        await refused(/proving that the predecessor is dead/);
+        await assertRefused(/proving that the predecessor is dead/);
     });
 
     it("removes a dead controller before a healthy one that the same run deletes", async () => {
-        await adopt("c3", PERMITTED);
+        await adopt("c3", ALLOW_REMOVAL);
         const healthy = await world.create("c2", {
-            ...login(),
-            cluster: { controllers: [world.sim.find("c1").address], ...login() },
+            ...connectionInputs(),
+            cluster: { controllers: [world.sim.find("c1").address], ...connectionInputs() },
         });
         await powerOff();
         const slow = {
@@ -125,16 +131,16 @@ describe("a successor and its unreachable predecessor", function () {
         await adopt("w1");
         await powerOff();
         const drifted = await world.refresh(name, old);
-        await assert.rejects(world.update(name, old.id, drifted, login()), /address of a new machine/);
-        const labelled = { ...login(), ...PERMITTED, labels: { zone: "a" } };
+        await assert.rejects(world.update(name, old.id, drifted, connectionInputs()), /address of a new machine/);
+        const labelled = { ...connectionInputs(), ...ALLOW_REMOVAL, labels: { zone: "a" } };
         await assert.rejects(world.update(name, old.id, drifted, labelled), /address of a new machine/);
         const { onUnreachable, status, drift } = await world.update(name, old.id, drifted, {
-            ...login(),
-            ...PERMITTED,
+            ...connectionInputs(),
+            ...ALLOW_REMOVAL,
         });
         assert.deepEqual(
             { onUnreachable, status, drift },
-            { ...PERMITTED, status: "unreachable", drift: drifted["drift"] },
+            { ...ALLOW_REMOVAL, status: "unreachable", drift: drifted["drift"] },
         );
     });
 });

@@ -1,3 +1,4 @@
+/** Tests that the provider's adapters can use a simulated host: scripts, file transfers, port forwarding, etcd and the API. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { Client } from "ssh2";
@@ -12,10 +13,10 @@ import type { Connection } from "../../../provider/model/inputs";
 import { K0S_VERSION, type Simulation, startSimulation } from ".";
 
 const PATHS = { dataDir: "/var/lib/k0s", k0sPath: "/usr/local/bin/k0s" };
-const { line: PROGRAM } = buildCommandLine({ kind: "program" }, "root", "");
-/** Simulated seconds that make a Node older than it can get in the time that a test takes. */
-const LONG = 100_000;
-const soon = (): Deadline => Deadline.afterSeconds(60);
+const { line: SCRIPT_COMMAND } = buildCommandLine({ kind: "program" }, "root", "");
+/** A simulated age that is far longer than the real duration of a test. */
+const NODE_AGE_SECONDS = 100_000;
+const deadline = (): Deadline => Deadline.afterSeconds(60);
 
 describe("a simulated host over SSH", () => {
     let sim: Simulation;
@@ -31,25 +32,29 @@ describe("a simulated host over SSH", () => {
         await sim.close();
     });
 
-    function hostOf(name: string): Host {
-        const login = { dialErrorLimit: 0, perDialTimeout: 30 };
+    function connectTo(name: string): Host {
+        const dialOptions = { dialErrorLimit: 0, perDialTimeout: 30 };
         const { proxy, ...args } = sim.connectionArgs(name);
-        const connection: Connection = { ...args, ...login, ...(proxy && { proxy: { ...proxy, ...login } }) };
+        const connection: Connection = {
+            ...args,
+            ...dialOptions,
+            ...(proxy && { proxy: { ...proxy, ...dialOptions } }),
+        };
         return openHost(sim.find(name).address, connection).bindToMachine({ machineId: "" });
     }
 
-    it("runs a program for a plain SSH client that knows nothing of the simulation", async () => {
+    it("runs a script for a plain SSH client", async () => {
         const { host, port, user, privateKey } = await sim.directConnectionArgs("n1");
         const output = await execute(
             { host, port, username: user, privateKey },
-            PROGRAM,
+            SCRIPT_COMMAND,
             encodeScript("exists", { FILE: "/etc/os-release" }, ":"),
         );
         assert.equal(decodeResult(output)?.stdout.toString(), "yes");
     });
 
-    it("answers the provider's probe with the facts of a running controller", async () => {
-        const facts = await hostOf("c1").probe(PATHS, soon());
+    it("reports the facts of a running controller to the provider's probe", async () => {
+        const facts = await connectTo("c1").probe(PATHS, deadline());
         assert.equal(facts.hostName, "c1");
         assert.equal(facts.units.controller?.activeState, "active");
         assert.equal(facts.status.state, "responding");
@@ -58,31 +63,31 @@ describe("a simulated host over SSH", () => {
         assert.equal(facts.isDaemonLockHeld, true);
     });
 
-    it("answers the provider's probe with the facts of a blank machine", async () => {
-        const facts = await hostOf("n1").probe(PATHS, soon());
+    it("reports the facts of a blank machine to the provider's probe", async () => {
+        const facts = await connectTo("n1").probe(PATHS, deadline());
         assert.equal(facts.binary, undefined);
         assert.deepEqual(facts.units, { controller: undefined, worker: undefined });
         assert.equal(facts.ca.pki, undefined);
         assert.equal(facts.tokenFile, "absent");
     });
 
-    it("takes an executable in a stream and gives it back", async () => {
-        const [from, to] = [hostOf("c1"), hostOf("n1")];
-        const { content, size } = await from.openFile(PATHS.k0sPath, soon());
-        await to.putExecutable(PATHS.k0sPath, content, { size }, soon());
-        assert.equal(await to.k0sVersion(PATHS.k0sPath, soon()), K0S_VERSION);
+    it("streams an executable from one host to another", async () => {
+        const [from, to] = [connectTo("c1"), connectTo("n1")];
+        const { content, size } = await from.openFile(PATHS.k0sPath, deadline());
+        await to.putExecutable(PATHS.k0sPath, content, { size }, deadline());
+        assert.equal(await to.k0sVersion(PATHS.k0sPath, deadline()), K0S_VERSION);
     });
 
-    it("tells open, refused and blocked ports apart", async () => {
-        const n1 = hostOf("n1");
+    it("distinguishes open, refused and blocked ports", async () => {
+        const n1 = connectTo("n1");
         sim.find("c1").firewall({ port: 2380 });
-        assert.equal(await n1.probePort("10.77.0.11", 6443, soon()), "open");
-        assert.equal(await n1.probePort("10.77.0.11", 2379, soon()), "refused");
+        assert.equal(await n1.probePort("10.77.0.11", 6443, deadline()), "open");
+        assert.equal(await n1.probePort("10.77.0.11", 2379, deadline()), "refused");
         assert.equal(await n1.probePort("10.77.0.11", 2380, Deadline.after(1000)), "blocked");
     });
 
     it("serves etcd to the provider's client", async () => {
-        const etcd = await connectEtcd(hostOf("c1"), PATHS.dataDir, soon());
+        const etcd = await connectEtcd(connectTo("c1"), PATHS.dataDir, deadline());
         try {
             const { members, clusterId } = await etcd.members();
             assert.deepEqual(
@@ -99,17 +104,17 @@ describe("a simulated host over SSH", () => {
     });
 
     it("serves the Kubernetes API to the provider's client", async () => {
-        sim.advance(LONG);
-        const kube = await connectKube(hostOf("c1"), PATHS.dataDir, soon());
+        sim.advance(NODE_AGE_SECONDS);
+        const kube = await connectKube(connectTo("c1"), PATHS.dataDir, deadline());
         try {
             assert.equal(await kube.clusterId(), sim.cluster.id);
             assert.equal(await kube.isReady("/readyz/etcd"), true);
             const [node] = await kube.nodes();
             assert.equal(node?.name, "c1");
             assert.equal(node.ready, true);
-            // Its age in real time is its simulated age; both the store and the server round down to whole seconds.
+            // The Node's real age equals its simulated age. Both the store and the server round down to whole seconds.
             const age = (Date.now() - node.readySince) / 1000;
-            assert.ok(age >= LONG && age <= sim.now + 3, `${age} s of ${sim.now} s`);
+            assert.ok(age >= NODE_AGE_SECONDS && age <= sim.now + 3, `${age} s of ${sim.now} s`);
             const [object] = await kube.etcdMembers();
             assert.equal(object?.memberId, sim.members()[0]?.id);
             assert.equal((await kube.controlNodes())[0]?.k0sVersion, K0S_VERSION);
@@ -119,9 +124,9 @@ describe("a simulated host over SSH", () => {
         }
     });
 
-    it("says that a hung etcd is not ready, two simulated seconds later", async () => {
+    it("reports a hung etcd as not ready after two simulated seconds", async () => {
         sim.find("c1").hangEtcd();
-        const kube = await connectKube(hostOf("c1"), PATHS.dataDir, soon());
+        const kube = await connectKube(connectTo("c1"), PATHS.dataDir, deadline());
         try {
             const before = sim.now;
             assert.equal(await kube.isReady("/readyz/etcd"), false);
@@ -131,49 +136,52 @@ describe("a simulated host over SSH", () => {
         }
     });
 
-    it("asks other users for sudo's password where it is set, and takes only the right one", async () => {
+    it("requires the correct sudo password from users other than root", async () => {
         sim.host("s1", { address: "10.77.0.51", sudoPassword: "open sesame" });
         const { privateKey, port, proxy } = sim.connectionArgs("s1");
-        const login = { dialErrorLimit: 0, perDialTimeout: 30, privateKey, port };
-        const as = (sudoPassword: string): HostView => {
-            const bastion = proxy && { proxy: { ...proxy, ...login, port: proxy.port } };
-            return openHost("10.77.0.51", { user: "admin", ...login, ...bastion, sudoPassword });
+        const options = { dialErrorLimit: 0, perDialTimeout: 30, privateKey, port };
+        const withPassword = (sudoPassword: string): HostView => {
+            const bastion = proxy && { proxy: { ...proxy, ...options, port: proxy.port } };
+            return openHost("10.77.0.51", { user: "admin", ...options, ...bastion, sudoPassword });
         };
-        assert.equal(await as("open sesame").exists("/etc/os-release", soon()), true);
-        await assert.rejects(as("barley").exists("/etc/os-release", soon()), /does not accept the password/);
+        assert.equal(await withPassword("open sesame").exists("/etc/os-release", deadline()), true);
+        await assert.rejects(
+            withPassword("barley").exists("/etc/os-release", deadline()),
+            /does not accept the password/,
+        );
     });
 
-    it("breaks connections when the power is cut, and answers again when it is back", async () => {
-        const n1 = hostOf("n1");
-        await n1.exists("/", soon());
+    it("closes connections on power loss, and responds again after power-on", async () => {
+        const n1 = connectTo("n1");
+        await n1.exists("/", deadline());
         sim.find("n1").powerOff();
         await assert.rejects(n1.exists("/", Deadline.after(500)), { name: /^(Connection|Timeout)Error$/ });
         sim.find("n1").powerOn();
-        const poll = async (): Promise<PollResult<boolean>> => ({ done: await n1.exists("/", soon()) });
-        assert.equal(await waitFor({ stage: "waiting for n1", deadline: soon(), poll }), true);
+        const poll = async (): Promise<PollResult<boolean>> => ({ done: await n1.exists("/", deadline()) });
+        assert.equal(await waitFor({ stage: "waiting for n1", deadline: deadline(), poll }), true);
     });
 
-    it("records each program by host, and fails loudly on one it does not know", async () => {
-        await hostOf("n1").exists("/etc/os-release", soon());
+    it("logs each script with its host, and reports an unknown script as an invariant violation", async () => {
+        await connectTo("n1").exists("/etc/os-release", deadline());
         assert.deepEqual(
             sim.events.filter(({ kind }) => kind === "program").map(({ host, what }) => `${host} ${what}`),
             ["n1 exists"],
         );
         sim.assertInvariants();
         const { host, port, user, privateKey } = await sim.directConnectionArgs("n1");
-        await execute({ host, port, username: user, privateKey }, PROGRAM, encodeScript("dance", {}, ":"));
-        assert.throws(() => sim.assertInvariants(), /does not know the program dance/);
+        await execute({ host, port, username: user, privateKey }, SCRIPT_COMMAND, encodeScript("dance", {}, ":"));
+        assert.throws(() => sim.assertInvariants(), /does not know the script dance/);
     });
 });
 
-interface Login {
+interface SshOptions {
     readonly host: string;
     readonly port: number;
     readonly username: string;
     readonly privateKey: string;
 }
 
-function execute(login: Login, command: string, input: string): Promise<Buffer> {
+function execute(options: SshOptions, command: string, input: string): Promise<Buffer> {
     const client = new Client();
     const output: Buffer[] = [];
     return new Promise<Buffer>((resolve, reject) => {
@@ -186,6 +194,6 @@ function execute(login: Login, command: string, input: string): Promise<Buffer> 
                 channel.end(input);
             });
         });
-        client.connect(login);
+        client.connect(options);
     }).finally(() => client.end());
 }

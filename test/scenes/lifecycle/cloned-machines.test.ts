@@ -1,11 +1,12 @@
+/** Tests joins of machines that were cloned from one image and therefore share a machine ID. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "mocha";
 import { messageOf } from "../../../provider/basics/errors";
-import { type Simulation, startSimulation } from ".";
-import { newRun, worker } from "../support/provider";
-import { created, programOf } from "./program-of";
+import { type Simulation, startSimulation } from "../../world/sim";
+import { newRun, worker } from "../../world/support/provider";
+import { created, programOf } from "../../world/sim/program-of";
 
-describe("machines from one image, with one machine id", () => {
+describe("two cloned machines with the same machine ID", () => {
     let sim: Simulation;
 
     before(async () => {
@@ -19,13 +20,13 @@ describe("machines from one image, with one machine id", () => {
         await sim.close();
     });
 
-    it("join one at a time: the others are refused, nothing is written on them, and they join with an id of their own", async () => {
-        const both = ["w1", "w2"].map((name) => created(worker, programOf(sim, name)));
-        const ends = await Promise.all(both.map((end) => end.then(() => "joined", messageOf)));
-        const refused = ends.findIndex((end) => end !== "joined");
-        assert.equal(ends[1 - refused], "joined", ends.join("\n"));
+    it("cannot both join: the second is refused without changes, and joins after it gets a new ID", async () => {
+        const joins = ["w1", "w2"].map((name) => created(worker, programOf(sim, name)));
+        const results = await Promise.all(joins.map((join) => join.then(() => "joined", messageOf)));
+        const refused = results.findIndex((result) => result !== "joined");
+        assert.equal(results[1 - refused], "joined", results.join("\n"));
         assert.match(
-            ends[refused] ?? "",
+            results[refused] ?? "",
             /the host has the same machine ID as 10\.77\.0\.3[12]: their disks were probably cloned\n[^]*systemd-machine-id-setup[^]*#other-machine$/,
         );
         const host = sim.find(`w${refused + 1}`);

@@ -1,31 +1,32 @@
+/** Tests that the provider compares host clocks with the cluster's clock, not with the local clock. */
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../../provider/basics/errors";
-import { impatientLocks, World } from "../support/interruption";
-import { RESOURCES } from "./index";
+import { impatientLocks, World } from "../../world/support/interruption";
+import { RESOURCES } from "../../world/sim";
 
-const HOURS = 3600;
+const HOUR_SECONDS = 3600;
 
-describe("the clock of the machine that runs Pulumi", function () {
+describe("clock skew", function () {
     this.timeout("5m");
     impatientLocks();
     let world: World;
     afterEach(() => world.close());
 
-    it("may be two hours behind: a joiner is compared with the cluster, and an old breakage is no wobble", async () => {
-        world = await World.start(["c2"], 40, 2 * HOURS);
+    it("does not affect joins or the age of a NotReady Node if the machine that runs Pulumi is two hours behind", async () => {
+        world = await World.start(["c2"], 40, 2 * HOUR_SECONDS);
         const { sim } = world;
         await world.create("w1");
         sim.find("w1").powerOff();
         await sim.until("the Node is NotReady for more than a minute", () => isNotReadyFor(world, "w1", 61));
         await assert.rejects(
-            // At once: a wobble would be waited for, and end the wait.
+            // The refusal must be immediate. If the provider treated the Node as briefly flapping, it would wait and time out.
             world.create("c3", { backup: { skip: true }, timeouts: { ready: 60 } }),
             (error: Error) => error instanceof RefusedError && /Node w1 is NotReady/.test(error.message),
         );
     });
 
-    it("does not count where a joiner's own clock is off, which is refused before anything is written", async () => {
+    it("of a joining host is refused before anything is written, unless the check is disabled", async () => {
         world = await World.start(["c2"]);
         const { sim } = world;
         Object.assign(sim.find("w1").options, { clockSkew: -600 });

@@ -1,11 +1,11 @@
+/** Tests that the provider does not remove the only controller behind the DNS name that a worker uses. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { RESOURCES, type Simulation, startSimulation } from ".";
-import { created, programOf } from "./program-of";
-import { controller, newRun } from "../support/provider";
+import { RESOURCES, type Simulation, startSimulation } from "../../world/sim";
+import { created, programOf } from "../../world/sim/program-of";
+import { controller, newRun } from "../../world/support/provider";
 
-/** Two controllers, and a worker that was told of the API by a name. */
-describe("a worker that knows the API by a name", () => {
+describe("removing a controller while a worker reaches the API through a DNS name", () => {
     let sim: Simulation;
 
     beforeEach(async () => {
@@ -26,25 +26,26 @@ describe("a worker that knows the API by a name", () => {
         await sim.close();
     });
 
-    const leads = (...addresses: readonly string[]): unknown => sim.world.network.names.set("api.lab.test", addresses);
+    const resolveTo = (...addresses: readonly string[]): unknown =>
+        sim.world.network.names.set("api.lab.test", addresses);
 
-    it("keeps a controller while the name leads to it alone, or nowhere, and lets it go once it leads elsewhere too", async () => {
+    it("is refused until the name also resolves to another running controller", async () => {
         const { id, outs } = await created(controller, programOf(sim, "c2"));
         await assert.rejects(controller.delete(id, outs), {
             message: /worker w1 reaches the API through api\.lab\.test, and /,
         });
         newRun();
-        leads("10.77.0.12");
+        resolveTo("10.77.0.12");
         await assert.rejects(controller.delete(id, outs), {
             message: /through api\.lab\.test, which resolves to 10\.77\.0\.12/,
         });
         newRun();
-        // A stale DNS record, at which no API server listens.
-        leads("10.77.0.12", "10.77.0.31");
+        // The second address is a stale DNS record, at which no API server listens.
+        resolveTo("10.77.0.12", "10.77.0.31");
         await assert.rejects(controller.delete(id, outs), { message: /which resolves to 10\.77\.0\.12/ });
         newRun();
         assert.equal(sim.members().length, 2);
-        leads("10.77.0.11", "10.77.0.12");
+        resolveTo("10.77.0.11", "10.77.0.12");
         await controller.delete(id, outs);
         assert.deepEqual(sim.memberNames(), ["c1"]);
         sim.assertInvariants();

@@ -1,12 +1,13 @@
+/** Tests the basic lifecycle of a controller and a worker. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import type { NodeProvider } from "../../../provider";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { type Simulation, startSimulation } from ".";
-import { created, programOf } from "./program-of";
-import { controller, newRun, worker } from "../support/provider";
+import { type Simulation, startSimulation } from "../../world/sim";
+import { created, programOf } from "../../world/sim/program-of";
+import { controller, newRun, worker } from "../../world/support/provider";
 
-/** The provider as Pulumi drives it, knowing nothing of the simulation but a bastion. */
+/** The tests call the provider as Pulumi does. The provider reaches the simulation only through the SSH bastion. */
 describe("the provider on a simulated cluster", () => {
     let sim: Simulation;
 
@@ -22,10 +23,13 @@ describe("the provider on a simulated cluster", () => {
         await sim.close();
     });
 
-    const create = (kind: NodeProvider, name: string, more?: RawObject): Promise<{ id: string; outs: RawObject }> =>
-        created(kind, programOf(sim, name, more));
+    const create = (
+        kind: NodeProvider,
+        name: string,
+        overrides?: RawObject,
+    ): Promise<{ id: string; outs: RawObject }> => created(kind, programOf(sim, name, overrides));
 
-    it("adds a controller and takes it out again", async () => {
+    it("adds and removes a controller", async () => {
         const { id, outs } = await create(controller, "c2");
         assert.equal(sim.members().length, 2);
         sim.assertInvariants();
@@ -35,7 +39,7 @@ describe("the provider on a simulated cluster", () => {
         assert.equal(sim.find("c2").units.installed, undefined);
     });
 
-    it("adds a worker and takes it out again", async () => {
+    it("adds and removes a worker", async () => {
         const { id, outs } = await create(worker, "w1");
         assert.equal(sim.find("w1").units.get("k0sworker")?.active, "active");
         await worker.delete(id, outs);

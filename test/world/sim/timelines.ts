@@ -1,3 +1,4 @@
+/** Reads timelines recorded on real k0s clusters, and records comparable timelines from a simulation. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { root } from "../support/root";
@@ -7,13 +8,13 @@ import { peerUrl } from "./model/etcd";
 import { RESOURCES } from "./model/store";
 import type { Simulation } from "./simulation";
 
-/** What a look at a cluster shows, in the lines of `test/world/fixtures/timelines`, at a time in seconds. */
+/** The state of a cluster at a time in seconds, in the line format of `test/world/fixtures/timelines`. */
 export interface RecordedSample {
     readonly at: number;
     readonly lines: readonly string[];
 }
 
-/** One object (`etcd`, `cr` or `node` of one host) takes another state. */
+/** A state change of one host's etcd member (`etcd`), EtcdMember (`cr`) or Node (`node`). */
 export interface Transition {
     readonly at: number;
     readonly subject: string;
@@ -22,16 +23,16 @@ export interface Transition {
 
 export function readRecording(name: string): RecordedSample[] {
     const text = readFileSync(join(root, "test", "world", "fixtures", "timelines", `timeline-${name}.txt`), "utf8");
-    const looks = text.trim().split(/\n(?=\[)/);
-    return looks.map((look) => {
-        const [time = "", ...lines] = look.split("\n");
+    const samples = text.trim().split(/\n(?=\[)/);
+    return samples.map((sample) => {
+        const [time = "", ...lines] = sample.split("\n");
         const [hours = 0, minutes = 0, seconds = 0] = time.replace(/[[\]]/g, "").split(":").map(Number);
         return { at: hours * 3600 + minutes * 60 + seconds, lines: lines.map((line) => line.trim()) };
     });
 }
 
-/** The same of a simulation, now. */
-export function lookAt(sim: Simulation): RecordedSample {
+/** Samples the current state of a simulation. */
+function takeSample(sim: Simulation): RecordedSample {
     const { etcd, store } = sim.cluster;
     return {
         at: sim.now,
@@ -49,32 +50,34 @@ export function lookAt(sim: Simulation): RecordedSample {
     };
 }
 
-/** Looks at a simulation every tenth of a second of its time. */
+/** Advances the simulation by `seconds`, and samples it every tenth of a simulated second. */
 export function record(sim: Simulation, seconds: number): RecordedSample[] {
-    const looks = [lookAt(sim)];
-    for (let passed = 0; passed < seconds; passed += 0.1) {
+    const samples = [takeSample(sim)];
+    for (let elapsed = 0; elapsed < seconds; elapsed += 0.1) {
         sim.advance(0.1);
-        looks.push(lookAt(sim));
+        samples.push(takeSample(sim));
     }
-    return looks;
+    return samples;
 }
 
 /**
- * How the objects of one host change. Member IDs are random, so they are named in the order in which they appear: #1, #2.
- * `address`: the host's; members have no name at first.
+ * Extracts the state changes of one host. Member IDs are random, so they are numbered in order of appearance: #1, #2. A
+ * member has no name at first, so the host's `address` identifies it.
  */
-export function transitions(looks: readonly RecordedSample[], name: string, address: string): Transition[] {
+export function transitions(samples: readonly RecordedSample[], name: string, address: string): Transition[] {
     const ids: string[] = [];
     const numbered = (text: string): string =>
-        text.replace(
-            /\b[0-9a-f]{12,16}\b/g,
-            (id) => `#${(ids.includes(id) ? ids : [...(ids.push(id), ids)]).indexOf(id) + 1}`,
-        );
+        text.replace(/\b[0-9a-f]{12,16}\b/g, (id) => {
+            if (!ids.includes(id)) ids.push(id);
+            return `#${ids.indexOf(id) + 1}`;
+        });
     const found: Transition[] = [];
     const last = new Map<string, string>();
-    for (const { at, lines } of looks) {
+    for (const { at, lines } of samples) {
         for (const subject of ["etcd", "cr", "node"]) {
-            const line = lines.find((one) => one.startsWith(`${subject}: `) && isOf(one, name, address));
+            const line = lines.find(
+                (candidate) => candidate.startsWith(`${subject}: `) && belongsToHost(candidate, name, address),
+            );
             const state = line === undefined ? "absent" : numbered(line.slice(subject.length + 2).trim());
             if (last.has(subject) && last.get(subject) !== state) found.push({ at, subject, state });
             last.set(subject, state);
@@ -83,6 +86,6 @@ export function transitions(looks: readonly RecordedSample[], name: string, addr
     return found;
 }
 
-function isOf(line: string, name: string, address: string): boolean {
+function belongsToHost(line: string, name: string, address: string): boolean {
     return line.includes(peerUrl(address)) || line.startsWith(`cr: ${name} `) || line.startsWith(`node: ${name} `);
 }

@@ -1,59 +1,62 @@
+/** Loads the k0s configurations in `test/world/fixtures/shapes`, and starts a simulated cluster for each. */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { NodeProvider } from "../../../provider";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { LogLines } from "../../scenes/matrix/log-lines";
-import { RESOURCES, type SimHost, type Simulation, startSimulation } from ".";
-import { checked, programOf } from "./program-of";
-import { controller, newRun, worker } from "../support/provider";
+import { LogLines } from "../matrix/log-lines";
+import { RESOURCES, type SimHost, type Simulation, startSimulation } from "../../world/sim";
+import { checked, programOf } from "../../world/sim/program-of";
+import { controller, newRun, worker } from "../../world/support/provider";
+import { root } from "../../world/support/root";
 
-const FIXTURES = join(__dirname, "../../../../test/world/fixtures/shapes");
+const FIXTURES = join(root, "test/world/fixtures/shapes");
 const SPEED = 60;
 
-/** One configuration as people write it, with what its header says of the machines around it. */
-export interface Shape {
+/** A realistic k0s.yaml. Comments at the top of the fixture file supply the other fields. */
+export interface ConfigFixture {
     readonly name: string;
-    readonly why: string;
+    readonly description: string;
     readonly role: "controller" | "controller+worker";
     readonly flags: readonly string[];
-    readonly node: ShapeNode;
+    readonly node: FixtureOptions;
     readonly text: string;
 }
 
-interface ShapeNode {
-    /** The first controller has no k0s.yaml at all. */
+/** The `# node:` header of a fixture: the state of the hosts, and the expected result of c2's join. */
+interface FixtureOptions {
+    /** If set, the first controller has no k0s.yaml. */
     readonly file?: "absent";
     readonly configPath?: string;
-    /** Its k0s.yaml is gone, and k0s runs on. */
+    /** If true, the first controller's k0s.yaml is deleted while k0s runs. */
     readonly gone?: boolean;
-    /** All machines are on a second network, 10.0.1.0/24. */
+    /** If true, all machines are also on a second network, 10.0.1.0/24. */
     readonly two?: boolean;
-    /** c1 is reached at an address that it does not have. */
+    /** If true, c1 is also reachable at a NAT address. */
     readonly nat?: boolean;
     readonly balancer?: string;
-    /** On c1, with their content. */
+    /** Files on c1, with their content. */
     readonly files?: Readonly<Record<string, string>>;
-    /** On c2 before it joins. */
+    /** Files on c2 before it joins. */
     readonly c2files?: Readonly<Record<string, string>>;
     readonly dirs?: readonly string[];
-    /** Programs of c1 that fail. */
+    /** Scripts that fail on c1, with their error output. */
     readonly failing?: Readonly<Record<string, string>>;
     readonly c1?: RawObject;
     readonly c2?: RawObject;
     readonly w1?: RawObject;
-    /** Paths of c2's k0s.yaml that are as in the file; that are not there; values that are there. */
+    /** Expectations for c2's k0s.yaml: paths that equal the fixture's (`keep`), are absent (`drop`), or have a given `value`. */
     readonly keep?: readonly string[];
     readonly drop?: readonly string[];
     readonly value?: Readonly<Record<string, unknown>>;
-    /** Files that c2 gets. */
+    /** Files that must be copied to c2. */
     readonly copied?: readonly string[];
-    /** Flags of c2's service. */
+    /** Flags that c2's service must have. */
     readonly flag?: readonly string[];
-    /** Text that c2's k0s.yaml does not hold. */
+    /** Text that c2's k0s.yaml must not contain. */
     readonly dropText?: string;
 }
 
-export function readShapes(): Shape[] {
+export function readConfigFixtures(): ConfigFixture[] {
     return readdirSync(FIXTURES)
         .sort()
         .map((file) => {
@@ -61,54 +64,53 @@ export function readShapes(): Shape[] {
             const header = (key: string): string => new RegExp(`^# ${key}: *(.*)$`, "m").exec(text)?.[1] ?? "";
             return {
                 name: file.replace(/\.yaml$/, ""),
-                why: header("why"),
-                role: header("role") as Shape["role"],
+                description: header("why"),
+                role: header("role") as ConfigFixture["role"],
                 flags: header("flags")
                     .split(" ")
                     .filter((flag) => flag !== "")
                     .map((flag) => flag.replaceAll("\\x20", " ")),
-                node: JSON.parse(header("node")) as ShapeNode,
+                node: JSON.parse(header("node")) as FixtureOptions,
                 text,
             };
         });
 }
 
-export type Created = { readonly id: string; readonly outs: RawObject };
+export type CreatedNode = { readonly id: string; readonly outs: RawObject };
 
-/** A cluster of one controller with that configuration, and two blank machines. */
-export class ShapeScene {
+/** A cluster with one controller (c1) that uses the fixture's configuration, and two blank machines (c2 and w1). */
+export class ConfiguredCluster {
     private constructor(
-        readonly shape: Shape,
+        readonly fixture: ConfigFixture,
         readonly sim: Simulation,
         private readonly log: LogLines,
     ) {}
 
-    static async start(shape: Shape): Promise<ShapeScene> {
+    static async start(fixture: ConfigFixture): Promise<ConfiguredCluster> {
         newRun();
         const sim = await startSimulation({ speed: SPEED, wobble: false });
         const log = new LogLines(/[cw]\d/);
         log.start();
-        const scene = new ShapeScene(shape, sim, log);
-        scene.furnish();
-        return scene;
+        const cluster = new ConfiguredCluster(fixture, sim, log);
+        cluster.setUpHosts();
+        return cluster;
     }
 
     async close(): Promise<void> {
         this.log.stop();
-
         await this.sim.close();
     }
 
-    /** What the program's log says of that node. */
-    said(name: string): string {
+    /** Returns the provider's log lines about the node. */
+    logOf(name: string): string {
         return this.log.of(name).join("\n");
     }
 
-    create(name: "c1" | "c2" | "w1", more: RawObject = {}): Promise<Created> {
-        return this.createOf(name, { ...this.shape.node[name], ...more });
+    create(name: "c1" | "c2" | "w1", overrides: RawObject = {}): Promise<CreatedNode> {
+        return this.createNode(name, { ...this.fixture.node[name], ...overrides });
     }
 
-    /** The k0s.yaml that the node has. */
+    /** Returns the node's k0s.yaml. */
     configOf(name: string): string {
         return this.sim.find(name).files.text("/etc/k0s/k0s.yaml") ?? "";
     }
@@ -117,31 +119,31 @@ export class ShapeScene {
         return this.sim.find(name).units.installed?.args ?? [];
     }
 
-    /** API server that the worker's Node is marked with. */
+    /** Returns the API server URL in the annotation of the worker's Node. */
     serverOf(name: string): string | undefined {
         return this.sim.cluster.store.get(RESOURCES.nodes, name)?.metadata.annotations?.["pulumi-mke/api-server"];
     }
 
-    /** Nothing was put there, and nothing was asked of the cluster but to be looked at. */
+    /** Returns the directories and the service that the provider has created on the host. */
     changesOn(name: string): string[] {
         const { files, units } = this.sim.find(name);
         const changed = ["/etc/k0s", "/etc/pulumi-mke", "/var/lib/k0s"].filter((path) => files.exists(path));
         return units.installed === undefined ? changed : [...changed, "a service"];
     }
 
-    private async createOf(name: string, more: RawObject): Promise<Created> {
+    private async createNode(name: string, overrides: RawObject): Promise<CreatedNode> {
         const { kind, role } = this.roleOf(name);
-        const program = programOf(this.sim, name, { role, ...more });
-        return kind.create(await checked(kind, program));
+        const args = programOf(this.sim, name, { role, ...overrides });
+        return kind.create(await checked(kind, args));
     }
 
     private roleOf(name: string): { readonly kind: NodeProvider; readonly role: string | undefined } {
-        return name.startsWith("w") ? { kind: worker, role: undefined } : { kind: controller, role: this.shape.role };
+        return name.startsWith("w") ? { kind: worker, role: undefined } : { kind: controller, role: this.fixture.role };
     }
 
-    private furnish(): void {
-        const { shape, sim } = this;
-        const { node } = shape;
+    private setUpHosts(): void {
+        const { fixture, sim } = this;
+        const { node } = fixture;
         const host = (name: string, last: number): SimHost =>
             sim.host(name, {
                 address: `10.0.0.${last}`,
@@ -152,14 +154,14 @@ export class ShapeScene {
         for (const user of ["etcd", "kube-apiserver"]) c1.users.add(user);
         for (const [path, content] of Object.entries(node.files ?? {})) c1.files.write(path, content);
         for (const [path, content] of Object.entries(node.c2files ?? {})) c2.files.write(path, content);
-        for (const path of node.dirs ?? []) for (const one of [c1, c2]) one.files.mkdir(path);
-        const ports = shape.text.includes(`${node.balancer}:8443`) ? { 8443: 6443 } : {};
+        for (const path of node.dirs ?? []) for (const machine of [c1, c2]) machine.files.mkdir(path);
+        const ports = fixture.text.includes(`${node.balancer}:8443`) ? { 8443: 6443 } : {};
         if (node.balancer !== undefined) sim.balancer(node.balancer, ["c1", "c2"], ports);
         if (node.nat === true) sim.balancer("10.0.9.11", ["c1"]);
         const configPath = node.file === "absent" ? "none" : node.configPath;
-        const { role, flags, text } = shape;
+        const { role, flags, text } = fixture;
         sim.bootstrapController("c1", text, { role, flags, ...(configPath !== undefined && { configPath }) });
-        for (const [program, words] of Object.entries(node.failing ?? {})) c1.failing.set(program, words);
+        for (const [script, stderr] of Object.entries(node.failing ?? {})) c1.failing.set(script, stderr);
         if (node.gone === true) c1.files.remove(node.configPath ?? "");
     }
 }

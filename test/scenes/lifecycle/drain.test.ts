@@ -1,18 +1,19 @@
+/** Tests how the provider drains workers: failure policies, concurrency and dead kubelets. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { type Simulation, startSimulation } from ".";
-import { created, programOf } from "./program-of";
-import { RESOURCES } from "./model/store";
-import { newRun, worker } from "../support/provider";
+import { type Simulation, startSimulation } from "../../world/sim";
+import { created, programOf } from "../../world/sim/program-of";
+import { RESOURCES } from "../../world/sim/model/store";
+import { newRun, worker } from "../../world/support/provider";
 
-const FIRST_TURN = "pulumi-mke-drain-0";
-const SECOND_TURN = "pulumi-mke-drain-1";
+const FIRST_DRAIN_LEASE = "pulumi-mke-drain-0";
+const SECOND_DRAIN_LEASE = "pulumi-mke-drain-1";
 const LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
 
-describe("drains of a simulated cluster", () => {
+describe("removing a worker", () => {
     let sim: Simulation;
-    const made = new Map<string, { readonly id: string; readonly outs: RawObject }>();
+    const workers = new Map<string, { readonly id: string; readonly outs: RawObject }>();
 
     beforeEach(async () => {
         newRun();
@@ -22,30 +23,30 @@ describe("drains of a simulated cluster", () => {
     });
 
     afterEach(async () => {
-        made.clear();
+        workers.clear();
         await sim.close();
     });
 
-    async function addWorkers(drain: RawObject, names: readonly string[], more: RawObject = {}): Promise<void> {
+    async function addWorkers(drain: RawObject, names: readonly string[], overrides: RawObject = {}): Promise<void> {
         for (const name of names) sim.host(name, { address: `10.77.0.3${name.slice(1)}` });
         await Promise.all(
             names.map(async (name) => {
-                made.set(name, await created(worker, programOf(sim, name, { drain, ...more })));
+                workers.set(name, await created(worker, programOf(sim, name, { drain, ...overrides })));
             }),
         );
     }
 
     async function remove(name: string): Promise<void> {
-        const node = made.get(name);
+        const node = workers.get(name);
         assert.ok(node);
         await worker.delete(node.id, node.outs);
     }
 
     const node = (name: string) => sim.cluster.store.get(RESOURCES.nodes, name);
     const writes = (): string[] => sim.events.filter(({ kind }) => kind === "api-write").map(({ what }) => what);
-    const at = (what: RegExp): number => writes().findIndex((write) => what.test(write));
+    const indexOfWrite = (pattern: RegExp): number => writes().findIndex((write) => pattern.test(write));
 
-    it("that must succeed end the removal by name, and give the Node back; the next run finishes it", async () => {
+    it("with onFailure 'fail' names the blocking pods and uncordons the Node, and the next run completes the removal", async () => {
         await addWorkers({ onFailure: "fail", timeout: 20 }, ["w1"]);
         sim.addPod("w1", { name: "db", namespace: "shop", blocked: true });
         sim.addPod("w1", { name: "hooked", namespace: "shop", failingWebhook: "guard.example.com" });
@@ -74,14 +75,14 @@ describe("drains of a simulated cluster", () => {
         sim.assertInvariants();
     });
 
-    it("go on where the program says so, and the removal ends", async () => {
+    it("with onFailure 'continue' completes although the drain times out", async () => {
         await addWorkers({ onFailure: "continue", timeout: 1 }, ["w1"]);
         sim.addPod("w1", { name: "db", blocked: true });
         await remove("w1");
         assert.equal(node("w1"), undefined);
     });
 
-    it("of two workers that are removed at once come one after the other", async () => {
+    it("drains one Node at a time if two workers are removed together", async () => {
         await addWorkers({}, ["w1", "w2"]);
         for (const name of ["w1", "w2"]) sim.addPod(name, { name: `app-${name}`, terminationSeconds: 30 });
         const before = writes().length;
@@ -93,28 +94,31 @@ describe("drains of a simulated cluster", () => {
         const evicted = [...new Set(drained.filter((write) => write.startsWith("pods/")))];
         assert.equal(evicted.length, 2);
         const between = drained.slice(drained.indexOf(evicted[0] ?? ""), drained.indexOf(evicted[1] ?? ""));
-        assert.ok(between.includes(FIRST_TURN), `the first turn ended before the second began: ${drained.join(" ")}`);
+        assert.ok(
+            between.includes(FIRST_DRAIN_LEASE),
+            `the first drain must finish before the second starts: ${drained.join(" ")}`,
+        );
         assert.equal(
-            writes().some((write) => write.includes(SECOND_TURN)),
+            writes().some((write) => write.includes(SECOND_DRAIN_LEASE)),
             false,
         );
         assert.deepEqual([node("w1"), node("w2")], [undefined, undefined]);
     });
 
-    it("of two workers run side by side where the program says so", async () => {
+    it("drains two Nodes in parallel with a concurrency of 2", async () => {
         await addWorkers({ concurrency: 2 }, ["w1", "w2"]);
         for (const name of ["w1", "w2"]) sim.addPod(name, { name: `app-${name}`, blocked: true });
         const removing = Promise.all([remove("w1"), remove("w2")]);
-        const isDraining = (name: string): boolean => at(new RegExp(`app-${name}/eviction`)) >= 0;
-        await sim.until("both drain", () => isDraining("w1") && isDraining("w2"));
-        const isOver = new RegExp(`DELETE ${LEASES}/pulumi-mke-drain-`);
-        assert.equal(at(isOver), -1, "both before one had ended");
+        const isDraining = (name: string): boolean => indexOfWrite(new RegExp(`app-${name}/eviction`)) >= 0;
+        await sim.until("both Nodes are draining", () => isDraining("w1") && isDraining("w2"));
+        const leaseRelease = new RegExp(`DELETE ${LEASES}/pulumi-mke-drain-`);
+        assert.equal(indexOfWrite(leaseRelease), -1, "both drains must start before either finishes");
         for (const name of ["w1", "w2"]) sim.cluster.store.delete(RESOURCES.pods, `app-${name}`, "default");
         await removing;
-        assert.ok(at(new RegExp(`DELETE ${LEASES}/${SECOND_TURN}`)) > 0);
+        assert.ok(indexOfWrite(new RegExp(`DELETE ${LEASES}/${SECOND_DRAIN_LEASE}`)) > 0);
     });
 
-    it("do not wait for pods of a kubelet that is gone", async () => {
+    it("does not wait for the pods of a dead kubelet", async () => {
         await addWorkers({ onFailure: "fail" }, ["w1"], {
             onUnreachable: "remove-from-cluster",
             timeouts: { connect: 5 },
