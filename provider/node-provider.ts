@@ -40,11 +40,11 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
      * Migrates stored outputs to the current format in memory. The next update or refresh saves them in that format.
      */
     const migrate = (outs: RawObject): NodeOutputs => {
-        const { assertSupportedSchema, migrateOutputs } = load.migrations();
+        const { assertSupportedSchema, readNodeOutputs } = load.migrations();
         assertSupportedSchema(outs);
-        const migrated = migrateOutputs(outs);
-        recordInRun(migrated);
-        return migrated as unknown as NodeOutputs;
+        const migrated = readNodeOutputs(outs);
+        recordInRun({ ...migrated });
+        return migrated;
     };
     const refresh = async (id: string, outs: RawObject): Promise<{ id?: string; props?: RawObject }> => {
         const storedOutputs = migrate(outs);
@@ -104,7 +104,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
 
         diff: (_id, olds, news) =>
             withoutDuplicateError(resourceNameOf(news), async () => {
-                const migratedOlds = load.migrations().migrateOutputs(olds);
+                const migratedOlds = load.migrations().readNodeOutputs(olds);
                 // `delete` looks up the current settings by the stored `owner` (the resource's identity). Renaming or
                 // moving the resource changes `owner`, so record the settings under both values.
                 for (const owner of [olds["owner"], news["owner"]]) {
@@ -113,7 +113,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 const review = load.review().reviewOf(run);
                 const result = load.diff().diff(olds, news, undefined, review.createExplainer(migratedOlds, news));
                 const isReplaced = result.replaces.length > 0;
-                recordInRun(migratedOlds);
+                recordInRun({ ...migratedOlds });
                 requireUpgradePath(olds, news, result);
                 requireInstallableSuccessor(olds, news, result);
                 run.program.recordDiff(kind, migratedOlds, news, result);

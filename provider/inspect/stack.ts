@@ -1,6 +1,6 @@
 import { InputError } from "../basics/errors";
 import { type RawObject, objectOrEmpty, isObject, stringify } from "../model/raw-object";
-import { assertSupportedSchema, migrateOutputs } from "../state/migrations";
+import { assertSupportedSchema, readNodeOutputs } from "../state/migrations";
 import type { NodeOutputs } from "../state/outputs";
 
 /** The key with which Pulumi marks a secret in a stack export. */
@@ -26,7 +26,7 @@ export function parseStackNodes(text: string): StackNode[] {
     return nodes.map(({ urn, outputs }) => {
         const outs = objectOrEmpty(unwrapSecrets(outputs));
         assertSupportedSchema(outs);
-        return { name: stringify(urn).split("::").at(-1) ?? "", outs: migrateOutputs(outs) as unknown as NodeOutputs };
+        return { name: stringify(urn).split("::").at(-1) ?? "", outs: readNodeOutputs(outs) };
     });
 }
 

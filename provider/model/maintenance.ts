@@ -16,10 +16,6 @@ export const MAINTENANCE_ANNOTATION = "pulumi-mke/maintenance";
  */
 export const MAINTENANCE_IDS_ANNOTATION = "pulumi-mke/maintenance-ids";
 
-// Messages for a node's `drift` output. Later runs recognise them by their exact text.
-export const INTERRUPTED_MAINTENANCE = "the maintenance of this node did not complete";
-export const PENDING_MAINTENANCE = "maintenance pending";
-
 /** Work on the host of a drained node. */
 export interface MaintenanceInputs {
     /** A node is maintained once for each new value. */

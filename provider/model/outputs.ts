@@ -1,3 +1,4 @@
+import type { Drift } from "./drift";
 import type { Directories, Origin } from "./host";
 
 /**
@@ -13,12 +14,10 @@ export interface ObservedOutputs {
     readonly status: NodeStatus;
     /** Whether the node was adopted, joined or rebuilt. Absent for nodes created by pulumi-mke 0.1.0. */
     readonly origin?: Origin | undefined;
-    /**
-     * A one-sentence summary of the last check. Starts with `rebuild: ` if an update would remove and rejoin the node.
-     */
+    /** A one-sentence summary of the last check, for display. */
     readonly state: string;
-    /** Differences from the desired state, one sentence each. Empty if the status is `ready`. */
-    readonly drift: readonly string[];
+    /** Differences from the desired state, stored as one sentence each. Empty if the status is `ready`. */
+    readonly drift: readonly Drift[];
     /**
      * An ID that each `create` generates and writes to the host and the Node to prove ownership. Not a secret
      * (safety.md 6).

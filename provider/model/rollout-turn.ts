@@ -31,10 +31,6 @@ export const TURN_ANNOTATIONS = {
 
 export type TurnKind = keyof typeof TURN_ANNOTATIONS;
 
-// Messages for a node's `drift` output. Later runs recognise them by their exact text.
-export const INTERRUPTED_SETTINGS = "an earlier change of its k0s settings was interrupted";
-export const UNVERIFIED_CHANGE = "the node has not passed its health checks since its last change";
-
 export function listUnfinishedUpdates(object: Pick<NodeObject, "annotations"> | undefined): TurnKind[] {
     return (Object.keys(TURN_ANNOTATIONS) as TurnKind[]).filter(
         (kind) => object?.annotations[TURN_ANNOTATIONS[kind]] !== undefined,

@@ -12,9 +12,6 @@ export const CLUSTER_UPGRADE_ANNOTATION = "pulumi-mke/upgrade";
  */
 export const NODE_UPGRADING_ANNOTATION = "pulumi-mke/upgrading";
 
-/** A message for a node's `drift` output. Later runs recognise it by its exact text. */
-export const INTERRUPTED_UPGRADE = "an upgrade of k0s did not complete";
-
 export interface UpgradeRecord {
     readonly owner: string;
     /** The versions that controllers may run side by side, oldest first (safety.md 26). */

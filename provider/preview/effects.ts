@@ -7,10 +7,11 @@ import { isDeepStrictEqual } from "node:util";
 import { formatCount } from "../basics/text";
 import { expandControllers } from "../inputs/controllers";
 import { haveCommonAddress } from "../model/addresses";
+import { needsRebuild } from "../model/drift";
 import { type RawObject, objectOrEmpty, containsUnknown } from "../model/raw-object";
 import type { Role } from "../model/inputs";
 import { isOlder } from "../model/k0s-version";
-import { PENDING_MAINTENANCE, requestsMaintenance } from "../model/maintenance";
+import { requestsMaintenance } from "../model/maintenance";
 import type { Disruption } from "../model/rollout-turn";
 import { isContainerdDropIn } from "../model/upgrade";
 import { parseControllers } from "../run/known-controllers";
@@ -124,12 +125,12 @@ function maintenanceEffect(old: NodeOutputs, news: RawObject): string | undefine
     return `maintenance, unless the host has completed this ID: ${steps.join(", ")}`;
 }
 
-function repairEffect({ status, state, drift, role }: NodeOutputs): string | undefined {
+function repairEffect({ status, drift, role }: NodeOutputs): string | undefined {
     if (status === "joining") return "the interrupted join is resumed";
-    if (state.startsWith("rebuild: "))
+    if (needsRebuild(drift))
         return `${role === "worker" ? "removed" : "removed from etcd"}, ERASED and joined again, unless it has recovered`;
-    const hasDrift = drift.some((line) => !line.startsWith("upgrade pending: ") && line !== PENDING_MAINTENANCE);
-    return hasDrift ? "checked and repaired, which may restart k0s" : undefined;
+    const needsRepair = drift.some(({ kind }) => kind !== "upgrade-pending" && kind !== "maintenance-pending");
+    return needsRepair ? "checked and repaired, which may restart k0s" : undefined;
 }
 
 /** The warning for a change of `k0s.version` that will not be applied to this node. */

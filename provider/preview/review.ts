@@ -133,18 +133,17 @@ class ChangeReview {
      * Returns a function that appends the change's effect to the line that `diff` logs. In a refresh, the line only
      * reports drift.
      */
-    createExplainer(olds: RawObject, news: RawObject): ExplainChange | undefined {
+    createExplainer(old: NodeOutputs, news: RawObject): ExplainChange | undefined {
         // Without an intent, `check` has not run. That happens in a cascade, which passes unknown values, and in a
         // refresh, which does not.
         const isCascade = this.intentOf(news) === undefined;
         if (isCascade && !containsUnknown(news)) return (_line, _result, reason) => `drift: ${reason}`;
-        if (hasNewerSchema(olds)) return undefined;
-        const old = olds as unknown as NodeOutputs;
+        if (hasNewerSchema(old)) return undefined;
         return (line, result) => {
             if (result.replaces.length === 0) {
                 // If the cascade does not replace this node, log nothing: Pulumi calls `diff` again after `check`.
                 if (isCascade) return undefined;
-                return `${line}. Effect: ${effectOfUpdate(old, news, changedInputs(olds, news))}`;
+                return `${line}. Effect: ${effectOfUpdate(old, news, changedInputs({ ...old }, news))}`;
             }
             if (isCascade) {
                 const effect = effectOfCascade(old, this.describeUnerasedHost(old, news, CASCADE_ORDER));
@@ -158,9 +157,8 @@ class ChangeReview {
     }
 
     /** Reviews an update or a replacement. A cascade is only recorded, because its new inputs arrive with `check`. */
-    async afterDiff(kind: NodeKind, olds: RawObject, news: RawObject, result: DiffResult): Promise<void> {
-        const old = olds as unknown as NodeOutputs;
-        if (!result.changes || hasNewerSchema(olds)) return;
+    async afterDiff(kind: NodeKind, old: NodeOutputs, news: RawObject, result: DiffResult): Promise<void> {
+        if (!result.changes || hasNewerSchema(old)) return;
         const isChecked = this.intentOf(news) !== undefined;
         const isReplaced = result.replaces.length > 0;
         if (!isChecked) {

@@ -20,8 +20,7 @@ export class CascadingDeletes {
      * Records that a cascade will delete this node. Pulumi reveals a cascade by calling `diff` with unknown inputs and
      * without a preceding `check`. The new inputs are not available yet, so the limit comes from the stored inputs.
      */
-    add(outputs: RawObject, storedInputs: RawObject): void {
-        const node = outputs as unknown as NodeOutputs;
+    add(node: NodeOutputs, storedInputs: RawObject): void {
         this.byToken.set(node.token, { node, limit: storedInputs[CASCADE_LIMIT_INPUT] });
     }
 

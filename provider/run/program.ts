@@ -192,13 +192,13 @@ export class Program {
     /** Records a `diff` call: the resource's stored node, and whether Pulumi plans to replace it. */
     recordDiff(
         kind: NodeKind,
-        olds: RawObject,
+        olds: NodeOutputs,
         news: RawObject,
         result: { replaces: readonly string[]; deleteBeforeReplace: boolean },
     ): void {
         const isReplaced = result.replaces.length > 0;
         const entry = this.entries.get(nodeKey(kind, news["owner"]));
-        const { token, clusterId, machineId, status } = olds as Partial<NodeOutputs>;
+        const { token, clusterId, machineId, status } = olds;
         // Pulumi calls `diff` without `check` in two cases: in a refresh, and to find the nodes of a cascading delete
         // (see `cascades`). Only the second case passes unknown values.
         if (entry?.checked === undefined) {
@@ -216,7 +216,7 @@ export class Program {
         // Only the first `diff` describes the resource's current node. A second `diff` comes from refreshing an old
         // node that has been replaced but not yet deleted.
         if (entry.storedToken !== undefined) return;
-        this.noteFormerOwner(entry, olds["owner"]);
+        this.noteFormerOwner(entry, olds.owner);
         entry.storedToken = token;
         entry.clusterId = clusterId;
         entry.isReplacement = isReplaced;
@@ -442,8 +442,8 @@ export class Program {
  * The stored node, with the resource options that govern its delete in a replacement. `retainOnDelete` applies if the
  * state or the current program sets it. `protect` is omitted, because the engine itself enforces that option.
  */
-function toReplacedNode(olds: RawObject, { inputs, storedLifecycle }: CheckRecord): NodeOutputs {
-    const { protect: _, ...stored } = storedLifecycle ?? parseLifecycle(olds["lifecycle"]);
+function toReplacedNode(olds: NodeOutputs, { inputs, storedLifecycle }: CheckRecord): NodeOutputs {
+    const { protect: _, ...stored } = storedLifecycle ?? parseLifecycle(olds.lifecycle);
     const { retainOnDelete } = parseLifecycle(inputs["lifecycle"]);
-    return { ...olds, lifecycle: { ...stored, ...(retainOnDelete && { retainOnDelete }) } } as unknown as NodeOutputs;
+    return { ...olds, lifecycle: { ...stored, ...(retainOnDelete && { retainOnDelete }) } };
 }

@@ -1,12 +1,11 @@
 import { NODE_FIELDS } from "../inputs/schema";
+import { driftOf, type FixedDriftKind, hasDrift } from "../model/drift";
 import type { RawObject } from "../model/raw-object";
 import type { StoredInputs } from "../model/inputs";
-import { PENDING_MAINTENANCE } from "../model/maintenance";
 import { markOldInputsSecret } from "./failed-update";
-import { inputsFromOutputs, type NodeOutputs, withAddedDrift } from "./outputs";
+import { inputsFromOutputs, type NodeOutputs, withDriftOnce } from "./outputs";
 
-/** An entry of the `drift` output, which lists what the next `pulumi up` still has to do for the node. */
-export const DEFERRED_UPDATE = "an update of this node was deferred";
+const DEFERRED_WORK: readonly FixedDriftKind[] = ["update-deferred", "maintenance-pending"];
 
 /** These inputs only specify how to reach and identify the node, so their new values are always stored. */
 const ACCESS_INPUTS = ["connection", "cluster", "owner"];
@@ -28,9 +27,9 @@ export function revertUnappliedInputs(newInputs: StoredInputs, olds: NodeOutputs
  * that work again.
  */
 export function keepDeferredDrift(refreshedOutputs: NodeOutputs, storedOutputs: NodeOutputs): NodeOutputs {
-    return [DEFERRED_UPDATE, PENDING_MAINTENANCE]
-        .filter((line) => storedOutputs.drift.includes(line) && !refreshedOutputs.drift.includes(line))
-        .reduce(withAddedDrift, refreshedOutputs);
+    return DEFERRED_WORK.filter((kind) => hasDrift(storedOutputs.drift, kind))
+        .map(driftOf)
+        .reduce(withDriftOnce, refreshedOutputs);
 }
 
 /**

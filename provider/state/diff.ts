@@ -8,6 +8,7 @@ import { isDeepStrictEqual } from "node:util";
 import { rowLog } from "../basics/diagnostics";
 import { normalizeAddress } from "../model/addresses";
 import { CASCADE_LIMIT_INPUT } from "../model/cascade";
+import { summarizeDrift } from "../model/drift";
 import { areFlagsEquivalent } from "../model/flags";
 import { nodeKindOf } from "../model/inputs";
 import { MANIFEST_INPUT } from "../model/manifest";
@@ -16,9 +17,9 @@ import { shortList } from "../basics/text";
 import { completeInputs } from "../inputs/check";
 import { type ChangeEffect, NODE_FIELDS } from "../inputs/schema";
 import { withCurrentDefaults, migrateOwner } from "./changed-defaults";
-import { hasNewerSchema, applyMigrations, migrateOutputs, schemaVersionOf } from "./migrations";
+import { hasNewerSchema, applyMigrations, migrateOutputs, readNodeOutputs, schemaVersionOf } from "./migrations";
 import { type RawObject, objectOrEmpty, containsUnknown, isObject, stringify, UNKNOWN } from "../model/raw-object";
-import { inputsFromOutputs, diagnosticRowOf } from "./outputs";
+import { inputsFromOutputs, diagnosticRowOf, type NodeOutputs } from "./outputs";
 
 export interface DiffResult {
     readonly changes: boolean;
@@ -67,7 +68,7 @@ export function computeDiff(olds: RawObject, news: RawObject): DiffWithReason {
         const deleteBeforeReplace = collidesWithOldNode(comparison.olds, comparison.news);
         return { changes: true, replaces, deleteBeforeReplace, reason: describeChanges(replaces, comparison) };
     }
-    const reasons = updateReasonsFromState(comparison.olds);
+    const reasons = updateReasonsFromState(readNodeOutputs(olds));
     if (changed.length > 0) reasons.push(describeChanges(changed, comparison));
     return reasons.length > 0 ? { ...UPDATE, reason: reasons.join("; ") } : { ...NO_CHANGES, reason: undefined };
 }
@@ -251,12 +252,8 @@ function isSetAndEqual(before: unknown, after: unknown): boolean {
 }
 
 /** Reasons to update even if no input has changed: recorded drift, or a status other than `ready`. */
-function updateReasonsFromState({ status, state, drift }: RawObject): string[] {
-    if (Array.isArray(drift) && drift.length > 0) {
-        // `state` is a one-line summary. This prefix means that the update will remove the node and join it again.
-        const isRebuild = typeof state === "string" && state.startsWith("rebuild: ");
-        return [`${isRebuild ? "rebuild: " : ""}${drift.map(String).join("; ")}`];
-    }
+function updateReasonsFromState({ status, drift }: NodeOutputs): string[] {
+    if (drift.length > 0) return [summarizeDrift(drift)];
     return status === "ready" ? [] : [`its status is ${typeof status === "string" ? status : "not known"}`];
 }
 

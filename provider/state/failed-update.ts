@@ -6,11 +6,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { MkeError } from "../basics/errors";
 import { NODE_FIELDS } from "../inputs/schema";
+import { driftOf, type FixedDriftKind, hasDrift } from "../model/drift";
 import { type RawObject, objectOrEmpty, isObject, isMissing } from "../model/raw-object";
 import type { StoredInputs } from "../model/inputs";
 import { InitFailure, type NodeOutputs, withAddedDrift } from "./outputs";
-
-export const FAILED_UPDATE = "an update of this node did not complete";
 
 const DRIFT_ADVICE = "The failure stays in `drift` until an update succeeds.";
 
@@ -26,7 +25,7 @@ export interface FailedUpdate {
      */
     readonly outs: NodeOutputs;
     /** The entry to add to the `drift` output. Any entry there makes the next `pulumi up` update the node. */
-    readonly drift: string;
+    readonly drift: FixedDriftKind;
 }
 
 /**
@@ -34,12 +33,12 @@ export interface FailedUpdate {
  * is not one of this provider's own errors (`MkeError`), or if the state already has the entry.
  */
 export function withDriftInPartialState(error: unknown, { id, newInputs, outs, drift }: FailedUpdate): unknown {
-    if (!(error instanceof MkeError) || outs.drift.includes(drift)) return error;
+    if (!(error instanceof MkeError) || hasDrift(outs.drift, drift)) return error;
     // Pulumi reads partial state from an error's `id`, `properties` and `reasons`. `InitFailure` builds those fields.
     const failure = new InitFailure({
         id,
         inputs: newInputs,
-        outs: markOldInputsSecret({ ...withAddedDrift(outs, drift) }, { ...newInputs }),
+        outs: markOldInputsSecret({ ...withAddedDrift(outs, driftOf(drift)) }, { ...newInputs }),
         error,
     });
     return Object.assign(error.withAddedAdvice(DRIFT_ADVICE), {

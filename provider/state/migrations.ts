@@ -1,5 +1,7 @@
 import { RefusedError } from "../basics/errors";
+import { parseStoredDrift } from "../model/drift";
 import { type RawObject, stringify } from "../model/raw-object";
+import type { NodeOutputs } from "./outputs";
 
 /**
  * Converts stored outputs or inputs from one schema version to the next. The data is not validated, so a migration must
@@ -17,8 +19,10 @@ const MIGRATIONS: readonly Migration[] = [];
 /** The current schema version, which is stored with the outputs. */
 export const SCHEMA_VERSION = 1 + MIGRATIONS.length;
 
+type Versioned = RawObject | Pick<NodeOutputs, "schemaVersion">;
+
 /** Outputs without a `schemaVersion` have version 1. */
-export function schemaVersionOf({ schemaVersion }: RawObject): number {
+export function schemaVersionOf({ schemaVersion }: Versioned): number {
     return typeof schemaVersion === "number" && schemaVersion >= 1 ? schemaVersion : 1;
 }
 
@@ -43,8 +47,17 @@ export function migrateOutputs(outs: RawObject, migrations: readonly Migration[]
         : { ...applyMigrations(outs, version, migrations), schemaVersion: currentVersion };
 }
 
+/**
+ * Converts stored outputs to the form that all other code uses: the current schema, with typed `drift`. The other
+ * fields are not validated. `encodeOutputs` is the inverse.
+ */
+export function readNodeOutputs(stored: RawObject): NodeOutputs {
+    const outs = migrateOutputs(stored);
+    return { ...outs, drift: parseStoredDrift(outs) } as unknown as NodeOutputs;
+}
+
 /** Whether a later release wrote this state, in a schema that this release cannot interpret. */
-export function hasNewerSchema(outs: RawObject): boolean {
+export function hasNewerSchema(outs: Versioned): boolean {
     return schemaVersionOf(outs) > SCHEMA_VERSION;
 }
 

@@ -1,4 +1,5 @@
 import type { ResourceRow } from "../basics/diagnostics";
+import { type Drift, hasDrift } from "../model/drift";
 import type { ObservedOutputs } from "../model/outputs";
 import { messageOf } from "../basics/errors";
 import { type StoredInputs, nodeKindOf, type NodeInputs } from "../model/inputs";
@@ -28,9 +29,14 @@ export function buildNodeOutputs(inputs: StoredInputs, observedState: ObservedOu
 }
 
 /** Adds an entry to `drift`. A ready node becomes degraded, with that entry as its one-line summary (`state`). */
-export function withAddedDrift<T extends ObservedOutputs>(outs: T, line: string): T {
-    const degraded = outs.status === "ready" && ({ status: "degraded", state: line } as const);
-    return { ...outs, ...degraded, drift: [...outs.drift, line] };
+export function withAddedDrift<T extends ObservedOutputs>(outs: T, drift: Drift): T {
+    const degraded = outs.status === "ready" && ({ status: "degraded", state: drift.message } as const);
+    return { ...outs, ...degraded, drift: [...outs.drift, drift] };
+}
+
+/** Like `withAddedDrift`, but skips an entry whose kind the node already has. */
+export function withDriftOnce<T extends ObservedOutputs>(outs: T, drift: Drift): T {
+    return hasDrift(outs.drift, drift.kind) ? outs : withAddedDrift(outs, drift);
 }
 
 /** Recovers the inputs from stored outputs, with defaults for inputs that an older release lacked. Never throws. */
@@ -40,10 +46,12 @@ export function inputsFromOutputs(outs: RawObject | NodeOutputs): NodeInputs {
 }
 
 /**
- * Returns a plain JSON copy. Pulumi cannot serialise `undefined`, big integers or class instances, and would fail only
- * after the operation has already done its work.
+ * Returns the outputs as they are stored: a plain JSON copy, with `drift` as sentences. Pulumi cannot serialise
+ * `undefined`, big integers or class instances, and would fail only after the operation has already done its work.
  */
-export function encodeOutputs(outs: object): Record<string, unknown> {
+export function encodeOutputs(outputs: object): Record<string, unknown> {
+    const { drift }: Partial<ObservedOutputs> = outputs;
+    const outs = { ...outputs, drift: drift?.map(({ message }) => message) };
     const isBigInt = (value: unknown): boolean => typeof value === "bigint";
     const bigIntReplacer = (_key: string, value: unknown): unknown => (isBigInt(value) ? String(value) : value);
     return JSON.parse(JSON.stringify(outs, containsMatch(outs, isBigInt) ? bigIntReplacer : undefined)) as Record<

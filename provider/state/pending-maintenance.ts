@@ -3,12 +3,12 @@
  * user's commands and may reboot the host. An update can end before the maintenance has run, for example if the node
  * needs a repair first. The Pulumi state must then show that the maintenance is still due.
  *
- * `olds` and `outs` are the node's outputs before and after the update. Their `drift` field lists messages about how
- * the node differs from the program. `PENDING_MAINTENANCE` and `INTERRUPTED_MAINTENANCE` are two such messages.
+ * `olds` and `outs` are the node's outputs before and after the update.
  */
+import { driftOf, hasDrift } from "../model/drift";
 import type { StoredInputs } from "../model/inputs";
-import { INTERRUPTED_MAINTENANCE, PENDING_MAINTENANCE, requestsMaintenance } from "../model/maintenance";
-import { type NodeOutputs, withAddedDrift } from "./outputs";
+import { requestsMaintenance } from "../model/maintenance";
+import { type NodeOutputs, withDriftOnce } from "./outputs";
 
 /**
  * True if `maintenance.id` has changed, or if an earlier maintenance was interrupted. A node that is still joining is
@@ -17,7 +17,7 @@ import { type NodeOutputs, withAddedDrift } from "./outputs";
 export function needsMaintenance(olds: NodeOutputs, newInputs: StoredInputs): boolean {
     return (
         olds.status !== "joining" &&
-        (requestsMaintenance(olds, newInputs) || olds.drift.includes(INTERRUPTED_MAINTENANCE))
+        (requestsMaintenance(olds, newInputs) || hasDrift(olds.drift, "maintenance-interrupted"))
     );
 }
 
@@ -31,8 +31,9 @@ export function withoutNewMaintenance(newInputs: StoredInputs, olds: NodeOutputs
     return olds.maintenance === undefined ? otherInputs : { ...otherInputs, maintenance: olds.maintenance };
 }
 
-/** Adds `PENDING_MAINTENANCE` to the drift, and carries `INTERRUPTED_MAINTENANCE` over if `olds` has that message. */
+/** Records a pending maintenance in the drift. An interrupted maintenance in `olds` stays recorded too. */
 export function withPendingMaintenance(outs: NodeOutputs, olds: NodeOutputs): NodeOutputs {
-    const driftLines = [PENDING_MAINTENANCE, ...olds.drift.filter((line) => line === INTERRUPTED_MAINTENANCE)];
-    return driftLines.filter((line) => !outs.drift.includes(line)).reduce(withAddedDrift, outs);
+    const pending = withDriftOnce(outs, driftOf("maintenance-pending"));
+    const wasInterrupted = hasDrift(olds.drift, "maintenance-interrupted");
+    return wasInterrupted ? withDriftOnce(pending, driftOf("maintenance-interrupted")) : pending;
 }

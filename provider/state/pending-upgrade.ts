@@ -3,10 +3,10 @@
  * version (`upgradeTarget`) only if its inputs set `upgrade: "in-place"` and `k0s.version`.
  */
 import { RefusedError } from "../basics/errors";
+import { hasDrift, pendingUpgradeDrift, summarizeDrift } from "../model/drift";
 import { type RawObject, objectOrEmpty, stringify, UNKNOWN } from "../model/raw-object";
 import { isOlder } from "../model/k0s-version";
 import {
-    INTERRUPTED_UPGRADE,
     isContainerdDropIn,
     legacyDropInMessage,
     looksLikeLegacyDropIn,
@@ -16,12 +16,11 @@ import {
     upgradeTarget,
 } from "../model/upgrade";
 import type { DiffResult } from "./diff";
+import { readNodeOutputs } from "./migrations";
 import { type NodeOutputs, withAddedDrift } from "./outputs";
 
-const PENDING_PREFIX = "upgrade pending: ";
-
 /**
- * Adds a line to the `drift` output if the node's k0s is older than the target version. Any line in `drift` makes
+ * Adds an entry to the `drift` output if the node's k0s is older than the target version. Any entry in `drift` makes
  * `diff` request an update, so the next `pulumi up` upgrades the node even if no input has changed.
  */
 export function withPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
@@ -30,16 +29,17 @@ export function withPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
     const target = upgradeTarget(baseOutputs);
     if (status === "joining" || target === undefined || k0sVersion === undefined) return baseOutputs;
     if (!isOlder(k0sVersion, target)) return baseOutputs;
-    return withAddedDrift(baseOutputs, `${PENDING_PREFIX}k0s ${k0sVersion} to ${target}`);
+    return withAddedDrift(baseOutputs, pendingUpgradeDrift(k0sVersion, target));
 }
 
 /** Undoes `withPendingUpgrade`, including its effect on `status` and on the one-line summary `state`. */
 export function withoutPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
     if (upgradeTarget(outputs) === undefined) return outputs;
-    const drift = outputs.drift.filter((line) => !line.startsWith(PENDING_PREFIX));
-    if (!outputs.state.startsWith(PENDING_PREFIX)) return { ...outputs, drift };
+    const drift = outputs.drift.filter(({ kind }) => kind !== "upgrade-pending");
+    // Only the first entry degrades a node and becomes its `state`.
+    if (outputs.drift[0]?.kind !== "upgrade-pending") return { ...outputs, drift };
     if (drift.length === 0) return { ...outputs, drift, status: "ready", state: "ready" };
-    return { ...outputs, drift, state: drift.join("; ") };
+    return { ...outputs, drift, state: summarizeDrift(drift) };
 }
 
 /**
@@ -52,14 +52,13 @@ export function requireUpgradePath(olds: RawObject, news: RawObject, { replaces 
     const to = readTargetVersion(news);
     if (typeof from !== "string" || typeof to !== "string" || to === UNKNOWN || to === readTargetVersion(olds)) return;
     // Allow a downgrade after an interrupted upgrade. Only the update can check on the host whether a rollback is safe.
-    const { drift } = olds;
-    const wasInterrupted = Array.isArray(drift) && drift.includes(INTERRUPTED_UPGRADE);
+    const wasInterrupted = hasDrift(readNodeOutputs(olds).drift, "upgrade-interrupted");
     if (replaces.length === 0 && isOlder(to, from) && wasInterrupted) return;
     const getsContainerd2 = news["role"] !== "controller" && movesToContainerd2(from, to);
     // A replaced worker is installed from scratch, so it may skip versions. A replaced controller may not, because a
     // newer controller upgrades the cluster itself.
-    const isReinstalled = replaces.length > 0 && olds["role"] === "worker" && isOlder(from, to);
-    const pathProblem = isReinstalled ? undefined : findUpgradePathProblem(from, to, readUpgradePathInputs(news, to));
+    const isFreshInstall = replaces.length > 0 && olds["role"] === "worker" && isOlder(from, to);
+    const pathProblem = isFreshInstall ? undefined : findUpgradePathProblem(from, to, readUpgradePathInputs(news, to));
     const problem =
         pathProblem ?? (getsContainerd2 ? findLegacyDropInProblem(objectOrEmpty(news["files"])) : undefined);
     if (problem === undefined) return;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
-import { INTERRUPTED_UPGRADE } from "../../provider/model/upgrade";
-import { FAILED_UPDATE, SECRET_SIGNATURE } from "../../provider/state/failed-update";
+import { driftOf } from "../../provider/model/drift";
+import { SECRET_SIGNATURE } from "../../provider/state/failed-update";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
 import { World } from "../world/support/interruption";
 import { newRun } from "../world/support/provider";
@@ -40,7 +40,7 @@ describe("reverting a failed update", function () {
         const failed = await storedAfter(world.update(name, id, outs, inputs), /rollout has stopped/);
         sim.onEvent(undefined);
         newRun();
-        assert.deepEqual([failed["status"], failed["drift"]], ["degraded", [INTERRUPTED_UPGRADE]]);
+        assert.deepEqual([failed["status"], failed["drift"]], ["degraded", [driftOf("upgrade-interrupted").message]]);
         return { id, outs: failed };
     }
 
@@ -136,7 +136,7 @@ describe("reverting a failed update", function () {
             assert.deepEqual(properties["environment"], { PASSWORD: { ...SECRET_SIGNATURE, value: "old" } });
             return true;
         });
-        assert.deepEqual(failed["drift"], [FAILED_UPDATE]);
+        assert.deepEqual(failed["drift"], [driftOf("update-failed").message]);
         newRun();
         const { drift } = await world.update("w1", made.id, failed, good);
         assert.deepEqual([drift, restarts], [[], 2]);

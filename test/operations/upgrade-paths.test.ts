@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
-import { INTERRUPTED_UPGRADE } from "../../provider/model/upgrade";
+import { driftOf } from "../../provider/model/drift";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
 import { linesOf, World } from "../world/support/interruption";
 import { newRun } from "../world/support/provider";
@@ -121,7 +121,10 @@ describe("the hooks of an upgrade", function () {
         const seen = record();
         await up(["c1"], { hooks: hooked("echo after")["hooks"] });
         await assert.rejects(up(["c1"], hooked("echo after", "exit 3")), /hooks\.beforeUpgrade\[0\] failed/);
-        assert.deepEqual([seen, states.get("c1")?.outs["drift"]], [["c1 exit 3"], [INTERRUPTED_UPGRADE]]);
+        assert.deepEqual(
+            [seen, states.get("c1")?.outs["drift"]],
+            [["c1 exit 3"], [driftOf("upgrade-interrupted").message]],
+        );
     });
 
     for (const role of ["controller+worker", "controller"] as const) {
@@ -133,7 +136,7 @@ describe("the hooks of an upgrade", function () {
             const c2 = (hook: string): Promise<void> => up(["c2"], { role, ...hooked(hook) });
             const failure = { topic: "upgrade-failed", message: /hooks\.afterUpgrade\[0\] failed/ };
             await assert.rejects(c2("exit 1"), failure);
-            assert.deepEqual(states.get("c2")?.outs["drift"], [INTERRUPTED_UPGRADE]);
+            assert.deepEqual(states.get("c2")?.outs["drift"], [driftOf("upgrade-interrupted").message]);
             await up(["c1"], hooked("echo after"));
             await assert.rejects(c2("exit 2"), failure);
             await c2("echo after");

@@ -8,7 +8,7 @@ import { previewLive } from "../../provider/preview/live";
 import type { PlannedChange } from "../../provider/preview/planned-change";
 import type { Run } from "../../provider/run/run";
 import { computeDiff } from "../../provider/state/diff";
-import type { NodeOutputs } from "../../provider/state/outputs";
+import { readNodeOutputs } from "../../provider/state/migrations";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import type { HostOptions } from "../world/sim/model/host";
 import { created, programOf } from "../world/sim/program-of";
@@ -93,10 +93,11 @@ export class LiveScene {
         const [kind, given, stored] = [kindOf(name), this.program(name, more), this.state.get(name)];
         const inputs = this.checked(kind, given);
         if (stored === undefined) return this.show({ action: "create", kind, inputs });
+        const old = readNodeOutputs(stored);
         const result = computeDiff(stored, inputs);
         this.run.remember(stored);
-        this.run.program.recordDiff(kind, stored, inputs, result);
-        const change = { kind, inputs, old: stored as unknown as NodeOutputs };
+        this.run.program.recordDiff(kind, old, inputs, result);
+        const change = { kind, inputs, old };
         if (result.replaces.length === 0) return this.show({ action: "update", ...change });
         return this.show({ action: "replace", ...change, deletesFirst: result.deleteBeforeReplace });
     }

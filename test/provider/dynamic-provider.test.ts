@@ -3,6 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { before } from "mocha";
+import { parseDrift } from "../../provider/model/drift";
 import { UNKNOWN } from "../../provider/model/raw-object";
 import { CallError, DynamicProvider, type Properties } from "../world/support/dynamic-provider";
 import { LOADED_SCRIPTS } from "../world/support/loaded-scripts";
@@ -62,7 +63,9 @@ describe("the dynamic-provider process", () => {
     });
 
     it("prints why a node with drift is updated", async () => {
-        const olds = withText(stored(checked(), { status: "degraded", drift: ["k0scontroller is stopped"] }));
+        const olds = withText(
+            stored(checked(), { status: "degraded", drift: parseDrift(["k0scontroller is stopped"]) }),
+        );
         const another = await DynamicProvider.start();
         const { changes } = await another.diff(olds, withText(checked())).finally(() => another.stop());
         assert.equal(changes, "some");

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { parseDrift } from "../../provider/model/drift";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { textLog, type Log } from "../../provider/basics/log";
@@ -237,20 +238,20 @@ describe("diff of what was found", () => {
     it("updates for drift, never replaces, and gives the reason in one line", () => {
         const { result, lines } = logged({
             status: "degraded",
-            drift: ["k0sworker is stopped", "Node w1 is cordoned"],
+            drift: parseDrift(["k0sworker is stopped", "Node w1 is cordoned"]),
         });
         assert.deepEqual(result, UPDATE);
         assert.deepEqual(lines, ["will be updated: k0sworker is stopped; Node w1 is cordoned"]);
     });
 
     it("says nothing about drift of a node that will be replaced", () => {
-        const { result, lines } = logged({ drift: ["k0sworker is stopped"] }, { host: "10.0.0.13" });
+        const { result, lines } = logged({ drift: parseDrift(["k0sworker is stopped"]) }, { host: "10.0.0.13" });
         assert.deepEqual([result.replaces, lines], [["host"], ["will be replaced: host changed"]]);
     });
 
     it("says in the same line what else changed, after the drift", () => {
         const { lines } = logged(
-            { state: "rebuild: k0s is not installed", drift: ["k0s is not installed"] },
+            { state: "rebuild: k0s is not installed", drift: parseDrift(["k0s is not installed"]) },
             OTHER["labels"],
         );
         assert.deepEqual(lines, ["will be updated: rebuild: k0s is not installed; labels.zone changed"]);
@@ -289,7 +290,7 @@ describe("diff never", () => {
     it("logs a value of the state other than drift and status", () => {
         const lines: string[] = [];
         const secret = newSshKey();
-        const olds = stored(checked({ connection: { privateKey: secret } }), { drift: ["k0s is stopped"] });
+        const olds = stored(checked({ connection: { privateKey: secret } }), { drift: parseDrift(["k0s is stopped"]) });
         diff(
             olds,
             checked(),

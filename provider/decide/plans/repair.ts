@@ -17,11 +17,9 @@
  */
 import { findMemberByAddress, normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import { tryParseMemberId } from "../../model/cluster";
+import { driftOf, type FixedDriftKind } from "../../model/drift";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import { nodeKindOf, type NodeKind } from "../../model/inputs";
-import { INTERRUPTED_MAINTENANCE } from "../../model/maintenance";
-import { INTERRUPTED_SETTINGS, UNVERIFIED_CHANGE } from "../../model/rollout-turn";
-import { INTERRUPTED_UPGRADE } from "../../model/upgrade";
 import { findDriftedFiles } from "../host/file-drift";
 import { findDriftedFlags, hasEnvironmentDrift } from "../host/flag-drift";
 import { podNetworkDrift } from "../host/pod-network";
@@ -134,13 +132,13 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
 
 /** Names the interrupted updates. If there are none, reports a change that has not passed its health checks yet. */
 function unfinishedUpdateDrift(situation: RepairSituation, operation: OperationRecord | undefined): string[] {
-    const drift: string[] = [];
+    const kinds: FixedDriftKind[] = [];
     // "reinstall" means a change of settings.
-    if (operation?.kind === "reinstall") drift.push(INTERRUPTED_SETTINGS);
-    if (operation?.kind === "upgrade") drift.push(INTERRUPTED_UPGRADE);
-    if (unfinishedUpdatesOnNode(situation).includes("maintenance")) drift.push(INTERRUPTED_MAINTENANCE);
-    if (drift.length === 0 && hasUnverifiedChange(situation)) drift.push(UNVERIFIED_CHANGE);
-    return drift;
+    if (operation?.kind === "reinstall") kinds.push("settings-interrupted");
+    if (operation?.kind === "upgrade") kinds.push("upgrade-interrupted");
+    if (unfinishedUpdatesOnNode(situation).includes("maintenance")) kinds.push("maintenance-interrupted");
+    if (kinds.length === 0 && hasUnverifiedChange(situation)) kinds.push("change-unverified");
+    return kinds.map((kind) => driftOf(kind).message);
 }
 
 /**

@@ -6,6 +6,7 @@
 import { omitUndefined } from "../../basics/omit-undefined";
 import { printable } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
+import { parseDrift, summarizeDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import type { ObservedOutputs, KnownNode, NodeStatus } from "../../model/outputs";
 import { directoriesToStore } from "../host/layout";
@@ -89,14 +90,12 @@ function verifiedMemberOutputs({ inputs, targetEtcd, cluster, peerAddress }: Fac
 export function withDrift<T extends ObservedOutputs>(
     outs: T,
     status: NodeStatus,
-    drift: readonly string[],
+    messages: readonly string[],
     action?: RepairAction,
 ): T {
     if (outs.status === "joining") return outs;
-    const messages = drift.map(printable);
-    const summary = drift.length === 0 ? "ready" : messages.join("; ");
-    // A "rebuild" removes the node from the cluster and joins it again. The prefix shows that in the preview.
-    return { ...outs, status, state: action === "rebuild" ? `rebuild: ${summary}` : summary, drift: messages };
+    const drift = parseDrift(messages.map(printable), { isRebuild: action === "rebuild" });
+    return { ...outs, status, state: drift.length === 0 ? "ready" : summarizeDrift(drift), drift };
 }
 
 /**

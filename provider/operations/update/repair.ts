@@ -27,7 +27,6 @@ import type { ObservedOutputs, KnownNode } from "../../model/outputs";
 import type { TurnKind } from "../../model/rollout-turn";
 import { rehearseJoin } from "../../pipelines/join-checks";
 import { mayRemoveDead } from "../../run/permissions";
-import type { TurnQueue } from "../../run/rollout";
 import { recordResourceOptions } from "../../stages/membership/record-resource";
 import { changedInputs, isStateOnlyChange, requestsRestart } from "../../state/diff";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
@@ -40,7 +39,7 @@ import { removeNode } from "../reconcile/remove-node";
 import type { StoredNode } from "../reconcile/session";
 import type { ReconcileRound, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
-import { applyTurn, blockedTurnOf, type BlockedTurn, rolloutQueueOf } from "./rollout-turn";
+import { applyTurn, blockedTurnOf, type BlockedTurn, type QueuedTurn, rolloutQueueOf } from "./rollout-turn";
 
 /** Changes of these inputs need the cluster, but not the host. */
 const CLUSTER_ONLY_INPUTS = ["cluster", "lifecycle"];
@@ -56,14 +55,22 @@ const CLUSTER_ONLY_INPUTS = ["cluster", "lifecycle"];
 export type RepairPlan = UpdatePlan | BlockedTurn | (Plan & { readonly kind: "store" });
 
 /**
- * How an attempt ended:
- * - `ObservedOutputs`: the update is done.
- * - `renamed`: a rebuild has removed a worker whose Node name changes. A worker's lock depends on its name, so the
+ * How an attempt ended, by `kind`:
+ * - "applied": the update is done.
+ * - "renamed": a rebuild has removed a worker whose Node name changes. A worker's lock depends on its name, so the
  *   caller must run the join, with this state, under the new name's lock.
- * - `BlockedTurn`: the update is deferred.
- * - `TurnQueue`: the caller must wait in this queue and try again.
+ * - "blocked": the update is deferred.
+ * - "queued": the caller must wait in the queue and try again.
  */
-export type RepairResult = ObservedOutputs | { readonly renamed: KnownNode } | BlockedTurn | TurnQueue;
+export type RepairResult =
+    | { readonly kind: "applied"; readonly outputs: ObservedOutputs }
+    | { readonly kind: "renamed"; readonly state: KnownNode }
+    | BlockedTurn
+    | QueuedTurn;
+
+function applied(outputs: ObservedOutputs): RepairResult {
+    return { kind: "applied", outputs };
+}
 
 export interface UpdateAttempt {
     /**
@@ -92,12 +99,12 @@ export function repairTask(
 ): Task<RepairPlan, RepairResult> {
     const { run, state: olds } = node;
     // Returns the queue if the node must wait for its turn.
-    const findRequiredQueue = ({ plan, ...round }: ReconcileRound<RepairPlan>): TurnQueue | undefined => {
+    const findRequiredQueue = ({ plan, ...round }: ReconcileRound<RepairPlan>): QueuedTurn | undefined => {
         // Only a "voluntary" disruption waits: one that a change to the program causes, rather than a fault.
         if (plan.kind !== "update-in-place" || !plan.isVoluntary) return undefined;
         // An attempt that may already have changed the node continues.
         if (attempt.hasTurn || node.progress.hasStartedChanges) return undefined;
-        return rolloutQueueOf({ ...round, plan });
+        return { kind: "queued", queue: rolloutQueueOf({ ...round, plan }) };
     };
     return {
         action: attempt.postponed.length === 0 ? "upgrade" : "update",
@@ -120,11 +127,11 @@ export function repairTask(
         },
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "blocked") return plan;
-            if (plan.kind === "finish") return addUnderHeldLock(options, { ...round, plan });
+            if (plan.kind === "finish") return applied(await addUnderHeldLock(options, { ...round, plan }));
             if (plan.kind === "rebuild") return rebuild(options, { ...round, plan });
             if (plan.kind === "update-in-place") {
                 try {
-                    return findRequiredQueue({ ...round, plan }) ?? (await applyTurn({ ...round, plan }));
+                    return findRequiredQueue({ ...round, plan }) ?? applied(await applyTurn({ ...round, plan }));
                 } catch (error) {
                     // `isResumed`: an earlier run changed the node, which has not passed its health checks since.
                     if (plan.isVoluntary || plan.isResumed) onFailedTurn(error);
@@ -136,7 +143,8 @@ export function repairTask(
             await recordResourceOptions(operationOf(round), olds.memberId, run.program.lifecycleOf(node.inputs));
             const reason = round.facts.unreachableReason ?? UNREACHABLE_DRIFT;
             round.session.log.warn(`${reason}; its settings are stored, and the drift remains`);
-            return { ...withDrift(pickObservedOutputs(olds), "unreachable", [UNREACHABLE_DRIFT]), origin: undefined };
+            const outputs = withDrift(pickObservedOutputs(olds), "unreachable", [UNREACHABLE_DRIFT]);
+            return applied({ ...outputs, origin: undefined });
         },
     };
 }
@@ -208,7 +216,7 @@ async function rebuild(
         session.log.line(`rebuild: ${plan.drift.join("; ")}`, "quiet");
         return removeNode({ ...removalRound, plan: plan.removal }, { recordAs: "rebuild" });
     };
-    if (nameAfterRebuild(facts) !== facts.nodeName) return remove(round).then(() => ({ renamed: state }));
+    if (nameAfterRebuild(facts) !== facts.nodeName) return remove(round).then(() => ({ kind: "renamed", state }));
     // A slot is one unit of the worker pool's `maxUnavailable`. Hold the same slot for the removal and the join.
     return withPoolSlot(round, async () => {
         await remove({ ...round, hasSlot: true });
@@ -216,7 +224,7 @@ async function rebuild(
             { wrapError, isForDeadNode: true },
             { ...round, session: { ...session, state }, hasSlot: true },
         );
-    });
+    }).then(applied);
 }
 
 /** Runs the join's checks first, so that a rebuild never removes a node that could not rejoin (safety.md 12). */

@@ -13,17 +13,17 @@
 import { documentPath } from "../../basics/docs-path";
 import { describeRolloutStop } from "../../decide/plans/rollout-blockers";
 import { expandControllers } from "../../inputs/controllers";
+import { type DriftKind, driftOf, hasDrift } from "../../model/drift";
 import { imageBundlesOf, isImageBundle } from "../../model/image-bundles";
 import { type StoredInputs, nodeKindOf } from "../../model/inputs";
 import { isOlder } from "../../model/k0s-version";
-import { INTERRUPTED_MAINTENANCE, requestsMaintenance } from "../../model/maintenance";
-import { INTERRUPTED_SETTINGS, UNVERIFIED_CHANGE, type TurnKind } from "../../model/rollout-turn";
-import { INTERRUPTED_UPGRADE, isContainerdDropIn, movesToContainerd2, upgradeTarget } from "../../model/upgrade";
-import type { Participant, Rollout, TurnQueue } from "../../run/rollout";
-import { DEFERRED_UPDATE, revertUnappliedInputs } from "../../state/deferred-update";
+import { requestsMaintenance } from "../../model/maintenance";
+import type { TurnKind } from "../../model/rollout-turn";
+import { isContainerdDropIn, movesToContainerd2, upgradeTarget } from "../../model/upgrade";
+import type { Participant, Rollout } from "../../run/rollout";
+import { revertUnappliedInputs } from "../../state/deferred-update";
 import { isStateOnlyChange } from "../../state/diff";
-import { FAILED_UPDATE } from "../../state/failed-update";
-import { inputsFromOutputs, type NodeOutputs, withAddedDrift } from "../../state/outputs";
+import { inputsFromOutputs, type NodeOutputs, withDriftOnce } from "../../state/outputs";
 import { needsMaintenance, withoutNewMaintenance, withPendingMaintenance } from "../../state/pending-maintenance";
 import { withoutPendingUpgrade, withPendingUpgrade } from "../../state/pending-upgrade";
 import { newNode } from "../reconcile/session";
@@ -31,37 +31,30 @@ import { logOf } from "../reconcile/target";
 import { prepareForRollout } from "../upgrade/prepare";
 import { storeInputs, type UpdateResult, updateOnHost, type UpdateRequest } from "./update-attempt";
 import { inputChangesOf } from "./repair";
-import type { BlockedTurn } from "./rollout-turn";
+import type { BlockedTurn, QueuedTurn } from "./rollout-turn";
 
 /**
- * An attempt to update a node has one of three results:
- * - `UpdateResult`: the update has finished, and `outs` holds the resource's new outputs.
- * - `BlockedUpdate`: the update is blocked, and `what` is the reason.
- * - `TurnQueue`: the update needs a turn, and must wait in this queue.
+ * An attempt to update a node has one of three results, by `kind`:
+ * - "finished": `outs` holds the resource's new outputs.
+ * - "blocked": the update cannot proceed yet, and `what` is the reason.
+ * - "queued": the update needs a turn, and must wait in `queue`.
  */
-type AttemptResult = UpdateResult | BlockedUpdate | TurnQueue;
-type BlockedUpdate = Pick<BlockedTurn, "what">;
-
-const isFinished = (result: AttemptResult): result is UpdateResult => "outs" in result;
-const isBlocked = (result: AttemptResult): result is BlockedUpdate => "what" in result;
-const isQueue = (result: object): result is TurnQueue => "group" in result;
+type AttemptResult = UpdateResult | BlockedUpdate | QueuedTurn;
+type BlockedUpdate = Pick<BlockedTurn, "kind" | "what">;
 
 export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, newInputs: StoredInputs): boolean {
     const targetVersion = upgradeTarget(newInputs);
     if (targetVersion === undefined || status === "joining") return false;
-    return k0sVersion === undefined || isOlder(k0sVersion, targetVersion) || drift.includes(INTERRUPTED_UPGRADE);
+    return k0sVersion === undefined || isOlder(k0sVersion, targetVersion) || hasDrift(drift, "upgrade-interrupted");
 }
 
-/**
- * The `drift` output lists a node's known problems as messages. These messages indicate a failed or interrupted update.
- * A node with such a message is updated before the other nodes of its kind.
- */
-const FAILURE_DRIFT = [
-    FAILED_UPDATE,
-    INTERRUPTED_SETTINGS,
-    INTERRUPTED_UPGRADE,
-    INTERRUPTED_MAINTENANCE,
-    UNVERIFIED_CHANGE,
+/** The drift of a failed or interrupted update. Such a node is updated before the other nodes of its kind. */
+const FAILURE_DRIFT: readonly DriftKind[] = [
+    "update-failed",
+    "settings-interrupted",
+    "upgrade-interrupted",
+    "maintenance-interrupted",
+    "change-unverified",
 ];
 /** The kinds of work to postpone so that an update only repairs the node. */
 export const POSTPONE_ALL_BUT_REPAIR: readonly TurnKind[] = ["upgrade", "maintenance"];
@@ -76,7 +69,7 @@ interface RolloutEntry {
 
 export function rolloutEntryOf({ run, olds, newInputs }: UpdateRequest): RolloutEntry {
     const { nodeName, clusterId, drift } = olds;
-    const hasFailed = drift.some((line) => FAILURE_DRIFT.includes(line));
+    const hasFailed = hasDrift(drift, ...FAILURE_DRIFT);
     return {
         rollout: run.rolloutOf(clusterId),
         participant: {
@@ -103,13 +96,13 @@ export async function updateOrDefer(
     const result = await runInRolloutTurn(rolloutEntry, firstResult, () =>
         updateOnHost(request, { postponed, hasTurn: true }),
     );
-    if (isFinished(result)) return result;
+    if (result.kind === "finished") return result;
     rolloutEntry.participant.log.warn(
         `update deferred: ${result.what.replace(/\.$/, "")}; run \`pulumi up\` again afterwards`,
     );
     // Keep the old values of the unapplied inputs in the state, so that the next `diff` finds the changes again.
     const { outs } = storeInputs({ ...request, newInputs: revertUnappliedInputs(request.newInputs, request.olds) });
-    return { outs: outs.drift.includes(DEFERRED_UPDATE) ? outs : withAddedDrift(outs, DEFERRED_UPDATE) };
+    return { kind: "finished", outs: withDriftOnce(outs, driftOf("update-deferred")) };
 }
 
 /**
@@ -124,12 +117,10 @@ export async function runUpgradeOrMaintenance(
     const { run, olds, newInputs } = request;
     const isUpgrade = needsUpgrade(olds, newInputs);
     const isMaintenance = needsMaintenance(olds, newInputs);
-    const markMaintenancePending = ({ outs, origin }: UpdateResult): UpdateResult => ({
-        origin,
-        outs: isMaintenance ? withPendingMaintenance(outs, olds) : outs,
-    });
+    const markMaintenancePending = (result: UpdateResult): UpdateResult =>
+        isMaintenance ? { ...result, outs: withPendingMaintenance(result.outs, olds) } : result;
     // The node's outputs so far. A repair during the preparation replaces them.
-    let resultSoFar: UpdateResult = { outs: withoutPendingUpgrade(olds) };
+    let resultSoFar: UpdateResult = { kind: "finished", outs: withoutPendingUpgrade(olds) };
     const prepareNode = (): ReturnType<typeof prepareForRollout> =>
         prepareForRollout(newNode(run, expandControllers(newInputs), resultSoFar.outs));
 
@@ -137,32 +128,32 @@ export async function runUpgradeOrMaintenance(
         const preparation = await prepareNode();
         // A queue means that the node is prepared. Otherwise the node is up to date or needs a repair first, so run an
         // ordinary update. If that repairs the node and the change is still due, prepare again.
-        if (isQueue(preparation)) return preparation;
+        if (preparation.kind === "queued") return preparation;
         const repairInputs = inputsForPreUpgradeRepair(preparation.version, resultSoFar.outs, newInputs);
         const repairRequest = { ...request, olds: resultSoFar.outs, newInputs: repairInputs };
         resultSoFar = await updateOrDefer(rolloutEntry, repairRequest, POSTPONE_ALL_BUT_REPAIR);
-        // A repair does not clear INTERRUPTED_MAINTENANCE, because it postpones the maintenance.
-        const isRepaired = resultSoFar.outs.drift.every((line) => line === INTERRUPTED_MAINTENANCE);
+        // A repair does not clear an interrupted maintenance, because it postpones the maintenance.
+        const isRepaired = resultSoFar.outs.drift.every(({ kind }) => kind === "maintenance-interrupted");
         if (!isRepaired) return preparation;
         const isStillDue = isMaintenance || needsUpgrade(resultSoFar.outs, newInputs);
         return isStillDue ? prepareNode() : preparation;
     });
     const { outs, origin } = resultSoFar;
     // Without a queue, the ordinary update was all that could be done. Record a maintenance that is still due.
-    if (!isQueue(finalPreparation)) {
+    if (finalPreparation.kind !== "queued") {
         const mayNeedMaintenance = outs.status !== "ready" || requestsMaintenance(outs, newInputs);
         return mayNeedMaintenance ? markMaintenancePending(resultSoFar) : resultSoFar;
     }
 
-    // This message is added to the `drift` output if the attempt fails after changing the host.
-    const driftOnFailure = isUpgrade ? INTERRUPTED_UPGRADE : INTERRUPTED_MAINTENANCE;
+    // This entry is added to the `drift` output if the attempt fails after changing the host.
+    const driftOnFailure = isUpgrade ? "upgrade-interrupted" : "maintenance-interrupted";
     const result = await runInRolloutTurn(rolloutEntry, finalPreparation, () =>
         stopRolloutOnFailure(
             request,
             updateOnHost({ ...request, olds: outs }, { postponed: [], hasTurn: true }, driftOnFailure),
         ),
     );
-    if (isFinished(result)) return { ...result, origin };
+    if (result.kind === "finished") return { ...result, origin };
     participant.log.warn(`${isUpgrade ? "upgrade" : "maintenance"} deferred: ${result.what}`);
     // Apply the changes that need not wait. If the node is ready and they affect only Pulumi's state, skip the host.
     const remainingRequest = { ...request, olds: outs, newInputs: inputsWhileDeferred(newInputs, outs, isUpgrade) };
@@ -201,17 +192,19 @@ async function runInRolloutTurn(
     const attemptUnlessStopped: typeof attempt = async () => {
         // Only the failure of a different node prevents the attempt.
         const failedNode = findFailedNode() ?? participant.nodeName;
-        return failedNode === participant.nodeName ? attempt() : { what: describeRolloutStop(failedNode) };
+        return failedNode === participant.nodeName
+            ? attempt()
+            : { kind: "blocked", what: describeRolloutStop(failedNode) };
     };
     let result = initialResult;
-    while (isQueue(result)) {
+    while (result.kind === "queued") {
         const completedBefore = rollout.completedCount;
-        const attemptResult = await rollout.runTurn(participant, result, attemptUnlessStopped);
+        const attemptResult = await rollout.runTurn(participant, result.queue, attemptUnlessStopped);
         const shouldQueueAgain =
-            isBlocked(attemptResult) && (await rollout.awaitProgress(participant, completedBefore));
+            attemptResult.kind === "blocked" && (await rollout.awaitProgress(participant, completedBefore));
         if (!shouldQueueAgain) result = attemptResult;
     }
-    if (isFinished(result)) rollout.recordCompletedUpdate();
+    if (result.kind === "finished") rollout.recordCompletedUpdate();
     return result;
 }
 

@@ -19,8 +19,8 @@ import { unavailableLimitFor } from "../../decide/state/pool";
 import { isHealthyBaseline } from "../../decide/state/system-pods";
 import type { Plan } from "../../decide/tasks/facts";
 import { departingNodes, type NodeUpdate } from "../../decide/tasks/update";
+import { driftOf } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
-import { INTERRUPTED_MAINTENANCE } from "../../model/maintenance";
 import type { ObservedOutputs } from "../../model/outputs";
 import { updateNode } from "../../pipelines/update-node";
 import type { TurnQueue } from "../../run/rollout";
@@ -45,6 +45,12 @@ export interface BlockedTurn extends Plan {
     readonly what: string;
     /** True if the join of another controller would unblock the change. */
     readonly awaitsControllerJoin?: true | undefined;
+}
+
+/** The update would disrupt a healthy node, so it must wait for its turn in this queue. */
+export interface QueuedTurn {
+    readonly kind: "queued";
+    readonly queue: TurnQueue;
 }
 
 /** One attempt at an update: the open connections, the facts read from the host and cluster, and the plan. */
@@ -183,9 +189,9 @@ function reportUnfinishedWork(
     });
     if (abandonedUpgradeWarning !== undefined) {
         operation.log.warn(abandonedUpgradeWarning);
-        outputs = withAddedDrift(outputs, abandonedUpgradeWarning);
+        outputs = withAddedDrift(outputs, { kind: "other", message: abandonedUpgradeWarning });
     }
-    if (plan.staysInMaintenance) outputs = withAddedDrift(outputs, INTERRUPTED_MAINTENANCE);
+    if (plan.staysInMaintenance) outputs = withAddedDrift(outputs, driftOf("maintenance-interrupted"));
     return outputs;
 }
 

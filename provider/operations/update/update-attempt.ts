@@ -9,14 +9,14 @@ import { ConnectionError, reasonOf } from "../../basics/errors";
 import type { AddPlanWithHost } from "../../decide/tasks/add";
 import { previousSettingsIfChanged } from "../../decide/tasks/changes";
 import { expandControllers } from "../../inputs/controllers";
+import type { FixedDriftKind } from "../../model/drift";
 import type { Origin } from "../../model/host";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
-import type { TurnQueue } from "../../run/rollout";
 import type { Run } from "../../run/run";
 import type { HostOperation } from "../../stages/operation";
 import { isStateOnlyChange } from "../../state/diff";
-import { FAILED_UPDATE, withDriftInPartialState } from "../../state/failed-update";
-import { type ObservedOutputs, InitFailure, type NodeOutputs, buildNodeOutputs } from "../../state/outputs";
+import { withDriftInPartialState } from "../../state/failed-update";
+import { InitFailure, type NodeOutputs, buildNodeOutputs } from "../../state/outputs";
 import { type JoinOptions, type JoinResult, joinTask } from "../create/join";
 import { Prefetch } from "../create/prefetch";
 import { outputsOfPartialJoin, pickObservedOutputs, hostKeyToPin } from "../observed-outputs";
@@ -24,7 +24,7 @@ import { reconcile } from "../reconcile/loop";
 import { newNode, type StoredNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import { type UpdateAttempt, inputChangesOf, type RepairResult, type RepairPlan, repairTask } from "./repair";
-import type { BlockedTurn } from "./rollout-turn";
+import type { BlockedTurn, QueuedTurn } from "./rollout-turn";
 
 export interface UpdateRequest {
     readonly run: Run;
@@ -35,6 +35,7 @@ export interface UpdateRequest {
 }
 
 export interface UpdateResult {
+    readonly kind: "finished";
     readonly outs: NodeOutputs;
     /** Whether this update joined, adopted or rebuilt the node. Undefined if it did none of these. */
     readonly origin?: Origin | undefined;
@@ -44,15 +45,15 @@ export interface UpdateResult {
  * Applies the new inputs and repairs the node, or resumes its unfinished join. Returns one of:
  * - `UpdateResult`: the new outputs.
  * - `BlockedTurn`: the reason why the change cannot proceed yet.
- * - `TurnQueue`: the queue to wait in before the next attempt.
+ * - `QueuedTurn`: the queue to wait in before the next attempt.
  *
- * `drift` is the message to add to the resource's drift output if the attempt fails after changing the host.
+ * `drift` is the entry to add to the resource's drift output if the attempt fails after changing the host.
  */
 export async function updateOnHost(
     request: UpdateRequest,
     attempt: UpdateAttempt,
-    drift = FAILED_UPDATE,
-): Promise<UpdateResult | BlockedTurn | TurnQueue> {
+    drift: FixedDriftKind = "update-failed",
+): Promise<UpdateResult | BlockedTurn | QueuedTurn> {
     const { run, id, olds, newInputs } = request;
     const news = expandControllers(newInputs);
     const isJoining = olds.status === "joining";
@@ -89,27 +90,14 @@ export async function updateOnHost(
     );
     const outcome = await reconciling.catch(catchStillUnreachable(olds, skipUpdateOrThrow)).catch(rethrowWithDrift);
     if (outcome === undefined) return storeInputs(request);
-    if (isBlockedOrQueued(outcome)) return outcome;
-    return {
-        outs: buildNodeOutputs(newInputs, { ...outcome, origin: outcome.origin ?? olds.origin }),
-        origin: outcome.origin,
-    };
+    if (outcome.kind !== "applied") return outcome;
+    const { origin } = outcome.outputs;
+    const outs = buildNodeOutputs(newInputs, { ...outcome.outputs, origin: origin ?? olds.origin });
+    return { kind: "finished", outs, origin };
 }
 
 /** Undefined if the update was skipped, so that only its inputs remain to be stored. */
-type AttemptOutcome = ObservedOutputs | BlockedTurn | TurnQueue | undefined;
-
-function isBlockedOrQueued(outcome: NonNullable<AttemptOutcome>): outcome is BlockedTurn | TurnQueue {
-    return !("status" in outcome);
-}
-
-function isBlocked(result: RepairResult): boolean {
-    return "what" in result;
-}
-
-function mustRejoinUnderNewName(result: RepairResult): result is Extract<RepairResult, { renamed: unknown }> {
-    return "renamed" in result;
-}
+type AttemptOutcome = Exclude<RepairResult, { kind: "renamed" }> | undefined;
 
 /**
  * Handles an update that cannot run, for one of two causes:
@@ -145,7 +133,7 @@ async function resumeJoin(
 ): Promise<AttemptOutcome> {
     const task = { ...joinTask(node.run, options), abandon: skipUpdateOrThrow };
     const result = await reconcile<AddPlanWithHost, JoinResult | undefined>(node, task);
-    return result?.outputs;
+    return result && { kind: "applied", outputs: result.outputs };
 }
 
 async function updateJoinedNode(
@@ -166,16 +154,16 @@ async function updateJoinedNode(
         throw applyErrors.at(-1) ?? error;
     });
     if (result === undefined) return undefined;
-    if (isBlocked(result) && applyErrors.length > 0) throw applyErrors.at(-1);
-    if (!mustRejoinUnderNewName(result)) return result;
+    if (result.kind === "blocked" && applyErrors.length > 0) throw applyErrors.at(-1);
+    if (result.kind !== "renamed") return result;
     // The repair has removed a worker that must rejoin under a new Node name. The new name has a different lock, so
     // the join is a separate operation. The join replaces the broken node that was just removed, so `isForDeadNode`
     // keeps other broken nodes from blocking it.
-    const renamedNode = { ...node, state: result.renamed };
+    const renamedNode = { ...node, state: result.state };
     const { outputs } = await run.inFlight.track(renamedNode, "add", () =>
         reconcile(renamedNode, joinTask(run, { wrapError: options.wrapError, isForDeadNode: true })),
     );
-    return outputs;
+    return { kind: "applied", outputs };
 }
 
 /** Stores the inputs without contacting the host or the cluster. */
@@ -184,11 +172,11 @@ export function storeInputs({ olds, newInputs }: UpdateRequest): UpdateResult {
         ...pickObservedOutputs(olds),
         hostKey: hostKeyToPin(expandControllers(newInputs), olds.hostKey),
     });
-    if (newInputs.role === "worker" || olds.lifecycle !== undefined) return { outs };
+    if (newInputs.role === "worker" || olds.lifecycle !== undefined) return { kind: "finished", outs };
     // This controller's state has no `lifecycle` (resource options such as `protect`) yet. Adding the field would tell
     // later runs that the options are also recorded in the cluster, which this function has not contacted.
     const { lifecycle: _, ...withoutLifecycle } = outs;
-    return { outs: withoutLifecycle };
+    return { kind: "finished", outs: withoutLifecycle };
 }
 
 /** True if some inputs changed, and all of them only need to be saved in the state, such as `onUnreachable`. */

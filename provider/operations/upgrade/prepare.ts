@@ -11,7 +11,6 @@ import { PLANNING_UPGRADE } from "../../decide/plans/plan-upgrade";
 import { decideUpdate } from "../../decide/tasks/update";
 import { NO_LOCK } from "../../lock/no-lock";
 import { NO_OTHER_HOSTS, type OtherHosts, prepareUpgrade } from "../../pipelines/prepare-upgrade";
-import type { TurnQueue } from "../../run/rollout";
 import { publishMaintenanceIds } from "../../stages/maintenance/progress";
 import type { HostOperation } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
@@ -22,11 +21,12 @@ import type { RoundOutcome } from "../reconcile/retry-policy";
 import type { Session, StoredNode } from "../reconcile/session";
 import { catchStillUnreachable } from "../update/update-attempt";
 import { inputChangesOf } from "../update/repair";
-import { rolloutQueueOf, turnOperationOf } from "../update/rollout-turn";
+import { type QueuedTurn, rolloutQueueOf, turnOperationOf } from "../update/rollout-turn";
 import { planDependentUpgrades } from "./start-upgrade";
 
 /** The node is up to date, or needs an ordinary update first. */
 interface NothingToPrepare {
+    readonly kind: "nothing-to-prepare";
     /** The version of the k0s binary on the host, if known. */
     readonly version: string | undefined;
 }
@@ -35,10 +35,10 @@ interface NothingToPrepare {
  * Checks the node, copies any new k0s binary to its host, and returns the queue in which the node must wait. The first
  * controller to be upgraded also prepares its "dependents": the nodes that Pulumi updates only after that controller.
  */
-export function prepareForRollout(node: StoredNode): Promise<TurnQueue | NothingToPrepare> {
+export function prepareForRollout(node: StoredNode): Promise<QueuedTurn | NothingToPrepare> {
     // The fallback if the only controller cannot start, or if a node that was unreachable is still unreachable. The
     // ordinary update then decides whether to fail or to just save the new inputs.
-    const nothingToPrepare = (): NothingToPrepare => ({ version: undefined });
+    const nothingToPrepare = (): NothingToPrepare => ({ kind: "nothing-to-prepare", version: undefined });
     // `runRounds` connects to the cluster and calls `checkAndStage`, with retries. "change" means not read-only.
     return runRounds(node, "change", (session) => checkAndStage(session, node.state), nothingToPrepare).catch(
         catchStillUnreachable(node.state, nothingToPrepare),
@@ -49,14 +49,17 @@ export function prepareForRollout(node: StoredNode): Promise<TurnQueue | Nothing
  * Plans once, without waiting for transient cluster states to pass. The upgrade or update that follows does that
  * waiting.
  */
-async function checkAndStage(session: Session, olds: NodeOutputs): Promise<RoundOutcome<TurnQueue | NothingToPrepare>> {
+async function checkAndStage(
+    session: Session,
+    olds: NodeOutputs,
+): Promise<RoundOutcome<QueuedTurn | NothingToPrepare>> {
     const facts = await gatherFacts(session, "upgrade");
     const plan = decideUpdate(facts, inputChangesOf(olds, facts.inputs));
     // Fail only if the upgrade or maintenance itself is refused. The ordinary update handles other refusals.
     if (plan.kind === "refuse" && [PLANNING_UPGRADE, PLANNING_MAINTENANCE].includes(plan.stage ?? ""))
         return { refused: plan };
     if (plan.kind !== "update-in-place" || !hasUpgradeOrMaintenance(plan))
-        return { done: { version: facts.host?.binary?.version } };
+        return { done: { kind: "nothing-to-prepare", version: facts.host?.binary?.version } };
     const round = { session, facts, plan, held: NO_LOCK };
     const operation = turnOperationOf(round);
     await prepareUpgrade(
@@ -67,7 +70,7 @@ async function checkAndStage(session: Session, olds: NodeOutputs): Promise<Round
     // If the maintenance commands have yet to run, record the node's history of maintenance IDs in an annotation. A
     // node that joins later uses that history to recognise a revert to an older ID.
     if (plan.maintenance?.nextStep === "commands") await publishMaintenanceIds(operation, plan.maintenance);
-    return { done: rolloutQueueOf(round) };
+    return { done: { kind: "queued", queue: rolloutQueueOf(round) } };
 }
 
 /** Returns the hosts that the first upgraded controller checks: its dependents, and the remaining controllers. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { secret } from "@pulumi/pulumi";
 import { it } from "mocha";
-import { FAILED_UPDATE } from "../../../provider/state/failed-update";
+import { driftOf } from "../../../provider/model/drift";
 import { isRestart } from "../../world/support/upgrade";
 import { describeEngine } from "./scene";
 
@@ -20,7 +20,7 @@ describeEngine("a failed update", (start) => {
         const bad = program([], ["w1"], { restartTriggers: ["2027"], timeouts: { ready: 3 } });
         await assert.rejects(engine.up(bad), /waiting for kubelet/);
         sim.onEvent(undefined);
-        assert.deepEqual((await engine.outputsOf("w1")).drift, [FAILED_UPDATE]);
+        assert.deepEqual((await engine.outputsOf("w1")).drift, [driftOf("update-failed").message]);
         await engine.refresh();
         assert.doesNotMatch(await engine.stateFiles(), /planted-secret/);
 

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import type { MaintenanceArgs } from "pulumi-mke";
 import { CONTROL_PLANE_LEASE, LOCK_NAMESPACE } from "../../../provider/lock";
-import { INTERRUPTED_MAINTENANCE, MAINTENANCE_ANNOTATION } from "../../../provider/model/maintenance";
+import { driftOf } from "../../../provider/model/drift";
+import { MAINTENANCE_ANNOTATION } from "../../../provider/model/maintenance";
 import { RESOURCES, type SimEvent } from "../../world/sim";
 import { hostEntry, SimMke } from "../../world/sim/mke";
 import type { KubeObject } from "../../world/sim/model/store";
@@ -146,9 +147,12 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
             );
             const [failed = "", ...others] = outOfService(fleet);
             const drift = () => fleet.outputsOf(`pool-n${failed.slice(1)}`)["drift"] as string[];
-            assert.deepEqual([others, rebooted(fleet), drift()], [[], [], [INTERRUPTED_MAINTENANCE]]);
+            assert.deepEqual(
+                [others, rebooted(fleet), drift()],
+                [[], [], [driftOf("maintenance-interrupted").message]],
+            );
             await fleet.stack.refresh();
-            assert.ok(drift().includes(INTERRUPTED_MAINTENANCE));
+            assert.ok(drift().includes(driftOf("maintenance-interrupted").message));
 
             const other = WORKERS.find((name) => name !== failed) ?? "";
             await fleet.up(onWorkers(), { targets: [`pool-n${other.slice(1)}`] });
@@ -174,7 +178,10 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
             const c1 = fleet.sim.find("c1");
             c1.bootSeconds = Infinity;
             assert.match(await fleet.tryUp(everywhere({ rebootTimeout: 120 })), /maintenance\.rebootTimeout/);
-            assert.deepEqual([rebooted(fleet), fleet.outputsOf("cp-n1")["drift"]], [["c1"], [INTERRUPTED_MAINTENANCE]]);
+            assert.deepEqual(
+                [rebooted(fleet), fleet.outputsOf("cp-n1")["drift"]],
+                [["c1"], [driftOf("maintenance-interrupted").message]],
+            );
             c1.powerOn();
             await fleet.converge(everywhere());
             assert.deepEqual([rebooted(fleet).sort(), patched(fleet).sort(), outOfService(fleet)], [THREE, THREE, []]);

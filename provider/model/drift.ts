@@ -1,0 +1,83 @@
+/**
+ * A node's `drift` output is stored as English sentences, some of which determine what later runs do. This is the only
+ * file that knows those sentences. All other code reads the `kind` of a `Drift`.
+ */
+
+/**
+ * The sentences by which the state records each kind of drift. The first is written, and all are recognised. To reword
+ * a message, add the new sentence in front. Never edit or remove a sentence: the state may be years old.
+ */
+const SENTENCES = {
+    "update-failed": ["an update of this node did not complete"],
+    "update-deferred": ["an update of this node was deferred"],
+    "settings-interrupted": ["an earlier change of its k0s settings was interrupted"],
+    "change-unverified": ["the node has not passed its health checks since its last change"],
+    "upgrade-interrupted": ["an upgrade of k0s did not complete"],
+    "maintenance-interrupted": ["the maintenance of this node did not complete"],
+    "maintenance-pending": ["maintenance pending"],
+} as const satisfies Record<string, Wordings>;
+
+/** Starts the sentence of a pending upgrade, which goes on to name the versions. Reword it like `SENTENCES`. */
+const PENDING_UPGRADE_PREFIXES: Wordings = ["upgrade pending: "];
+
+/** Starts the output `state` if an update would rebuild the node. Reword it like `SENTENCES`. */
+const REBUILD_PREFIXES: Wordings = ["rebuild: "];
+
+type Wordings = readonly [current: string, ...former: string[]];
+
+/** The kinds of drift whose message is always the same. */
+export type FixedDriftKind = keyof typeof SENTENCES;
+
+/** `other` is any drift that is only reported, such as a stopped service, or a sentence from a later release. */
+export type DriftKind = FixedDriftKind | "upgrade-pending" | "other";
+
+/** One way in which a node differs from its desired state. Any drift makes the next `pulumi up` update the node. */
+export interface Drift {
+    readonly kind: DriftKind;
+    /** For display and storage. A stored sentence is kept as it was written. */
+    readonly message: string;
+    /** The refresh that found this drift predicted that an update removes the node and joins it again. */
+    readonly needsRebuild?: true;
+}
+
+export const FIXED_DRIFT_KINDS = Object.keys(SENTENCES) as readonly FixedDriftKind[];
+
+export function driftOf(kind: FixedDriftKind): Drift {
+    return { kind, message: SENTENCES[kind][0] };
+}
+
+export function pendingUpgradeDrift(from: string, to: string): Drift {
+    return { kind: "upgrade-pending", message: `${PENDING_UPGRADE_PREFIXES[0]}k0s ${from} to ${to}` };
+}
+
+export function hasDrift(drift: readonly Drift[], ...kinds: readonly DriftKind[]): boolean {
+    return drift.some(({ kind }) => kinds.includes(kind));
+}
+
+export function needsRebuild(drift: readonly Drift[]): boolean {
+    return drift.some((entry) => entry.needsRebuild);
+}
+
+/** All messages in one line, as in the output `state`. */
+export function summarizeDrift(drift: readonly Drift[]): string {
+    return (needsRebuild(drift) ? REBUILD_PREFIXES[0] : "") + drift.map(({ message }) => message).join("; ");
+}
+
+/** Reads the stored outputs `drift` and `state`. Never throws, because stored outputs are not validated. */
+export function parseStoredDrift({ drift, state }: { readonly drift?: unknown; readonly state?: unknown }): Drift[] {
+    const isRebuild = typeof state === "string" && startsWithAny(state, REBUILD_PREFIXES);
+    return Array.isArray(drift) ? parseDrift(drift.map(String), { isRebuild }) : [];
+}
+
+export function parseDrift(messages: readonly string[], { isRebuild } = { isRebuild: false }): Drift[] {
+    return messages.map((message) => ({ kind: kindOf(message), message, ...(isRebuild && { needsRebuild: true }) }));
+}
+
+function kindOf(message: string): DriftKind {
+    if (startsWithAny(message, PENDING_UPGRADE_PREFIXES)) return "upgrade-pending";
+    return FIXED_DRIFT_KINDS.find((kind) => SENTENCES[kind].some((sentence) => sentence === message)) ?? "other";
+}
+
+function startsWithAny(text: string, prefixes: Wordings): boolean {
+    return prefixes.some((prefix) => text.startsWith(prefix));
+}
