@@ -3,7 +3,7 @@
  * uses these exports by name, so they must never be renamed or removed.
  */
 import { engineAddress, watchEngine } from "./basics/engine";
-import { type RawObject, objectOrEmpty } from "./model/raw-object";
+import type { RawObject } from "./model/raw-object";
 import { type NodeProvider, createNodeProvider } from "./node-provider";
 import { stopOnCancel } from "./run/cancel";
 import { Run } from "./run/run";
@@ -32,7 +32,7 @@ export const bootstrap: NodeProvider = bootstrapProvider;
  */
 export const manifest = {
     check({ intent, ...inputs }: RawObject): Promise<{ inputs: RawObject }> {
-        run.program.recordManifest(objectOrEmpty(intent));
+        run.program.recordManifest(intent);
         return Promise.resolve({ inputs });
     },
 };

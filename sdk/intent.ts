@@ -19,10 +19,11 @@ import type { NodeKind } from "../provider/model/inputs";
 import type { DeclaredGroup, DeclaredHost, ClusterLinks } from "../provider/model/manifest";
 import { objectOrEmpty } from "../provider/model/raw-object";
 import { declareGroup, manifestForNextNode } from "./manifest";
-import { parseLifecycle, type ListedHost } from "../provider/model/intent";
+import { type Lifecycle, type ListedHost, parseLifecycle } from "../provider/model/intent";
 import type { MkeControllerNodeArgs, NodeArgs } from "./args";
 import type { Dependents } from "./dependents";
 import { findClusterLinks } from "./cluster-links";
+import type { IntentInputs } from "./intent-inputs";
 import { buildOwnerId } from "./owner";
 import { sdk } from "./program-sdk";
 import { lineageOf } from "./sdk-internals";
@@ -66,7 +67,7 @@ interface ComponentDeclaration extends Pick<DeclaredGroup, "kind"> {
     readonly resetsOnDestroy?: boolean;
     readonly minControllers?: pulumi.Input<number> | undefined;
     /** How many nodes must remain when Pulumi deletes nodes because their machines are replaced (`CascadeLimit`). */
-    readonly cascadeLimit?: pulumi.Inputs;
+    readonly cascadeLimit?: IntentInputs["cascadeLimit"];
     /** The nodes that Pulumi starts only after the component's first node. */
     readonly dependents?: Dependents;
 }
@@ -79,9 +80,9 @@ interface RegisteredComponent {
     readonly retainOnDelete: boolean | undefined;
     readonly resetsOnDestroy: boolean | undefined;
     /** The `intent` fields that every node of the component receives. */
-    readonly intent: pulumi.Inputs;
+    readonly intent: IntentInputs;
     /** The first child's name, and the `intent` fields that only this child receives. */
-    readonly firstChild: { readonly name: string | undefined; readonly intent: pulumi.Inputs };
+    readonly firstChild: { readonly name: string | undefined; readonly intent: IntentInputs };
 }
 
 const components = new WeakMap<pulumi.Resource, RegisteredComponent>();
@@ -123,16 +124,18 @@ export function declareIntent(component: pulumi.Resource, declaration: Component
             ? undefined
             : sdk.secret(hosts).apply(() => dependents.resolve(component));
     components.set(component, {
-        firstChild: { name: hostSpecs[0]?.name, intent: omitUndefined({ dependents: resolvedDependents }) },
+        firstChild: { name: hostSpecs[0]?.name, intent: definedFields({ dependents: resolvedDependents }) },
         ownerPrefix: prefix,
         childNames: new Set(hostSpecs.map((hostSpec) => hostSpec.name)),
         retainOnDelete: opts?.retainOnDelete,
         resetsOnDestroy: declaration.resetsOnDestroy,
-        intent: {
+        intent: definedFields({
             hosts,
             settings: omitUndefined({ onUnreachable, allowStrandedWorkers, lock, preflight, drain, hooks }),
-            ...omitUndefined({ joinsFirst, minControllers, cascadeLimit: declaration.cascadeLimit }),
-        },
+            joinsFirst,
+            minControllers,
+            cascadeLimit: declaration.cascadeLimit,
+        }),
     });
 }
 
@@ -145,6 +148,11 @@ export function declareBootstrapTicket(component: pulumi.Resource, { id, urn }: 
     const registration = components.get(component);
     if (registration !== undefined)
         components.set(component, { ...registration, intent: { ...registration.intent, ticket: { id, urn } } });
+}
+
+/** Unlike a spread of `omitUndefined`, this makes the compiler reject a field that `NodeIntent` does not have. */
+function definedFields(intent: IntentInputs): IntentInputs {
+    return omitUndefined(intent);
 }
 
 function encodeHostList({ hostSpecs, sharesAddresses }: ComponentDeclaration): pulumi.Input<string> {
@@ -179,7 +187,7 @@ export function intentProperties(
     name: string,
     { host, cluster, hooks, maintenance }: Pick<NodeArgs, "host" | "cluster" | "hooks" | "maintenance">,
     opts: pulumi.CustomResourceOptions = {},
-): pulumi.Inputs {
+): { readonly lifecycle?: Lifecycle; readonly intent: IntentInputs } {
     const parentComponent = opts.parent && components.get(opts.parent);
     // A user can pass a component as the `parent` of a standalone node, so the node's name must match too.
     const owningComponent = parentComponent?.childNames.has(name) === true ? parentComponent : undefined;
@@ -196,18 +204,16 @@ export function intentProperties(
             findClusterLinks(cluster),
         );
     const hasCommands = (hooks ?? maintenance) !== undefined;
-    const intent = {
+    const intent = definedFields({
         ...owningComponent?.intent,
         ...(owningComponent?.firstChild.name === name && owningComponent.firstChild.intent),
         phase: sdk.runtime.isDryRun() ? "preview" : "update",
         ...manifestForNextNode(kind),
         // Pulumi does not tell a dynamic provider which inputs are secret. The provider needs to know, to redact the
         // output of the user's commands.
-        ...(hasCommands && { hasSecretCommands: sdk.isSecret(sdk.output([hooks, maintenance])) }),
-        ...omitUndefined({
-            deleteBeforeReplace: opts.deleteBeforeReplace,
-            machine: opts.parent && machineInputs.get(opts.parent)?.get(name),
-        }),
-    };
+        hasSecretCommands: hasCommands ? sdk.isSecret(sdk.output([hooks, maintenance])) : undefined,
+        deleteBeforeReplace: opts.deleteBeforeReplace,
+        machine: opts.parent && machineInputs.get(opts.parent)?.get(name),
+    });
     return { ...(Object.keys(lifecycle).length > 0 && { lifecycle }), intent };
 }

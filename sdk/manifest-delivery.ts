@@ -11,6 +11,7 @@
  */
 import { createHash } from "node:crypto";
 import type * as pulumi from "@pulumi/pulumi";
+import type { IntentInputs } from "./intent-inputs";
 import { sdk } from "./program-sdk";
 import { internalsOf, isMocked, rpcKeepAlive } from "./sdk-internals";
 import { manifestStub } from "./stub";
@@ -24,7 +25,7 @@ export class ManifestDelivery {
     private isNodeMissing = false;
 
     /** `getManifest` must return a `name` that is unique among the program's manifests, and the same in every run. */
-    constructor(private readonly getManifest: () => { readonly name: string; readonly intent: pulumi.Inputs }) {}
+    constructor(private readonly getManifest: () => { readonly name: string; readonly intent: IntentInputs }) {}
 
     watch(node: pulumi.CustomResource & { readonly host: pulumi.Output<string> }, carriesManifest: boolean): void {
         if (sdk.runtime.isDryRun() || isMocked()) return;
@@ -57,7 +58,7 @@ export class ManifestDelivery {
 
 /** A resource that only passes the manifest to the provider. The next run that does not need it deletes it. */
 class Manifest extends sdk.dynamic.Resource {
-    constructor(name: string, intent: pulumi.Inputs) {
+    constructor(name: string, intent: IntentInputs) {
         super(manifestStub, name, { intent }, {}, "mke", "Manifest");
     }
 }

@@ -7,6 +7,7 @@
  * `intent`. The nodes whose `intent` includes the manifest are "carriers". See `provider/model/manifest.ts`.
  */
 import type { NodeKind } from "../provider/model/inputs";
+import type { NodeIntent } from "../provider/model/intent";
 import type { DeclaredGroup, ClusterLinks } from "../provider/model/manifest";
 import { nodeKey } from "../provider/model/owner";
 import { ManifestDelivery } from "./manifest-delivery";
@@ -29,7 +30,7 @@ interface DeclarationBatch {
      */
     readonly links: (ClusterLinks | undefined)[];
     /** `groups` and `links` as JSON, for a carrier's `intent`. Both promises resolve when the batch ends. */
-    readonly payload: Record<"manifest" | "links", Promise<string | undefined>>;
+    readonly payload: { readonly [Field in "manifest" | "links"]: Promise<NodeIntent[Field]> };
     readonly nodeCounts: Record<NodeKind, number>;
     /** The fallback if no carrier reaches the provider. See `watchManifestDelivery`. */
     readonly delivery: ManifestDelivery;

@@ -15,7 +15,7 @@ import { NODE_FIELDS, NODE_SHAPES } from "./schema";
 import { type Problem, type ReportProblem, type Shape, ignoreProblems } from "./shape";
 import { type RawObject, objectOrEmpty, containsUnknown, isObject, UNKNOWN } from "../model/raw-object";
 import { CASCADE_LIMIT_INPUT } from "../model/cascade";
-import { parseLifecycle } from "../model/intent";
+import { parseIntent, parseLifecycle } from "../model/intent";
 import { MANIFEST_INPUT } from "../model/manifest";
 import { describeIncompleteVersion } from "../model/k0s-version";
 
@@ -45,7 +45,7 @@ export function check(kind: NodeKind, news: RawObject): CheckResult {
     const lifecycle = rawLifecycle === undefined ? undefined : parseLifecycle(rawLifecycle);
     // These two values are returned with the inputs, so that Pulumi stores them. `manifest` lists the nodes that the
     // program declares. `cascadeLimit` specifies how many nodes must remain while Pulumi replaces their VMs.
-    const { manifest, cascadeLimit } = objectOrEmpty(intent);
+    const { manifest, cascadeLimit } = parseIntent(intent);
     const { inputs, failures } = checkAgainstShape(NODE_SHAPES[kind], rawInputs, checkCombinations);
     // Keep the state small: drop each controller's `connection` that only repeats `cluster.connection`.
     const cluster = dedupeConnections(inputs["cluster"]);

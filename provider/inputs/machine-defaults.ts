@@ -7,11 +7,12 @@
  * `check` sees the old inputs, so the callback's values are sent to `check` separately, in the hidden input
  * `intent.machine`.
  */
+import { parseIntent } from "../model/intent";
 import { type RawObject, objectOrEmpty, isObject, isMissing } from "../model/raw-object";
 
 /** Returns the new inputs with the callback's defaults filled in. Values that the program declares take precedence. */
 export function withMachineDefaults(olds: RawObject, news: RawObject): RawObject {
-    const { labels: machineLabels, ...machineValues } = objectOrEmpty(objectOrEmpty(news["intent"])["machine"]);
+    const { labels: machineLabels, ...machineValues } = parseIntent(news["intent"]).machine ?? {};
     // Every existing node has the input `owner`, which identifies its resource. A replacement counts as new, because
     // Pulumi checks a replacement without old inputs.
     const isNew = !("owner" in olds);

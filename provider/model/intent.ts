@@ -9,7 +9,8 @@
  */
 import { shellQuoteIfNeeded } from "../basics/shell";
 import { haveCommonAddress } from "./addresses";
-import { type RawObject, objectOrEmpty } from "./raw-object";
+import { omitUndefined } from "../basics/omit-undefined";
+import { type RawObject, isObject, objectOrEmpty } from "./raw-object";
 import type { BootstrapTicket } from "./bootstrap";
 import type { CascadeLimit } from "./cascade";
 import type { NodeKind } from "./inputs";
@@ -45,7 +46,7 @@ export interface ListedHost {
 
 /**
  * The hidden input `intent`: context from the current program, such as the other declared nodes. The provider's `check`
- * reads it and removes it from the inputs, so it is never stored.
+ * reads it with `parseIntent` and removes it from the inputs, so it is never stored. The SDK sends it as `IntentInputs`.
  */
 export interface NodeIntent extends Partial<ComponentIntent> {
     /** The components and standalone nodes that the program declares: `DeclaredGroup[]` as JSON. */
@@ -79,8 +80,8 @@ export interface ComponentIntent {
      * remain.
      */
     readonly cascadeLimit?: CascadeLimit;
-    /** The stack's one-time permission to create a new cluster. */
-    readonly ticket?: BootstrapTicket;
+    /** The stack's one-time permission to create a new cluster. Has no `id` if Pulumi has skipped its resource. */
+    readonly ticket?: Partial<BootstrapTicket>;
     /**
      * The nodes that depend on this control plane, so that a controller can check their hosts and copy files to them
      * early. Sent as a secret, and only with the control plane's first node. Not sent in a preview.
@@ -102,6 +103,42 @@ export interface DepartingNode extends KnownNode {
     readonly host: string;
     readonly nodeName: string;
     readonly lifecycle?: Lifecycle | undefined;
+}
+
+/**
+ * Reads the hidden input `intent`, and drops each field of the wrong type. In a preview, Pulumi replaces an unknown value
+ * with a placeholder string. The placeholder remains in a string field, and within an object or a list.
+ */
+export function parseIntent(value: unknown): NodeIntent {
+    const raw: { readonly [Field in keyof NodeIntent]?: unknown } = objectOrEmpty(value);
+    const ticket = asObject(raw.ticket);
+    return omitUndefined({
+        manifest: asString(raw.manifest),
+        links: asString(raw.links),
+        phase: raw.phase === "preview" || raw.phase === "update" ? raw.phase : undefined,
+        deleteBeforeReplace: asBoolean(raw.deleteBeforeReplace),
+        machine: asObject(raw.machine),
+        hasSecretCommands: asBoolean(raw.hasSecretCommands),
+        hosts: asString(raw.hosts),
+        settings: asObject(raw.settings),
+        minControllers: typeof raw.minControllers === "number" ? raw.minControllers : undefined,
+        joinsFirst: asBoolean(raw.joinsFirst),
+        cascadeLimit: asObject(raw.cascadeLimit) as CascadeLimit | undefined,
+        ticket: ticket && omitUndefined({ id: asString(ticket["id"]), urn: asString(ticket["urn"]) }),
+        dependents: Array.isArray(raw.dependents) ? (raw.dependents as DeclaredDependent[]) : undefined,
+    } satisfies { [Field in keyof Required<NodeIntent>]: NodeIntent[Field] | undefined });
+}
+
+function asString(value: unknown): string | undefined {
+    return typeof value === "string" ? value : undefined;
+}
+
+function asBoolean(value: unknown): boolean | undefined {
+    return typeof value === "boolean" ? value : undefined;
+}
+
+function asObject(value: unknown): RawObject | undefined {
+    return isObject(value) ? value : undefined;
 }
 
 export function parseLifecycle(value: unknown): Lifecycle {

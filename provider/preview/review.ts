@@ -20,6 +20,7 @@ import type { Log } from "../basics/log";
 import { normalizeAddress } from "../model/addresses";
 import { type RawObject, objectOrEmpty, containsUnknown } from "../model/raw-object";
 import { nodeKindOf, type NodeKind } from "../model/inputs";
+import type { NodeIntent } from "../model/intent";
 import { parseOwner } from "../model/owner";
 import { KEEP_KEYS_ADVICE } from "../model/refusals";
 import { resourceKeyOf, parseResourceId } from "../run/program";
@@ -89,7 +90,7 @@ class ChangeReview {
             await this.runLivePreview(change, inputs);
         const cascade = this.cascadeDeletes.get(key);
         // Validate a cascade only in a preview. In `pulumi up`, the old node has already been deleted by now.
-        if (cascade !== undefined && this.intentOf(inputs)?.["phase"] === "preview") {
+        if (cascade !== undefined && this.intentOf(inputs)?.phase === "preview") {
             const { old, result } = cascade;
             this.requireEnoughAvailable(old, inputs);
             await this.reviewReplacement(kind, old, inputs, result, CASCADE_ORDER);
@@ -171,12 +172,12 @@ class ChangeReview {
 
     /** True if `pulumi up` is applying changes, and its next step for this resource is to delete the node. */
     isAboutToDelete(news: RawObject, result: DiffResult): boolean {
-        const isUpdate = this.intentOf(news)?.["phase"] === "update";
+        const isUpdate = this.intentOf(news)?.phase === "update";
         return isUpdate && result.replaces.length > 0 && this.orderOf(news, result).deletesFirst;
     }
 
     /** The intent that the resource's `check` received. Undefined if `check` has not run. */
-    private intentOf(inputs: RawObject): RawObject | undefined {
+    private intentOf(inputs: RawObject): NodeIntent | undefined {
         return this.run.program.intentOf(parseResourceId(inputs));
     }
 
@@ -256,7 +257,7 @@ class ChangeReview {
     /** The user's resource option `deleteBeforeReplace`, if set, overrides the order that `diff` has chosen. */
     private orderOf(news: RawObject, { replaces, deleteBeforeReplace }: DiffResult): ReplacementOrder {
         const { deleteBeforeReplace: option = deleteBeforeReplace } = this.intentOf(news) ?? {};
-        return { deletesFirst: option === true, isCertain: replaces.some((input) => !containsUnknown(news[input])) };
+        return { deletesFirst: option, isCertain: replaces.some((input) => !containsUnknown(news[input])) };
     }
 
     /** Counts this replacement, and returns the facts needed to check that enough controllers remain. */
@@ -309,7 +310,7 @@ class ChangeReview {
     private async runLivePreview(change: PlannedChange, sourceInputs: RawObject): Promise<void> {
         // A deleted resource has no inputs, so any resource that has been checked can ask for its live preview.
         const inputs = change.action === "delete" ? this.run.program.checkedInputs() : [sourceInputs];
-        if (this.intentOf(sourceInputs)?.["phase"] !== "preview" || !isLivePreviewEnabled(inputs)) return;
+        if (this.intentOf(sourceInputs)?.phase !== "preview" || !isLivePreviewEnabled(inputs)) return;
         await (require("./live") as typeof import("./live")).previewLive(this.run, change);
     }
 }

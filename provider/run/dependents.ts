@@ -7,8 +7,8 @@
  *
  * An `owner` identifies a node resource, as organisation/project/stack/name.
  */
-import { type RawObject, objectOrEmpty } from "../model/raw-object";
-import { type DeclaredDependent, parseLifecycle } from "../model/intent";
+import type { RawObject } from "../model/raw-object";
+import { type DeclaredDependent, parseIntent, parseLifecycle } from "../model/intent";
 
 /** What the dependents are being prepared for. */
 type ClaimPurpose = "join" | "upgrade";
@@ -30,13 +30,9 @@ export class KnownDependents {
     recordCheck({ owner, intent, lifecycle }: RawObject): void {
         const { component } = parseLifecycle(lifecycle);
         if (typeof owner !== "string" || component === undefined) return;
-        const { dependents } = objectOrEmpty(intent);
-        if (Array.isArray(dependents))
-            this.byComponent.set(component, {
-                firstController: owner,
-                nodes: dependents as DeclaredDependent[],
-                claimedBy: {},
-            });
+        const { dependents } = parseIntent(intent);
+        if (dependents !== undefined)
+            this.byComponent.set(component, { firstController: owner, nodes: dependents, claimedBy: {} });
         const componentDependents = this.byComponent.get(component);
         if (componentDependents !== undefined) this.byOwner.set(owner, componentDependents);
     }

@@ -18,7 +18,7 @@ import { haveCommonAddress } from "../model/addresses";
 import { type RawObject, objectOrEmpty, containsUnknown, isObject, isMissing } from "../model/raw-object";
 import type { BootstrapTicket } from "../model/bootstrap";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
-import { type Lifecycle, parseLifecycle, type ListedHost } from "../model/intent";
+import { type Lifecycle, type ListedHost, type NodeIntent, parseIntent, parseLifecycle } from "../model/intent";
 import { type DeclaredGroup, type DeclaredNode, ownersOf, parseClusterLinks, parseManifest } from "../model/manifest";
 import { nodeKey } from "../model/owner";
 import { DeclaredNodeIndex } from "../model/declared-node-index";
@@ -84,7 +84,7 @@ interface ResourceEntry extends Mutable<DeclaredNode> {
 interface CheckRecord {
     /** The inputs with defaults applied. */
     readonly inputs: RawObject;
-    readonly intent: RawObject;
+    readonly intent: NodeIntent;
     /**
      * The resource options, such as `protect`, that the SDK copied into the input `lifecycle` in an earlier run. They
      * are read from the stored inputs, because Pulumi saves inputs even if it runs no update.
@@ -112,7 +112,7 @@ export class Program {
     private readonly groupsByKey = new Map<string, DeclaredGroup>();
     /** Indexed by prefix. `hostsJson` is kept so that the same host list is not parsed again for every child. */
     private readonly components = new Map<string, Component & { readonly hostsJson: string; clusterId?: unknown }>();
-    private readonly recordedManifests = new Set<unknown>();
+    private readonly recordedManifests = new Set<string | undefined>();
     private readonly deletedNodes: NodeOutputs[] = [];
     private index: DeclaredNodeIndex | undefined;
 
@@ -123,8 +123,8 @@ export class Program {
     recordCheck(kind: NodeKind, olds: RawObject, rawInputs: RawObject, inputs: RawObject): void {
         const { owner, host, cluster, lifecycle, role, startupTaints } = inputs;
         if (typeof owner !== "string") return;
-        const intent = objectOrEmpty(rawInputs["intent"]);
-        this.recordManifest(intent);
+        const intent = parseIntent(rawInputs["intent"]);
+        this.recordGroups(intent);
         const entry = this.getOrCreateEntry(kind, owner, { isDeclared: isObject(rawInputs["intent"]) });
         const storedLifecycle = "owner" in olds ? parseLifecycle(olds["lifecycle"]) : undefined;
         const usesDefaultMaxControllers = isMissing(objectOrEmpty(rawInputs["cluster"])["maxControllers"]);
@@ -146,11 +146,16 @@ export class Program {
         if (entry.component !== undefined) this.recordComponent(kind, entry.component, intent, cluster);
     }
 
+    /** Records the `intent` input of a resource that is not a node, and only carries the manifest. */
+    recordManifest(rawIntent: unknown): void {
+        this.recordGroups(parseIntent(rawIntent));
+    }
+
     /**
-     * Records the resources in the manifest of an `intent` input. For each group, `links` lists strings that identify
-     * the group's cluster, such as controller addresses.
+     * Records the resources in the manifest. For each group, `links` lists strings that identify the group's cluster,
+     * such as controller addresses.
      */
-    recordManifest({ manifest, links }: RawObject): void {
+    private recordGroups({ manifest, links }: NodeIntent): void {
         if (this.recordedManifests.has(manifest)) return;
         this.recordedManifests.add(manifest);
         const clusterLinksByGroup = parseClusterLinks(links);
@@ -167,19 +172,19 @@ export class Program {
         }
     }
 
-    private recordComponent(kind: NodeKind, prefix: string, intent: RawObject, cluster: unknown): void {
-        const { hosts: hostsJson, settings, joinsFirst, minControllers } = intent;
-        if (typeof hostsJson !== "string" || containsUnknown(hostsJson)) return;
+    private recordComponent(kind: NodeKind, prefix: string, intent: NodeIntent, cluster: unknown): void {
+        const { hosts: hostsJson, settings, joinsFirst = false, minControllers } = intent;
+        if (hostsJson === undefined || containsUnknown(hostsJson)) return;
         const existing = this.components.get(prefix);
         const hosts = existing?.hostsJson === hostsJson ? existing.hosts : (JSON.parse(hostsJson) as ListedHost[]);
         this.components.set(prefix, {
             prefix,
             hostsJson,
             hosts,
-            joinsFirst: joinsFirst === true,
+            joinsFirst,
             clusterId: existing?.clusterId,
-            minControllers: typeof minControllers === "number" ? minControllers : undefined,
-            settings: { ...objectOrEmpty(settings), cluster },
+            minControllers,
+            settings: { ...settings, cluster },
         });
         if (hosts === existing?.hosts) return;
         for (const { key, host } of hosts) {
@@ -278,7 +283,7 @@ export class Program {
     }
 
     /** Undefined until the engine has checked the resource. */
-    intentOf(node: NodeResourceId): RawObject | undefined {
+    intentOf(node: NodeResourceId): NodeIntent | undefined {
         return this.findEntry(node)?.checked?.intent;
     }
 
@@ -288,8 +293,7 @@ export class Program {
      */
     hasSecretCommands(node: NodeInputs): boolean | undefined {
         const { inputs, intent } = this.findEntry(node)?.checked ?? {};
-        const isSecret = intent?.["hasSecretCommands"];
-        return typeof isSecret === "boolean" && isDeepStrictEqual(inputs?.["hooks"], node.hooks) ? isSecret : undefined;
+        return isDeepStrictEqual(inputs?.["hooks"], node.hooks) ? intent?.hasSecretCommands : undefined;
     }
 
     lifecycleOf(node: NodeResourceId): Lifecycle {
@@ -298,13 +302,13 @@ export class Program {
 
     /** The ID and URN of the control plane's Bootstrap resource. This "ticket" permits creating a cluster once. */
     ticketOf(node: NodeResourceId): BootstrapTicket | undefined {
-        const { id, urn } = objectOrEmpty(this.intentOf(node)?.["ticket"]);
-        return typeof id === "string" && typeof urn === "string" ? { id, urn } : undefined;
+        const { id, urn } = this.intentOf(node)?.ticket ?? {};
+        return id !== undefined && urn !== undefined ? { id, urn } : undefined;
     }
 
     /** True if the node's component has `bootstrap: true`, even if the bootstrap resource has not been created yet. */
     isBootstrapEnabled(node: NodeResourceId): boolean {
-        return objectOrEmpty(this.intentOf(node)?.["ticket"])["urn"] !== undefined;
+        return this.intentOf(node)?.ticket?.urn !== undefined;
     }
 
     componentOf(node: NodeResourceId): Component | undefined {
