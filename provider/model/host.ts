@@ -216,11 +216,8 @@ export interface CreatedOnHost {
  */
 export interface OperationRecord {
     readonly id: string;
-    /**
-     * "rebuild" removes the node and joins it again. "reinstall" changes the `NodeSettings` of an existing node,
-     * without any membership change.
-     */
-    readonly kind: "add" | "remove" | "rebuild" | "reinstall" | "upgrade";
+    /** "rebuild" erases the node and joins it again. */
+    readonly kind: "add" | "remove" | "rebuild" | typeof RECONFIGURE | "upgrade";
     /** The Pulumi resource that runs the operation, in the format of `HostMarker.owner`. */
     readonly owner: string;
     /** The `host` input of the node that the operation changes. */
@@ -234,14 +231,21 @@ export interface OperationRecord {
     /** The operation removes the last controller, which destroys the cluster (safety.md 24). */
     readonly endsCluster?: boolean;
     /**
-     * The settings that interrupted reinstalls may have applied. Stored only in the marker, which only root can read.
+     * The settings that interrupted reconfigurations may have applied. Stored only in the marker, which only root can
+     * read.
      */
     readonly settings?: readonly NodeSettings[];
-    /** For a reinstall: k0s must restart to pick up the settings. */
+    /** For a reconfiguration: k0s must restart to pick up the settings. */
     readonly restart?: boolean;
     /** For an upgrade, and stored only in the marker. Absent in records of older releases. */
     readonly origin?: UpgradeOrigin;
 }
+
+/**
+ * The stored `kind` of a reconfiguration, which changes the `NodeSettings` of an existing node. Despite the stored
+ * word, the node keeps its data and its membership.
+ */
+export const RECONFIGURE = "reinstall";
 
 /** What a node ran before its upgrade began. */
 export interface UpgradeOrigin {
@@ -268,7 +272,7 @@ const OPERATION_KINDS: readonly unknown[] = [
     "add",
     "remove",
     "rebuild",
-    "reinstall",
+    RECONFIGURE,
     "upgrade",
 ] satisfies OperationRecord["kind"][];
 

@@ -46,7 +46,8 @@ export interface ListedHost {
 
 /**
  * The hidden input `intent`: context from the current program, such as the other declared nodes. The provider's `check`
- * reads it with `parseIntent` and removes it from the inputs, so it is never stored. The SDK sends it as `IntentInputs`.
+ * reads it with `parseIntent` and removes it from the inputs, so it is never stored. The SDK sends it as
+ * `IntentInputs`.
  */
 export interface NodeIntent extends Partial<ComponentIntent> {
     /** The components and standalone nodes that the program declares: `DeclaredGroup[]` as JSON. */
@@ -106,8 +107,8 @@ export interface DepartingNode extends KnownNode {
 }
 
 /**
- * Reads the hidden input `intent`, and drops each field of the wrong type. In a preview, Pulumi replaces an unknown value
- * with a placeholder string. The placeholder remains in a string field, and within an object or a list.
+ * Reads the hidden input `intent`, and drops each field of the wrong type. In a preview, Pulumi replaces an unknown
+ * value with a placeholder string. The placeholder remains in a string field, and within an object or a list.
  */
 export function parseIntent(value: unknown): NodeIntent {
     const raw: { readonly [Field in keyof NodeIntent]?: unknown } = objectOrEmpty(value);

@@ -9,7 +9,7 @@
  * - `changes`: the details of those changes. `changes.previous` holds the inputs of the last successful run.
  *   `changes.settings` is set if the k0s "settings" (flags, taints, k0s.yaml or environment) change. `changes.restart`
  *   is true if the `restartTriggers` input asks for a restart.
- * - `reinstall.value`: the result of comparing the new settings with the host's files. It lists the files to rewrite,
+ * - `reconfigure.value`: the result of comparing the new settings with the host's files. It lists the files to rewrite,
  *   and is undefined if there is nothing to do.
  * - `repair`: the action that corrects the node's drift, such as "start" for a stopped k0s service.
  * - `isResumed`: an earlier run changed the node, and the node has not passed its health checks since.
@@ -30,7 +30,7 @@ import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
 import { captureAppliedSettings } from "../stages/record-operation";
-import { dryRunReinstall } from "../stages/service/dry-run-reinstall";
+import { dryRunReconfigure } from "../stages/service/dry-run-reconfigure";
 import { redirectKubelet } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
 import { swapBinary } from "../stages/upgrade/binary";
@@ -38,7 +38,7 @@ import { previousControllerHosts, type UpdateContext, withComparedSettings } fro
 import { drainIfUncordoned, patchHost, rebootIfDue, waitForHost } from "./maintain-host";
 import { around, pipeline, StepResult, step, type Steps } from "./pipeline";
 import { repairNode } from "./reconcile-node";
-import { reinstallNode, RESTART_ONLY_PLAN } from "./reinstall-node";
+import { reconfigureNode, RESTART_ONLY_PLAN } from "./reconfigure-node";
 import { waitForK0sAfterRestart } from "./restart";
 import {
     removeObsoleteFilesExcept,
@@ -101,7 +101,7 @@ const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> 
             around(returnToServiceIfRefused, [
                 recheckSettings(context),
                 hasChange(context.sequence, "service", "reboot") && [
-                    () => requireReferencedFiles(operation, context.reinstall.value?.config, commandDeadline()),
+                    () => requireReferencedFiles(operation, context.reconfigure.value?.config, commandDeadline()),
                     () => checkCurrentDropIns(operation, (context.upgrade ?? context.rollback)?.to, commandDeadline()),
                 ],
             ]),
@@ -110,15 +110,15 @@ const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> 
     // Applies the new settings and repairs the node, with at most one start of k0s.
     service: (_, context) => {
         const { sequence, repair, changes } = context;
-        // The preflight checks computed `reinstall.value`. That value is still valid if no other change ran first, or
+        // The preflight checks computed `reconfigure.value`. That value is still valid if no other change ran first, or
         // if the `commands` steps above have recomputed it.
-        const isReinstallPlanCurrent =
+        const isReconfigurePlanCurrent =
             sequence[0]?.kind === "service" || (hasChange(sequence, "commands") && isNodeWorking(repair));
         // `staleApiServer` is set if the kubelet uses an API server that is unavailable or about to be removed.
         // `redirectKubelet` returns true if it has stopped k0s and pointed the kubelet at another API server.
         const wasRedirected = new StepResult(repair.staleApiServer !== undefined);
         return [
-            !isReinstallPlanCurrent && recheckSettings(context),
+            !isReconfigurePlanCurrent && recheckSettings(context),
             repair.staleApiServer &&
                 wasRedirected.captureFrom(redirectKubelet, repair.staleApiServer, previousControllerHosts(changes)),
             step(applySettingsAndRepair, context, wasRedirected),
@@ -134,8 +134,8 @@ const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> 
 };
 
 /** Checks the new settings again, because an earlier step may have replaced the files or the binary that they need. */
-function recheckSettings({ changes: { settings }, reinstall }: UpdateContext): Steps<HostOperation> {
-    return settings && reinstall.captureFrom(dryRunReinstall, settings);
+function recheckSettings({ changes: { settings }, reconfigure }: UpdateContext): Steps<HostOperation> {
+    return settings && reconfigure.captureFrom(dryRunReconfigure, settings);
 }
 
 /**
@@ -160,7 +160,7 @@ const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, 
 
 /** Applies the new settings before any repair, because the old settings may be what keeps the service from running. */
 const applySettingsAndRepair = pipeline((operation: HostOperation, context: UpdateContext, isRedirected: boolean) => {
-    const { changes, repair, sequence, reinstall } = context;
+    const { changes, repair, sequence, reconfigure } = context;
     const hasSwitchedVersion = hasChange(sequence, "version");
     // Earlier steps can make the planned repair outdated.
     let { action } = repair;
@@ -169,7 +169,9 @@ const applySettingsAndRepair = pipeline((operation: HostOperation, context: Upda
     // A version switch has already started k0s. For "adopt", `repairNode` does nothing.
     else if (hasSwitchedVersion) action = "adopt";
     const isRestartTriggered = changes.restart && !hasSwitchedVersion;
-    const plan = isRestartTriggered ? { ...(reinstall.value ?? RESTART_ONLY_PLAN), restart: true } : reinstall.value;
+    const plan = isRestartTriggered
+        ? { ...(reconfigure.value ?? RESTART_ONLY_PLAN), restart: true }
+        : reconfigure.value;
     // Nothing needs rewriting. If the settings have changed, the host already has them, so only record them.
     if (plan === undefined)
         return [
@@ -179,7 +181,7 @@ const applySettingsAndRepair = pipeline((operation: HostOperation, context: Upda
     const isStopped = action === "start";
     return [
         plan.restart && transferEtcdLeadership,
-        step(reinstallNode, plan, { stopped: isStopped }),
+        step(reconfigureNode, plan, { stopped: isStopped }),
         !plan.restart && !isStopped && step(repairNode, action),
     ];
 });

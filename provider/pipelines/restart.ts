@@ -6,7 +6,7 @@ import { haveCommonAddress } from "../model/addresses";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
 import { requireLockHeld, shortenLockLease } from "../stages/hold-lock";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
-import { findNodeMember } from "../stages/service/reinstall-service";
+import { findNodeMember } from "../stages/service/reconfigure-service";
 import { verifyEtcdCluster, waitForApi } from "../stages/membership/verify-controller";
 import { waitForRestartedService, waitForService } from "../stages/service/wait-for-service";
 import type { HostOperation } from "../stages/operation";

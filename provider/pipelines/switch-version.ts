@@ -14,7 +14,7 @@ import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
 import { extendLockLease } from "../stages/hold-lock";
-import { findNodeMember, requireRestartable, restartWithNewSettings } from "../stages/service/reinstall-service";
+import { findNodeMember, requireRestartable, restartWithNewSettings } from "../stages/service/reconfigure-service";
 import { verifyVersion } from "../stages/upgrade/progress";
 import { rollBackBinary, verifyAndStopForRollback } from "../stages/upgrade/rollback";
 import { runOn, pipeline, step, type Steps } from "./pipeline";

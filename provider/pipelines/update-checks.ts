@@ -28,8 +28,8 @@ import { checkFiles, findObsoleteFiles } from "../stages/files/managed-files";
 import { type BinarySource, helperBinary } from "../stages/files/stage-binary";
 import { checkRebootTool } from "../stages/maintenance/reboot";
 import type { HostOperation } from "../stages/operation";
-import { compareSettings } from "../stages/service/dry-run-reinstall";
-import { type ReinstallPlan, validateReinstall } from "../stages/service/plan-reinstall";
+import { compareSettings } from "../stages/service/dry-run-reconfigure";
+import { type ReconfigurePlan, validateReconfigure } from "../stages/service/plan-reconfigure";
 import { planRedirect } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
 import { serviceBinaryPath, previousBinaryPath, stagedBinaryPath, stageUpgradeBinary } from "../stages/upgrade/binary";
@@ -37,7 +37,7 @@ import { checkCompatibility, validateSettings } from "../stages/upgrade/compatib
 import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
 import { type Check, dryRunChecks } from "./checks";
 import { pipeline, StepResult, step } from "./pipeline";
-import { assumedReinstallPlan } from "./reinstall-node";
+import { assumedReconfigurePlan } from "./reconfigure-node";
 import { checkOtherControllers } from "./restart";
 
 export interface UpgradeContext {
@@ -78,14 +78,14 @@ export const UPGRADE_CHECKS: Readonly<Record<"compatibility" | "binary", Check<H
 
 export interface UpdateContext extends NodeUpdate {
     /** How the k0s service must be reconfigured. Set by the check named "the k0s settings". */
-    readonly reinstall: StepResult<ReinstallPlan | undefined>;
+    readonly reconfigure: StepResult<ReconfigurePlan | undefined>;
 }
 
 export function updateContextOf(plan: NodeUpdate): UpdateContext {
     return {
         ...plan,
         // Assume that changed settings need a restart, until they have been compared with the settings on the host.
-        reinstall: plan.changes.settings === undefined ? new StepResult(undefined) : assumedReinstallPlan(),
+        reconfigure: plan.changes.settings === undefined ? new StepResult(undefined) : assumedReconfigurePlan(),
     };
 }
 
@@ -101,24 +101,24 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         name: "the k0s settings",
         requiredAccess: "cluster",
         requiredInputs: ["k0sConfig", "environment", "taints"],
-        steps: (_, { changes: { settings }, reinstall }) =>
-            settings && reinstall.captureFrom(compareSettings, settings),
+        steps: (_, { changes: { settings }, reconfigure }) =>
+            settings && reconfigure.captureFrom(compareSettings, settings),
     },
     {
         name: "files that k0s.yaml refers to",
         requiredAccess: "host",
         requiredInputs: ["files", "k0sConfig", "environment", "taints"],
         dependsOnInfrastructure: true,
-        steps: (operation, { changes, maintenance, sequence, reinstall: { value: reinstallPlan } }) => {
+        steps: (operation, { changes, maintenance, sequence, reconfigure: { value: reconfigurePlan } }) => {
             const pathsToDelete = changes.files ? findObsoleteFiles(operation, changes.previous.files) : [];
             // k0s needs the files if k0s.yaml changes or k0s restarts. `sequence` lists the update's changes in order.
-            const willReadFiles = reinstallPlan?.config !== undefined || causesDisruption(sequence, "restart");
+            const willReadFiles = reconfigurePlan?.config !== undefined || causesDisruption(sequence, "restart");
             const filesToWrite = changes.files ? operation.inputs.files : {};
             return [
-                () => requireFilesUnreferenced(operation, reinstallPlan, pathsToDelete, commandDeadline()),
+                () => requireFilesUnreferenced(operation, reconfigurePlan, pathsToDelete, commandDeadline()),
                 willReadFiles &&
                     !mayCommandsChangeFiles(operation, { maintenance }) &&
-                    (() => requireReferencedFiles(operation, reinstallPlan?.config, commandDeadline(), filesToWrite)),
+                    (() => requireReferencedFiles(operation, reconfigurePlan?.config, commandDeadline(), filesToWrite)),
             ];
         },
     },
@@ -132,13 +132,14 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         name: "the values of the k0s settings",
         requiredAccess: "write",
         steps: (operation, context) => {
-            const { value: reinstallPlan } = context.reinstall;
+            const { value: reconfigurePlan } = context.reconfigure;
             // There is nothing to validate unless k0s.yaml (`config`) or the service definition (`unit`) changes.
-            if (reinstallPlan === undefined || (reinstallPlan.config ?? reinstallPlan.unit) === undefined) return false;
+            if (reconfigurePlan === undefined || (reconfigurePlan.config ?? reconfigurePlan.unit) === undefined)
+                return false;
             return async () =>
-                validateReinstall(
+                validateReconfigure(
                     operation,
-                    reinstallPlan,
+                    reconfigurePlan,
                     commandDeadline(),
                     await findNextBinaryPath(operation, context),
                 );
@@ -148,9 +149,9 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         name: "flags",
         requiredAccess: "host",
         // Skip this if the version changes, because the current binary is not the one that will parse the flags.
-        steps: (operation, { reinstall, upgrade, rollback }) =>
+        steps: (operation, { reconfigure, upgrade, rollback }) =>
             (upgrade ?? rollback) === undefined &&
-            reinstall.value?.unit &&
+            reconfigure.value?.unit &&
             step(checkFlags, { host: operation.target, path: serviceBinaryPath(operation) }),
     },
     {
@@ -215,7 +216,7 @@ function dropInsOfUpdate(operation: HostOperation, context: UpdateContext): Drop
  * estimates whether they need a restart.
  */
 export function withComparedSettings({ inputs }: HostOperation, context: UpdateContext): UpdateContext {
-    const changes = { ...context.changes, settingsRestart: context.reinstall.value?.restart === true };
+    const changes = { ...context.changes, settingsRestart: context.reconfigure.value?.restart === true };
     return { ...context, changes, sequence: planChangeSequence({ ...context, changes }, inputs) };
 }
 

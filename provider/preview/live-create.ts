@@ -15,7 +15,7 @@ import { shortList } from "../basics/text";
 import { NoClusterError } from "../cluster/no-helper";
 import { hasK0sState, planBootstrap, isReachable } from "../decide/plans/bootstrap";
 import { type Findings, NO_FINDINGS } from "../decide/plans/findings";
-import { type ForecastContext, predictCluster } from "../decide/plans/forecast";
+import { type ForecastContext, predictCluster } from "../decide/plans/live-preview";
 import { type FutureNode, refuseCollision } from "../decide/plans/future-joins";
 import { findDownPredecessors } from "../decide/plans/predecessors";
 import { isRefusal } from "../decide/plans/refusal";

@@ -1,6 +1,6 @@
 /** Live preview (`PULUMI_MKE_PREVIEW=live`) of a node's removal, for both deletes and replacements. */
 import { shortList } from "../basics/text";
-import { predictCluster } from "../decide/plans/forecast";
+import { predictCluster } from "../decide/plans/live-preview";
 import { isRefusal } from "../decide/plans/refusal";
 import { recordedControllers } from "../decide/state/recorded-nodes";
 import type { ClusterFacts } from "../model/cluster";

@@ -4,7 +4,7 @@ import { HostKeyError, InputError, MkeError, reasonOf, RefusedError } from "../b
 import type { Log } from "../basics/log";
 import { shortList } from "../basics/text";
 import type { Findings } from "../decide/plans/findings";
-import { type ForecastContext, isDrainFatal, severityOf } from "../decide/plans/forecast";
+import { type ForecastContext, isDrainFatal, severityOf } from "../decide/plans/live-preview";
 import { type Refusal, toRefusedError } from "../decide/plans/refusal";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
 import { PROBE_STAGE } from "../operations/reconcile/target";

@@ -3,7 +3,7 @@
  * cluster.
  */
 import { shortList } from "../basics/text";
-import { predictCluster } from "../decide/plans/forecast";
+import { predictCluster } from "../decide/plans/live-preview";
 import { describeMaintenance } from "../decide/plans/plan-maintenance";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { causesDisruption } from "../decide/plans/change-sequence";

@@ -67,10 +67,10 @@ export const undoRemovalRecord = stage(
 );
 
 /**
- * Records a reinstall, which changes the k0s settings of an existing node. The settings may contain secrets, so they
- * are written only to the marker, not to the Lease.
+ * Records a reconfiguration, which changes the k0s settings of an existing node. The settings may contain secrets, so
+ * they are written only to the marker, not to the Lease.
  */
-export const recordReinstall = stage(
+export const recordReconfigure = stage(
     STAGE,
     COMMAND_SECONDS,
     (operation: HostOperation, { settings, ...record }: OperationRecord, deadline: Deadline) =>

@@ -12,7 +12,7 @@ import {
     getCreatedItems,
     recordJoin,
     buildOperationRecord,
-    recordReinstall,
+    recordReconfigure,
 } from "../../provider/stages/record-operation";
 import { blankHost, cluster, CLUSTER_ID, memberId, NOW, TOKEN } from "../decide/build";
 import { only } from "../world/support/fake-calls";
@@ -41,7 +41,7 @@ describe("the record of an operation", () => {
         });
     });
 
-    it("stores a reinstall's settings only on the host, not in the Lease", async () => {
+    it("stores a reconfiguration's settings only on the host, not in the Lease", async () => {
         const records: unknown[] = [];
         const { operation } = scene({
             lock: { record: async (record) => void records.push(record) },
@@ -49,7 +49,7 @@ describe("the record of an operation", () => {
         });
         const record = buildOperationRecord(operation, "reinstall");
         const settings = [{ installFlags: ["--env=PASSWORD=secret"], taints: [] }];
-        await recordReinstall(operation, { ...record, restart: true, settings });
+        await recordReconfigure(operation, { ...record, restart: true, settings });
         const inLock = { ...record, restart: true };
         assert.deepEqual(records, [inLock, { ...inLock, settings }]);
     });

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { parseDrift } from "../../provider/model/drift";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { textLog, type Log } from "../../provider/basics/log";
 import { silentLog } from "../../provider/basics/log";
 import { changedInputs, diff, computeDiff, isStateOnlyChange } from "../../provider/state/diff";
 import { NODE_FIELDS } from "../../provider/inputs/schema";
+import { parseDrift } from "../../provider/model/drift";
 import { type RawObject, isObject, UNKNOWN } from "../../provider/model/raw-object";
 import type { ObservedOutputs } from "../../provider/state/outputs";
 import { checked, stored } from "../world/support/node-bags";

@@ -14,7 +14,7 @@ import {
     memberIdToHex,
     type NodeObject,
 } from "../../model/cluster";
-import type { OperationRecord } from "../../model/host";
+import { type OperationRecord, RECONFIGURE } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
 import { addressesOf, normalizeAddress } from "../../model/addresses";
 import { describeMember } from "../state/cluster-health";
@@ -190,8 +190,8 @@ export function runbookTopicForCell({
  * writes a record to the host's marker file (`/etc/pulumi-mke/node.json`) and to the cluster lock's Lease. A record
  * that is still there shows that the operation did not finish.
  *
- * Reinstalls and upgrades are skipped, because they do not change membership. Otherwise, an upgrade's record in the
- * marker file would hide a removal's record in the Lease.
+ * Reconfigurations and upgrades are skipped, because they do not change membership. Otherwise, an upgrade's record in
+ * the marker file would hide a removal's record in the Lease.
  */
 export function interruptedMembershipChange(query: OperationRecordQuery): OperationRecord | undefined {
     return findOperationRecords(query).find(isMembershipChange);
@@ -221,7 +221,7 @@ function findOperationRecords({ host, record, inputs, peerAddress, state }: Oper
 }
 
 function isMembershipChange({ kind }: OperationRecord): boolean {
-    return kind !== "reinstall" && kind !== "upgrade";
+    return kind !== RECONFIGURE && kind !== "upgrade";
 }
 
 export function wasMemberBeforeOperation(record: OperationRecord, member: Member): boolean {

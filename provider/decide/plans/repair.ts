@@ -18,7 +18,7 @@
 import { findMemberByAddress, normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import { tryParseMemberId } from "../../model/cluster";
 import { driftOf, type FixedDriftKind } from "../../model/drift";
-import type { HostFacts, OperationRecord } from "../../model/host";
+import { type HostFacts, type OperationRecord, RECONFIGURE } from "../../model/host";
 import { nodeKindOf, type NodeKind } from "../../model/inputs";
 import { findDriftedFiles } from "../host/file-drift";
 import { findDriftedFlags, hasEnvironmentDrift } from "../host/flag-drift";
@@ -133,8 +133,7 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
 /** Names the interrupted updates. If there are none, reports a change that has not passed its health checks yet. */
 function unfinishedUpdateDrift(situation: RepairSituation, operation: OperationRecord | undefined): string[] {
     const kinds: FixedDriftKind[] = [];
-    // "reinstall" means a change of settings.
-    if (operation?.kind === "reinstall") kinds.push("settings-interrupted");
+    if (operation?.kind === RECONFIGURE) kinds.push("settings-interrupted");
     if (operation?.kind === "upgrade") kinds.push("upgrade-interrupted");
     if (unfinishedUpdatesOnNode(situation).includes("maintenance")) kinds.push("maintenance-interrupted");
     if (kinds.length === 0 && hasUnverifiedChange(situation)) kinds.push("change-unverified");

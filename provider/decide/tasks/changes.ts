@@ -5,12 +5,18 @@
  * pulumi-mke records what it has written and any unfinished operation.
  *
  * "Settings" are the inputs that configure the k0s service (`K0S_SETTINGS`). The marker records a change of settings as
- * an operation of kind "reinstall".
+ * an operation of kind `RECONFIGURE`.
  */
 import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { environmentHash } from "../../model/environment";
-import type { HostFacts, StoredNodeSettings, NodeSettings, OperationRecord } from "../../model/host";
+import {
+    type HostFacts,
+    type StoredNodeSettings,
+    type NodeSettings,
+    type OperationRecord,
+    RECONFIGURE,
+} from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import type { TurnKind } from "../../model/rollout-turn";
 import { isContainerdDropIn } from "../../model/upgrade";
@@ -75,13 +81,13 @@ export function computeChanges(inputs: NodeInputs, host: HostFacts, inputChanges
     };
 }
 
-/** A plain restart is recorded as a "reinstall" that changes no settings. */
+/** A plain restart is recorded as a reconfiguration that changes no settings. */
 function isRestartOnlyOperation(record: OperationRecord | undefined): boolean {
-    return record?.kind === "reinstall" && record.settings?.length === 0;
+    return record?.kind === RECONFIGURE && record.settings?.length === 0;
 }
 
 function isSettingsChange(record: OperationRecord | undefined): boolean {
-    return record?.kind === "reinstall" && !isRestartOnlyOperation(record);
+    return record?.kind === RECONFIGURE && !isRestartOnlyOperation(record);
 }
 
 /** True if the changed settings require a restart of k0s. Changed taints, for example, do not. */

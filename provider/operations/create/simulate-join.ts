@@ -12,7 +12,7 @@ import { withHiddenFiles } from "../../adapters/host/hide-files";
 import { CONFIG_PATH, TOKEN_PATH } from "../../adapters/k0s/paths";
 import { nodeNameOf } from "../../decide/host/names";
 import type { Findings } from "../../decide/plans/findings";
-import { withoutFutureMembers } from "../../decide/plans/forecast";
+import { withoutFutureMembers } from "../../decide/plans/live-preview";
 import { addressOfNode } from "../../decide/plans/future-joins";
 import { withoutNodes } from "../../decide/plans/predecessors";
 import { clusterAfterRemovePlan, type RebuildRemoval } from "../../decide/plans/rebuild";

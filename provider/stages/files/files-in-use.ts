@@ -19,7 +19,7 @@ import { lastFlagValue } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { type HostOperation, runsWorkloads } from "../operation";
-import { readPlannedArguments, type PlannedContent, type ReinstallPlan } from "../service/plan-reinstall";
+import { readPlannedArguments, type PlannedContent, type ReconfigurePlan } from "../service/plan-reconfigure";
 import { findFileReferences } from "./referenced-files";
 
 type Files = NodeInputs["files"];
@@ -58,7 +58,7 @@ export async function requireReferencedFiles(
 /** Refuses if the settings that result from `plan` name a file that the update deletes. */
 export async function requireFilesUnreferenced(
     operation: HostOperation,
-    plan: ReinstallPlan | undefined,
+    plan: ReconfigurePlan | undefined,
     pathsToDelete: readonly string[],
     deadline: Deadline,
 ): Promise<void> {

@@ -84,7 +84,7 @@ function createJoinToken(
 
 /**
  * Runs `k0s install` with the node's flags, the flags that all controllers share, and the flags that etcd needs on this
- * architecture. Also sets the cloud provider's flags, because adding them later would require a reinstall.
+ * architecture. Also sets the cloud provider's flags, because adding them later would require a reconfiguration.
  */
 export const installService = stage(
     "installing k0s",

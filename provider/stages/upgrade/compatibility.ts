@@ -19,7 +19,7 @@ import { movesToContainerd2, findUpgradePathProblem } from "../../model/upgrade"
 import { measureHostClock } from "../checks/preflight";
 import { findDesiredDropInProblems, findHostDropInProblems } from "../files/drop-ins";
 import type { HostContext } from "../operation";
-import { SERVICE_EXISTS_ERROR } from "../service/plan-reinstall";
+import { SERVICE_EXISTS_ERROR } from "../service/plan-reconfigure";
 import { nothingToDo, stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { stagedBinaryPath } from "./binary";

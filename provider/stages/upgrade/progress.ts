@@ -15,7 +15,7 @@ import { CLUSTER_UPGRADE_ANNOTATION, type UpgradeRecord, parseUpgradeRecord } fr
 import { buildBaselineAnnotation } from "../health/baseline";
 import { type HostOperation, nodeInCluster, type Operation, runsWorkloads } from "../operation";
 import { writeHostMarker, buildOperationRecord } from "../record-operation";
-import { findNodeMember } from "../service/reinstall-service";
+import { findNodeMember } from "../service/reconfigure-service";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { removeUpgradeFiles, previousBinaryPath, restoreRunningBinary } from "./binary";

@@ -6,19 +6,19 @@ import { requireReferencedFiles } from "../files/files-in-use";
 import type { HostOperation } from "../operation";
 import { action, stageValue, nothingToDo, stage } from "../stage";
 import { CHECK_SECONDS, commandDeadline } from "../timing";
-import { planReinstall, validateReinstall } from "./plan-reinstall";
+import { planReconfigure, validateReconfigure } from "./plan-reconfigure";
 
 const STAGE = "comparing k0s settings";
 
 /**
- * Plans a "reinstall": the in-place change from the previous k0s settings to the desired ones. Returns undefined if
+ * Plans a reconfiguration: the in-place change from the previous k0s settings to the desired ones. Returns undefined if
  * none is needed.
  */
 export const compareSettings = stage(
     STAGE,
     CHECK_SECONDS,
     async (operation: HostOperation, previousSettings: StoredNodeSettings, deadline: Deadline) => {
-        const plan = await planReinstall(operation, previousSettings, deadline);
+        const plan = await planReconfigure(operation, previousSettings, deadline);
         if (plan === undefined) return stageValue(plan, nothingToDo("nothing to change"));
         if (plan.restart) requireSameNodeName(operation);
         return stageValue(plan, plan.restart ? "k0s will be restarted" : "no restart is needed");
@@ -26,10 +26,10 @@ export const compareSettings = stage(
 );
 
 /** Runs `compareSettings`, then validates the plan against the host's current files and k0s binary. */
-export const dryRunReinstall = action(async (operation: HostOperation, previousSettings: StoredNodeSettings) => {
+export const dryRunReconfigure = action(async (operation: HostOperation, previousSettings: StoredNodeSettings) => {
     const plan = await compareSettings(operation, previousSettings);
     if (plan?.config !== undefined) await requireReferencedFiles(operation, plan.config, commandDeadline());
-    if (plan !== undefined) await validateReinstall(operation, plan, commandDeadline());
+    if (plan !== undefined) await validateReconfigure(operation, plan, commandDeadline());
     return plan;
 }, compareSettings.titles);
 

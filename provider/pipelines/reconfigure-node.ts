@@ -1,6 +1,6 @@
 /**
- * A "reinstall" changes the k0s settings (flags, taints, k0s.yaml and environment) of a node that stays in the cluster.
- * New settings can keep k0s from starting, so a failed restart is rolled back to the old settings.
+ * A reconfiguration changes the k0s settings (flags, taints, k0s.yaml and environment) of a node that stays in the
+ * cluster. New settings can keep k0s from starting, so a failed restart is rolled back to the old settings.
  *
  * After the restart, the node is checked in this order:
  * - `waitForK0sAfterRestart`: k0s responds. A controller's etcd member is healthy, or a worker's kubelet runs.
@@ -16,17 +16,17 @@
 import { CommandError, messageOf, reasonOf, TimeoutError, withAdvice } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
 import { HEALTH_CHECK } from "../model/health";
-import type { StoredNodeSettings, OperationRecord } from "../model/host";
+import { type StoredNodeSettings, type OperationRecord, RECONFIGURE } from "../model/host";
 import { findNodeByName } from "../model/node-lookup";
 import { TURN_ANNOTATIONS } from "../model/rollout-turn";
 import { annotateNodeOrMember } from "../stages/record-update";
-import type { ReinstallPlan } from "../stages/service/plan-reinstall";
+import type { ReconfigurePlan } from "../stages/service/plan-reconfigure";
 import { extendLockLease } from "../stages/hold-lock";
 import {
     writeHostMarker,
     captureAppliedSettings,
     buildOperationRecord,
-    recordReinstall,
+    recordReconfigure,
 } from "../stages/record-operation";
 import {
     isRollbackQuorumSafe,
@@ -35,9 +35,9 @@ import {
     restartWithNewSettings,
     rewriteService,
     rewriteConfig,
-} from "../stages/service/reinstall-service";
+} from "../stages/service/reconfigure-service";
 import { writeEnvironment } from "../stages/service/environment";
-import { dryRunReinstall } from "../stages/service/dry-run-reinstall";
+import { dryRunReconfigure } from "../stages/service/dry-run-reconfigure";
 import { restartService } from "../stages/service/install-service";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
@@ -52,16 +52,16 @@ import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
  * caller must clear the operation's record from the marker afterwards. If `stopped` is true, the service is enabled and
  * started instead of restarted.
  */
-export const reinstallNode = pipeline(
-    (operation: HostOperation, plan: ReinstallPlan, { stopped }: { readonly stopped: boolean }) => {
+export const reconfigureNode = pipeline(
+    (operation: HostOperation, plan: ReconfigurePlan, { stopped }: { readonly stopped: boolean }) => {
         const restart = plan.restart || stopped;
         const record: OperationRecord = {
-            ...buildOperationRecord(operation, "reinstall"),
+            ...buildOperationRecord(operation, RECONFIGURE),
             restart,
             settings: plan.settings,
         };
         return [
-            step(recordReinstall, record),
+            step(recordReconfigure, record),
             step(writeSettings, plan),
             restart && [step(restartOrRollBack, plan, { stopped }), step(verifyNodeOrRollBack, plan)],
             () => captureAppliedSettings(operation, commandDeadline()),
@@ -72,7 +72,7 @@ export const reinstallNode = pipeline(
     },
 );
 
-export const RESTART_ONLY_PLAN: ReinstallPlan = {
+export const RESTART_ONLY_PLAN: ReconfigurePlan = {
     unit: undefined,
     config: undefined,
     environment: false,
@@ -88,8 +88,8 @@ export const RESTART_ONLY_PLAN: ReinstallPlan = {
  * that one step fills in (`captureFrom`) and later steps read. The `inspect` command lists steps without running them,
  * so it assumes a plain restart instead.
  */
-export function assumedReinstallPlan(): StepResult<ReinstallPlan | undefined> {
-    return new StepResult<ReinstallPlan | undefined>(RESTART_ONLY_PLAN);
+export function assumedReconfigurePlan(): StepResult<ReconfigurePlan | undefined> {
+    return new StepResult<ReconfigurePlan | undefined>(RESTART_ONLY_PLAN);
 }
 
 /**
@@ -97,12 +97,12 @@ export function assumedReinstallPlan(): StepResult<ReinstallPlan | undefined> {
  * the settings that the Pulumi program specifies now, and restarts k0s.
  */
 export const updateJoinSettings = pipeline((_: HostOperation, previousSettings: StoredNodeSettings) => {
-    const plan = assumedReinstallPlan();
-    return [plan.captureFrom(dryRunReinstall, previousSettings), step(applyJoinSettings, plan)];
+    const plan = assumedReconfigurePlan();
+    return [plan.captureFrom(dryRunReconfigure, previousSettings), step(applyJoinSettings, plan)];
 });
 
 const applyJoinSettings = pipeline(
-    (operation: HostOperation, plan: ReinstallPlan | undefined) =>
+    (operation: HostOperation, plan: ReconfigurePlan | undefined) =>
         plan && [
             step(writeSettings, plan),
             // Both branches restart k0s (the argument `isStopped` is false). Only an etcd voter also gets the safety
@@ -120,14 +120,14 @@ function isVoter(operation: HostOperation): boolean {
     return operation.kind === "controller" && member !== undefined && member.name !== "" && !member.learner;
 }
 
-const writeSettings = pipeline(({ log }: HostOperation, plan: ReinstallPlan) => [
+const writeSettings = pipeline(({ log }: HostOperation, plan: ReconfigurePlan) => [
     () => plan.notes.forEach((note) => log.line(note, "quiet")),
     plan.config && step(rewriteConfig, plan.config),
     plan.environment && writeEnvironment,
     step(rewriteService, plan),
 ]);
 
-const restartOrRollBack = pipeline(({ kind }: HostOperation, plan: ReinstallPlan, service: { stopped: boolean }) => {
+const restartOrRollBack = pipeline(({ kind }: HostOperation, plan: ReconfigurePlan, service: { stopped: boolean }) => {
     // `restartWithNewSettings` first checks that a restart is safe. A failure of that check causes no rollback.
     const restartState = { hasBegun: false };
     const rollBackOnFailure = (operation: HostOperation, run: () => Promise<void>): Promise<void> =>
@@ -151,7 +151,7 @@ const restartOrRollBack = pipeline(({ kind }: HostOperation, plan: ReinstallPlan
  * Restores the old settings if the node does not recover. If the Node was already NotReady before the restart, the new
  * settings are not to blame. The wait for that Node therefore runs outside the rollback handler.
  */
-const verifyNodeOrRollBack = pipeline((operation: HostOperation, plan: ReinstallPlan) => {
+const verifyNodeOrRollBack = pipeline((operation: HostOperation, plan: ReconfigurePlan) => {
     const rollBackOnFailure = (_: HostOperation, run: () => Promise<void>): Promise<void> =>
         run().catch(async (error: unknown) => {
             throw await rollBack(operation, plan, error, ROLLBACK_AFTER_START);
@@ -200,7 +200,7 @@ const ROLLBACK_AFTER_START: RollbackSteps = {
  */
 async function rollBack(
     operation: HostOperation,
-    plan: ReinstallPlan,
+    plan: ReconfigurePlan,
     cause: unknown,
     steps: RollbackSteps,
 ): Promise<unknown> {
@@ -216,7 +216,7 @@ async function rollBack(
 }
 
 /** Restarts k0s with the old settings if that is safe. Returns a description of the outcome, for the error message. */
-async function restoreSettings(operation: HostOperation, plan: ReinstallPlan, steps: RollbackSteps): Promise<string> {
+async function restoreSettings(operation: HostOperation, plan: ReconfigurePlan, steps: RollbackSteps): Promise<string> {
     const { log } = operation;
     if (!(await isRollbackQuorumSafe(operation, commandDeadline()))) {
         log.line("k0s is responding and other etcd members are unhealthy, so it is not restarted again", "quiet");
@@ -232,7 +232,7 @@ async function restoreSettings(operation: HostOperation, plan: ReinstallPlan, st
     // k0s runs with the old settings again. Record that, so that k0s is not restarted when the user reverts the Pulumi
     // program. If this write fails, the only cost is an unnecessary restart.
     const { record } = operation.progress.lastMarkerWrite ?? {};
-    if (record?.kind === "reinstall")
+    if (record?.kind === RECONFIGURE)
         await writeHostMarker(operation, { ...record, restart: false }, commandDeadline()).catch(() => undefined);
     // Clear the annotation that makes other nodes wait for this restart. Suppose that c1 accepted the new settings and
     // c2 was rolled back. When the user reverts the program, Pulumi updates c1 first, and c2's annotation would block

@@ -5,15 +5,15 @@ import type { Kube } from "../../provider/adapters/kube";
 import { Deadline } from "../../provider/basics/deadline";
 import { CommandError, TimeoutError } from "../../provider/basics/errors";
 import type { HostOperation } from "../../provider/stages/operation";
-import { reinstallNode } from "../../provider/pipelines/reinstall-node";
-import type { ReinstallPlan } from "../../provider/stages/service/plan-reinstall";
+import { reconfigureNode } from "../../provider/pipelines/reconfigure-node";
+import type { ReconfigurePlan } from "../../provider/stages/service/plan-reconfigure";
 import { cluster, controllerHost, node, stopped, workerHost } from "../decide/build";
 import { only } from "../world/support/fake-calls";
 import { ownServers, type Scene, scene, stagesOf } from "../world/support/fake-operation";
 import { freePort } from "../world/support/program";
 
 const UNIT = "/etc/systemd/system/k0scontroller.service";
-const plan: ReinstallPlan = {
+const plan: ReconfigurePlan = {
     unit: { path: UNIT, content: "new" },
     config: undefined,
     environment: false,
@@ -44,7 +44,7 @@ describe("a restart of a controller with other settings", () => {
             },
         });
         world.files.set(UNIT, "old");
-        await assert.rejects(reinstallNode(world.operation, plan, { stopped: false }), CommandError);
+        await assert.rejects(reconfigureNode(world.operation, plan, { stopped: false }), CommandError);
         assert.deepEqual(stagesOf(world).slice(-4), [
             "restarting k0s",
             "waiting for k0s",
@@ -86,7 +86,7 @@ describe("a restart of a controller with other settings", () => {
                 },
             });
             world.files.set(UNIT, "old");
-            await assert.rejects(reinstallNode(quick(world), plan, { stopped: false }), told);
+            await assert.rejects(reconfigureNode(quick(world), plan, { stopped: false }), told);
             assert.equal(only(world.calls, "c3 service restart").length, restarts, `${members.join()}, ${sick}`);
         }
     });
@@ -116,7 +116,7 @@ describe("a restart of a worker with other settings", () => {
         return world;
     };
     const failure = (world: Scene): Promise<string> =>
-        reinstallNode(quick(world), workerPlan, { stopped: false }).then(
+        reconfigureNode(quick(world), workerPlan, { stopped: false }).then(
             () => "",
             (error: unknown) => String(error),
         );
@@ -185,14 +185,14 @@ describe("a settings change that breaks the kubelet of a Ready Node", () => {
         it(`rolls ${name} back if the kubelet listens but does not renew its Lease`, async () => {
             const world = broken("silent");
             const message = /not renewing the Lease[^]*restored, and k0s runs with them/;
-            await assert.rejects(reinstallNode(quick(world), plan, { stopped: false }), message);
+            await assert.rejects(reconfigureNode(quick(world), plan, { stopped: false }), message);
             assert.equal(world.files.get(UNIT), "old");
         });
 
         it(`rolls ${name} back if its Node stays NotReady, unless it was NotReady before`, async () => {
             for (const ready of [true, false]) {
                 const world = broken("NotReady", ready);
-                await assert.rejects(reinstallNode(quick(world), plan, { stopped: false }), /is NotReady/);
+                await assert.rejects(reconfigureNode(quick(world), plan, { stopped: false }), /is NotReady/);
                 assert.equal(world.files.get(UNIT), ready ? "old" : "new");
             }
         });

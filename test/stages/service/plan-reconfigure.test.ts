@@ -7,7 +7,11 @@ import { settingsOf } from "../../../provider/decide/tasks/changes";
 import { environmentHash } from "../../../provider/model/environment";
 import type { HostFacts, NodeSettings } from "../../../provider/model/host";
 import { writeEnvironment } from "../../../provider/stages/service/environment";
-import { planReinstall, type ReinstallPlan, validateReinstall } from "../../../provider/stages/service/plan-reinstall";
+import {
+    planReconfigure,
+    type ReconfigurePlan,
+    validateReconfigure,
+} from "../../../provider/stages/service/plan-reconfigure";
 import { requireReferencedFiles } from "../../../provider/stages/files/files-in-use";
 import { cluster, controllerHost, marker, record, unit, workerHost } from "../../decide/build";
 import { only } from "../../world/support/fake-calls";
@@ -26,8 +30,8 @@ function worker(args: string, options: SceneOptions = {}, host: Partial<HostFact
     return made;
 }
 
-const plan = ({ operation }: Scene, before = NOTHING): Promise<ReinstallPlan | undefined> =>
-    planReinstall(operation, before, Deadline.afterSeconds(60));
+const plan = ({ operation }: Scene, before = NOTHING): Promise<ReconfigurePlan | undefined> =>
+    planReconfigure(operation, before, Deadline.afterSeconds(60));
 
 describe("planning a change of settings", () => {
     it("plans nothing if the host is up to date", async () => {
@@ -108,7 +112,7 @@ describe("planning a change of settings", () => {
         const hostFacts = { ...made.operation.hostFacts, marker: marker("w1", "worker", { operation }) };
         const variables = { HTTP_PROXY: "http://old" };
         const before = { ...NOTHING, environment: environmentHash(variables) ?? "", variables };
-        const found = await planReinstall({ ...made.operation, hostFacts }, before, Deadline.afterSeconds(60));
+        const found = await planReconfigure({ ...made.operation, hostFacts }, before, Deadline.afterSeconds(60));
         assert.deepEqual([found?.environment, found?.restart], [false, true]);
         assert.deepEqual(found?.rollbackFiles, [{ path: FILES[0], content: 'HTTP_PROXY="http://old"\n' }]);
     });
@@ -124,7 +128,7 @@ describe("planning a change of settings", () => {
             args: string,
             flags: readonly string[],
             before = NOTHING,
-        ): Promise<ReinstallPlan | undefined> => {
+        ): Promise<ReconfigurePlan | undefined> => {
             const options = { inputs: { installFlags: ["--debug"] }, cluster: cluster({ mke: true }) };
             const made = worker(args, options);
             const config = mkeConfig({ hosts: [entry(flags)] });
@@ -224,7 +228,7 @@ describe("validating changed settings with k0s", () => {
         const found = await plan(made, wanted === undefined ? { ...NOTHING, k0sConfig } : NOTHING);
         assert.ok(found?.config !== undefined);
         await requireReferencedFiles(made.operation, found.config, Deadline.afterSeconds(60));
-        await validateReinstall(made.operation, found, Deadline.afterSeconds(60));
+        await validateReconfigure(made.operation, found, Deadline.afterSeconds(60));
     };
 
     it("passes if k0s reports only that the service exists, and leaves no temporary file", async () => {

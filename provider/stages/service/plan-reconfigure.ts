@@ -1,6 +1,7 @@
 /**
- * Plans a "reinstall", which changes the k0s settings (flags, taints, k0s.yaml and environment) of an existing node. A
- * reinstall edits the service's unit file, k0s.yaml and the environment file. The node stays in the cluster.
+ * Plans a reconfiguration, which changes the k0s settings (flags, taints, k0s.yaml and environment) of an existing
+ * node. A reconfiguration edits the service's unit file, k0s.yaml and the environment file. The node stays in the
+ * cluster.
  *
  * The unit file and k0s.yaml also contain values that the Pulumi program did not set. So, like `kubectl apply`, the
  * plan applies only the difference between the previous and the desired settings.
@@ -21,7 +22,7 @@ import type { Topic } from "../../basics/topics";
 import { unchangeableFlags, mergeUnitArgs } from "../../decide/host/unit-flags";
 import type { Deadline } from "../../basics/deadline";
 import { CommandError, type ErrorDetails, RefusedError, nothingChangedNote } from "../../basics/errors";
-import type { StoredNodeSettings, NodeSettings } from "../../model/host";
+import { type StoredNodeSettings, type NodeSettings, RECONFIGURE } from "../../model/host";
 import { lastFlagValue, normalizeFlags, areFlagsEquivalent } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
 import { mkeHostInputsOf } from "../mke/host-inputs";
@@ -44,7 +45,7 @@ export interface PlannedContent extends FileContent {
 }
 
 /** The files to write for changed k0s settings, and whether k0s must restart. */
-export interface ReinstallPlan {
+export interface ReconfigurePlan {
     /** The new unit file, or undefined if it needs no change. */
     readonly unit: PlannedContent | undefined;
     /** The new k0s.yaml, or undefined if it needs no change. */
@@ -69,14 +70,14 @@ export interface ReinstallPlan {
  * Plans the minimal change from the previous k0s settings to the desired ones, or returns undefined if none is needed.
  * After an interrupted update, k0s may still need a restart although its files are current. Changes nothing.
  */
-export async function planReinstall(
+export async function planReconfigure(
     operation: HostOperation,
     previousSettings: StoredNodeSettings,
     deadline: Deadline,
-): Promise<ReinstallPlan | undefined> {
+): Promise<ReconfigurePlan | undefined> {
     // The marker, pulumi-mke's state file on the host, records any unfinished operation.
     const record = ownershipMarkerOf(operation.hostFacts)?.operation;
-    const interruptedUpdate = record?.kind === "reinstall" ? record : undefined;
+    const interruptedUpdate = record?.kind === RECONFIGURE ? record : undefined;
     const desiredSettings = settingsOf(operation.inputs);
     // `variables` holds the values of the environment variables. `lastGood` has only their hash.
     const { variables = {}, ...lastGood } = previousSettings;
@@ -295,9 +296,9 @@ function findConfigPath(args: readonly string[]): string {
  * fails only because the service already exists. `binary`: the k0s binary that will run with these settings; by
  * default, the service's current binary.
  */
-export async function validateReinstall(
+export async function validateReconfigure(
     operation: HostOperation,
-    plan: ReinstallPlan,
+    plan: ReconfigurePlan,
     deadline: Deadline,
     binary?: string,
 ): Promise<void> {
@@ -330,7 +331,7 @@ export async function validateReinstall(
 
 export async function readPlannedArguments(
     operation: HostOperation,
-    { unit }: ReinstallPlan,
+    { unit }: ReconfigurePlan,
     deadline: Deadline,
 ): Promise<readonly string[]> {
     const init = requireInitSystem(operation);

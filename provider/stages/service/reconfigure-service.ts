@@ -1,6 +1,7 @@
 /**
- * The steps that apply new settings to an existing node. A "reinstall" rewrites k0s.yaml or the k0s service file and
- * restarts k0s. The node keeps its data and stays in the cluster. If k0s fails to start, the old files are restored.
+ * The steps that apply new settings to an existing node. A reconfiguration rewrites k0s.yaml or the k0s service file
+ * and restarts k0s. The node keeps its data and stays in the cluster. If k0s fails to start, the old files are
+ * restored.
  */
 import { findMemberByAddress } from "../../model/addresses";
 import { describeCustomEtcdDir } from "../../decide/host/directories";
@@ -15,7 +16,7 @@ import type { HostOperation } from "../operation";
 import { requireUnchangedMembership } from "../checks/recheck-membership";
 import { restartK0s, enableAndStartK0s } from "./install-service";
 import { writeOrDeleteFile } from "./file-content";
-import type { PlannedContent, ReinstallPlan } from "./plan-reinstall";
+import type { PlannedContent, ReconfigurePlan } from "./plan-reconfigure";
 import { loggedStage, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -45,7 +46,7 @@ export const rewriteConfig = stage(
 export const rewriteService = loggedStage(
     "reinstalling k0s",
     COMMAND_SECONDS,
-    async (operation: HostOperation, { unit }: ReinstallPlan, deadline: Deadline) => {
+    async (operation: HostOperation, { unit }: ReconfigurePlan, deadline: Deadline) => {
         const { target, kind, heldLock } = operation;
         await heldLock.assertHeld();
         if (unit !== undefined) await writeOrDeleteFile(operation, unit, deadline);
@@ -60,7 +61,7 @@ export const rewriteService = loggedStage(
 export const restorePreviousFiles = loggedStage(
     "restoring the old settings",
     ({ timeouts }) => timeouts.stop,
-    async (operation: HostOperation, { rollbackFiles }: ReinstallPlan, deadline: Deadline) => {
+    async (operation: HostOperation, { rollbackFiles }: ReconfigurePlan, deadline: Deadline) => {
         const { target, kind, heldLock } = operation;
         // The lock is a Kubernetes Lease. A controller cannot check it, because the failed restart may have taken the
         // API down. Instead, the Lease was extended before the restart to cover this step.

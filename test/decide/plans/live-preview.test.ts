@@ -5,7 +5,7 @@ import {
     predictCluster,
     isDrainFatal,
     severityOf,
-} from "../../../provider/decide/plans/forecast";
+} from "../../../provider/decide/plans/live-preview";
 import type { Refusal } from "../../../provider/decide/plans/refusal";
 import { clusterProblems } from "../../../provider/decide/state/cluster-health";
 import { memberIdToHex } from "../../../provider/model/cluster";
