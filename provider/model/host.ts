@@ -74,8 +74,6 @@ export interface HostFacts {
     readonly ca: CaFacts;
     readonly certificates?: ControllerCertificates;
     readonly data: DataFacts;
-    /** Mount points at or below the data directory and the kubelet root, outermost first. */
-    readonly mounts: readonly string[];
     /** The state of k0s's join token file. `blank`: the file exists, but holds no real token. */
     readonly tokenFile: "absent" | "blank" | "token";
     /** The server in `kubelet.conf`, if any, such as `https://10.0.0.1:6443`. */

@@ -133,7 +133,6 @@ export function blankHost(name: string, change: Partial<HostFacts> = {}): HostFa
             foreignEntries: [],
             foreignKubeletEntries: [],
         },
-        mounts: [],
         tokenFile: "absent",
         apiServer: undefined,
         marker: undefined,

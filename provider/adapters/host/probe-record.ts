@@ -50,7 +50,6 @@ const KEY_CARDINALITY: Readonly<Record<string, Cardinality>> = {
     "api-server": "maybe",
     "data-entries-b64": "maybe",
     "kubelet-entries-b64": "maybe",
-    mount: "many",
     "token-file": "once",
     "marker-b64": "maybe",
     environment: "maybe",

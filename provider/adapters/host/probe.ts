@@ -93,7 +93,6 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
         isDaemonLockHeld: record.oneOf("run-lock", ["held", "free"]) === "held",
         ca: parseCaFacts(record),
         data: parseDataFacts(record, dataDir, kubeletRootDir),
-        mounts: parseMountPoints(record),
         tokenFile: record.oneOf("token-file", ["absent", "blank", "token"]),
         apiServer: record.optional("api-server") || undefined,
         marker: readMarker(record),
@@ -301,14 +300,6 @@ function tryParseEtcdDirectories(config: Buffer | undefined): readonly string[] 
 
 function parseDirectoryEntries(record: ProbeRecord, key: string): string[] {
     return (record.base64(key)?.toString() ?? "").split("\n").filter((name) => name !== "");
-}
-
-/** Lists the mount points, outermost first. The kernel escapes space, tab, newline and backslash in octal. */
-function parseMountPoints(record: ProbeRecord): string[] {
-    const paths = record
-        .all("mount")
-        .map((path) => path.replace(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(parseInt(octal, 8))));
-    return [...new Set(paths)].sort((a, b) => a.split("/").length - b.split("/").length || (a < b ? -1 : 1));
 }
 
 function readMarker(record: ProbeRecord): HostMarker | undefined {

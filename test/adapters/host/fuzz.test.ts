@@ -188,7 +188,7 @@ describe(`corrupted host output (${FUZZ})`, () => {
     });
 
     it("is parsed quickly, even if it is large", () => {
-        const lines = "mount\t/var/lib/k0s/a\n".repeat(300_000);
+        const lines = "selinux-tool-missing\tsemanage\n".repeat(300_000);
         assert.ok(readOrFail(PROBE.replace("end\t", `${lines}end\t`)) !== undefined);
     });
 

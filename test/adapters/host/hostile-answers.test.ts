@@ -39,7 +39,6 @@ const WHOLE = answer({
     "api-server": "https://10.0.0.1:6443",
     "data-entries-b64": base64("pki\nsomebody's"),
     "kubelet-entries-b64": base64("pods\nsomebody's"),
-    mount: "/var/lib/k0s/a\\040b",
     "marker-b64": base64(JSON.stringify({ ...marker("w1", "worker"), files: { "/etc/x": "sum" } }, undefined, 2)),
     file: "sum 600 root 0 root 0 /etc/x",
     "k0sctl-lock": "5 laptop-123",

@@ -123,11 +123,6 @@ describe("the host probe's parser", () => {
         assert.deepEqual(foreign("another"), ["a.cfg", "d", "a.cfg.old"]);
     });
 
-    it("decodes mount points, and sorts them outermost first", () => {
-        const mount = ["/var/lib/k0s/a\\040b/c", "/var/lib/k0s", "/var/lib/k0s/a\\040b", "/var/lib/k0s"];
-        assert.deepEqual(parse({ mount }).mounts, ["/var/lib/k0s", "/var/lib/k0s/a b", "/var/lib/k0s/a b/c"]);
-    });
-
     it("identifies a CA by its public key, and reports an unreadable one", () => {
         const directory = mkdtempSync(join(tmpdir(), "mke-ca-"));
         try {

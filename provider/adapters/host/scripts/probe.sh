@@ -376,13 +376,6 @@ data() {
     ls -A "$KUBELET_ROOT_DIR" 2>/dev/null | emit_encoded kubelet-entries-b64
 }
 
-mounts() {
-    kubelet_root=$(true_path "${KUBELET_ROOT_DIR:-$DATA_DIR/kubelet}")
-    DATA=$(as_kernel "$data") KUBELET=$(as_kernel "$kubelet_root") awk '
-        function isIn(directory) { return $5 == directory || index($5, directory "/") == 1 }
-        isIn(ENVIRON["DATA"]) || isIn(ENVIRON["KUBELET"]) { print "mount\t" $5 }' /proc/self/mountinfo
-}
-
 # Reports only whether the token file contains anything besides blank lines and comments, never the token.
 token() {
     state=absent
@@ -484,7 +477,6 @@ binary
 if run_lock_held; then emit run-lock held; else emit run-lock free; fi
 kubelet
 data
-mounts
 token
 emit_file marker-b64 "$MARKER"
 environment "${MARKER%/*}/k0s.env"

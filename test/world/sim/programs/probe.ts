@@ -26,7 +26,6 @@ export const probe: Program = (host, values) => {
         ["run-lock", host.units.daemon === undefined ? "free" : "held"],
         ...authorities(host, values),
         ...data(host, values),
-        ...host.mounts.map((mount): Line => ["mount", mount]),
         ["token-file", tokenFile(host)],
         ...file(host, "marker-b64", values.get("MARKER")),
         ...environment(host),
