@@ -41,7 +41,7 @@ import { warnOfMissingDefaults } from "../../stages/mke/node-defaults";
 import type { HostOperation } from "../../stages/operation";
 import { finishOperation, outputsOfPartialJoin } from "../observed-outputs";
 import { replan } from "../reconcile/loop";
-import { openOtherControllers, hostOperationOf, type RoundWithPoolLimit } from "../reconcile/operation";
+import { openOtherControllers, hostOperationOf } from "../reconcile/operation";
 import { replacementContextOf } from "../reconcile/remove-dead";
 import type { ManagedNode } from "../reconcile/session";
 import { hostContextOf, PROBE_STAGE } from "../reconcile/target";
@@ -122,11 +122,11 @@ export function recordJoiningMachine(
 }
 
 /** Adds the node within an operation that already holds the lock, such as a rebuild. Gathers the facts again first. */
-export async function addUnderHeldLock(options: JoinOptions, round: RoundWithPoolLimit): Promise<ObservedOutputs> {
+export async function addUnderHeldLock(options: JoinOptions, round: ReconcileRound): Promise<ObservedOutputs> {
     return (await applyAddPlan(options, await replanJoin(options, round))).outputs;
 }
 
-function replanJoin(options: JoinOptions, round: RoundWithPoolLimit): Promise<ReconcileRound<AddPlanWithHost>> {
+function replanJoin(options: JoinOptions, round: ReconcileRound): Promise<ReconcileRound<AddPlanWithHost>> {
     return replan({ ...joinTask(round.session.run, options), plan: decideAdd }, round);
 }
 
@@ -202,7 +202,7 @@ async function replacesRemovedDeadNode(
  * Carries out the plan. If an interrupted operation of this resource has left something behind (`plan.undo`), rolls
  * that back first and plans again.
  */
-async function applyAddPlan(options: JoinOptions, round: RoundWithPoolLimit<AddPlanWithHost>): Promise<JoinResult> {
+async function applyAddPlan(options: JoinOptions, round: ReconcileRound<AddPlanWithHost>): Promise<JoinResult> {
     const { session, facts, plan } = round;
     const { node, run, log } = session;
     const isForDeadNode = options.isForDeadNode === true;

@@ -30,22 +30,12 @@ import type { ReconcileRound } from "./task";
 /** Workers without `maxUnavailable` are upgraded, or restarted by `restartTriggers`, one at a time. */
 export const DEFAULT_POOL: PoolInputs = { name: "upgrade", maxUnavailable: 1 };
 
-/** A round, and how its node counts towards `maxUnavailable`. */
-export interface RoundWithPoolLimit<P = unknown> extends ReconcileRound<P> {
-    /** If true, a worker without a pool is limited by `DEFAULT_POOL`. */
-    readonly usesDefaultPool?: boolean;
-    /** The node already holds a pool slot, and must not take a second. */
-    readonly hasSlot?: true;
-    /** Nodes that this run removes. They do not count as unavailable. */
-    readonly departingNodeNames?: readonly string[];
-}
-
 /**
  * Waits for a slot of the node's pool, and holds the slot while `action` runs. A node without a pool does not wait.
  * `wasChanged` tells the cancellation check whether the operation has already changed the node.
  */
 export function withPoolSlot<T>(
-    round: Omit<RoundWithPoolLimit, "plan">,
+    round: Omit<ReconcileRound, "plan">,
     action: () => Promise<T>,
     wasChanged = round.session.node.progress.hasStartedChanges,
 ): Promise<T> {
@@ -75,7 +65,7 @@ export function withPoolSlot<T>(
  * Builds the context for pipeline steps. Also resets `node.progress`, but keeps the flags that record whether an
  * earlier attempt changed the node.
  */
-export function operationOf(round: Omit<RoundWithPoolLimit, "plan">): Operation {
+export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
     const { session, facts, held: heldLock } = round;
     const { node, run, inputs, cluster, log } = session;
     const { token = "", installedBinary } = facts.state;
@@ -119,7 +109,7 @@ export function operationOf(round: Omit<RoundWithPoolLimit, "plan">): Operation 
 
 /** Builds a `HostOperation` from a round whose plan includes the facts of a reachable host. */
 export function hostOperationOf(
-    round: RoundWithPoolLimit<{ readonly host: HostFacts }>,
+    round: ReconcileRound<{ readonly host: HostFacts }>,
     overrides?: Partial<Operation>,
 ): HostOperation {
     return withHostAccess({ ...operationOf(round), ...overrides }, round.session, round.plan.host);

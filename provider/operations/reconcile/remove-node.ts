@@ -14,7 +14,8 @@ import { removeWorker } from "../../pipelines/remove-worker";
 import { mayRemoveDead } from "../../run/permissions";
 import type { Operation } from "../../stages/operation";
 import { runRemovalPhaseChecks } from "../../pipelines/removal-checks";
-import { withHostAccess, operationOf, type RoundWithPoolLimit } from "./operation";
+import { withHostAccess, operationOf } from "./operation";
+import type { ReconcileRound } from "./task";
 
 /**
  * `handover` says which nodes take over the workloads. `currentHooks` are the hooks in the current program, to which a
@@ -32,7 +33,7 @@ interface RemovalOptions extends Pick<Operation, "handover" | "currentHooks"> {
 
 /** The arguments of the removal pipeline and of its checks. */
 export function buildRemovalArgs(
-    round: RoundWithPoolLimit<RemovePlan>,
+    round: ReconcileRound<RemovePlan>,
     options: RemovalOptions,
 ): [Operation, ControllerRemoval] {
     const { session, facts, plan } = round;
@@ -49,7 +50,7 @@ export function buildRemovalArgs(
 }
 
 /** Runs the removal pipeline: for a delete, for a dead node, or before a broken node is joined again (a rebuild). */
-export async function removeNode(round: RoundWithPoolLimit<RemovePlan>, options: RemovalOptions = {}): Promise<void> {
+export async function removeNode(round: ReconcileRound<RemovePlan>, options: RemovalOptions = {}): Promise<void> {
     const { session, plan } = round;
     // Show the notes even at the log level "quiet".
     plan.notes.forEach((note) => session.log.line(note, "quiet"));

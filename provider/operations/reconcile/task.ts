@@ -11,13 +11,19 @@ import type { HeldLock } from "../../lock";
 import type { Action } from "../../run/in-flight";
 import type { Session } from "./session";
 
-/** The connections, facts and plan of the current round. */
+/** The connections, facts, plan and locks of the current round. */
 export interface ReconcileRound<P = unknown> {
     readonly session: Session;
     readonly facts: Facts;
     readonly plan: P;
     /** The lock that the round holds, or `NO_LOCK` before the lock is taken. */
     readonly held: HeldLock;
+    /** If true, a worker without a pool is limited by `DEFAULT_POOL`. */
+    readonly usesDefaultPool?: boolean;
+    /** The node already holds a slot of its pool's `maxUnavailable`, and must not take a second. */
+    readonly hasSlot?: true;
+    /** Nodes that this run removes. They do not count towards `maxUnavailable`. */
+    readonly departingNodeNames?: readonly string[];
 }
 
 /**

@@ -33,7 +33,7 @@ import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { predictRebuildJoin } from "../create/simulate-join";
 import { addUnderHeldLock, replanAfterCloudInit, type JoinOptions } from "../create/join";
 import { pickObservedOutputs } from "../observed-outputs";
-import { operationOf, type RoundWithPoolLimit, withPoolSlot } from "../reconcile/operation";
+import { operationOf, withPoolSlot } from "../reconcile/operation";
 import { replacementContextOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
 import type { StoredNode } from "../reconcile/session";
@@ -212,7 +212,7 @@ async function rebuild(
         hostKey: host?.hostKey,
         origin: "rebuilt",
     };
-    const remove = (removalRound: RoundWithPoolLimit): Promise<void> => {
+    const remove = (removalRound: ReconcileRound): Promise<void> => {
         session.log.line(`rebuild: ${plan.drift.join("; ")}`, "quiet");
         return removeNode({ ...removalRound, plan: plan.removal }, { recordAs: "rebuild" });
     };
