@@ -37,7 +37,12 @@ export function conditionOf({ units: { controller }, data, status }: HostFacts):
     if (status.state === "responding") return "running";
     // `etcdDirectories` lists custom etcd directories. If there are any, the database may be in one of them.
     if (!data.etcdDatabase && data.etcdDirectories?.length === 0) return "no-data";
-    return ["inactive", "failed"].includes(controller.activeState) ? "stopped" : "running";
+    return conditionOfUnit(controller);
+}
+
+/** A unit that is starting or stopping counts as running. */
+export function conditionOfUnit({ activeState }: { readonly activeState: string }): "stopped" | "running" {
+    return ["inactive", "failed"].includes(activeState) ? "stopped" : "running";
 }
 
 /** Undefined if the states do not show an outage. */

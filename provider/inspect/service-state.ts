@@ -1,6 +1,6 @@
 /** The state of k0s on one host, which can be read while the cluster is unavailable. */
 import { ConnectionError } from "../basics/errors";
-import { conditionOf, type ControllerCondition } from "../cluster/outage";
+import { conditionOf, conditionOfUnit, type ControllerCondition } from "../cluster/outage";
 import type { HostFacts } from "../model/host";
 import type { NodeToProbe } from "../operations/reconcile/layout";
 import { openTarget, probeTarget } from "../operations/reconcile/target";
@@ -24,5 +24,5 @@ export async function probeService(node: NodeToProbe): Promise<ServiceState | un
 function serviceStateOf(facts: HostFacts): ServiceState {
     const { controller, worker } = facts.units;
     if (controller !== undefined || worker === undefined) return conditionOf(facts) as ServiceState;
-    return ["inactive", "failed"].includes(worker.activeState) ? "stopped" : "running";
+    return conditionOfUnit(worker);
 }

@@ -13,6 +13,7 @@ import type { RawObject } from "../model/raw-object";
 import { hostsToNodes, DeclaredNodeIndex } from "../model/declared-node-index";
 
 export interface Departure {
+    /** Identifies the node's Pulumi resource and its stack. */
     readonly owner: string;
     readonly host: string | undefined;
     /** The `drain` output in the state, if the preview could read it. */

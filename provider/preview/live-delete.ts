@@ -29,19 +29,14 @@ import { checkRemoval, type PlannedRemoval, removalSubject } from "./live-remova
 import type { LivePreviewContext } from "./live-report";
 import { describeVolume } from "../decide/workloads/losses";
 import { willBeReplaced } from "../decide/workloads/successors";
-import type { RawObject } from "../model/raw-object";
+import type { Departure } from "./departures";
 import { dryRunStrandingWarning } from "../stages/workloads/refuse-losses";
 import { findStrandedVolumes } from "../stages/workloads/volume-evidence";
 
 const READ_CLUSTER_SECONDS = 60;
 
-export interface DeletedNode {
+export interface DeletedNode extends Departure {
     readonly kind: NodeKind;
-    /** The ID of the node's Pulumi resource, as recorded in the cluster's annotations. */
-    readonly owner: string;
-    readonly host: string | undefined;
-    /** The `drain` output in the state, if the preview could read it. */
-    readonly storedDrain?: RawObject | undefined;
 }
 
 /**

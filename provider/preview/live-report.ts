@@ -6,6 +6,7 @@ import { shortList } from "../basics/text";
 import type { Findings } from "../decide/plans/findings";
 import { type ForecastContext, isDrainFatal, severityOf } from "../decide/plans/live-preview";
 import { type Refusal, toRefusedError } from "../decide/plans/refusal";
+import { stops } from "../decide/workloads/protection";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
 import { PROBE_STAGE } from "../operations/reconcile/target";
 import type { Run } from "../run/run";
@@ -159,7 +160,8 @@ const BUDGET_ADVICE =
     "Waiting cannot help, and the operation fails with its drain. Relax the budget or add replicas first.";
 
 function failsOnTimeout(settings: DrainInputs | undefined): boolean {
-    return settings?.onFailure === "fail" || settings?.protection === "strict";
+    const { onFailure, protection = "standard" } = settings ?? {};
+    return onFailure === "fail" || stops({ protection, kind: undefined }, { kind: "pod" });
 }
 
 function describeDrainTimeout(settings: DrainInputs | undefined): string {

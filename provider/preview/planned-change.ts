@@ -1,6 +1,7 @@
 import type { RawObject } from "../model/raw-object";
 import type { NodeKind } from "../model/inputs";
 import type { NodeOutputs } from "../state/outputs";
+import type { Departure } from "./departures";
 
 /**
  * A change to a node resource that `pulumi preview` plans. `inputs` are the new inputs, and `old` is the stored state.
@@ -17,14 +18,9 @@ export type PlannedChange =
           /** Pulumi's `deleteBeforeReplace`. */
           readonly deletesFirst: boolean;
       }
-    | {
+    | (Departure & {
           readonly action: "delete";
           readonly kind: NodeKind;
-          /** Identifies the deleted Pulumi resource and its stack. */
-          readonly owner: string;
-          readonly host: string | undefined;
-          /** The `drain` output in the state, if the preview could read it. */
-          readonly storedDrain?: RawObject | undefined;
           /**
            * The inputs of a node that stays in the program, from the same pool or control plane if possible.
            *
@@ -33,4 +29,4 @@ export type PlannedChange =
            * controller addresses and SSH credentials in w1's inputs.
            */
           readonly remainingNodeInputs: RawObject;
-      };
+      });
