@@ -40,9 +40,8 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
      * Migrates stored outputs to the current format in memory. The next update or refresh saves them in that format.
      */
     const migrate = (outs: RawObject): NodeOutputs => {
-        const { assertSupportedSchema, readNodeOutputs } = load.migrations();
-        assertSupportedSchema(outs);
-        const migrated = readNodeOutputs(outs);
+        load.migrations().assertSupportedSchema(outs);
+        const migrated = load.state().readNodeOutputs(outs);
         recordInRun({ ...migrated });
         return migrated;
     };
@@ -104,7 +103,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
 
         diff: (_id, olds, news) =>
             withoutDuplicateError(resourceNameOf(news), async () => {
-                const migratedOlds = load.migrations().readNodeOutputs(olds);
+                const migratedOlds = load.state().readNodeOutputs(olds);
                 // `delete` looks up the current settings by the stored `owner` (the resource's identity). Renaming or
                 // moving the resource changes `owner`, so record the settings under both values.
                 for (const owner of [olds["owner"], news["owner"]]) {

@@ -1,7 +1,7 @@
 import { InputError } from "../basics/errors";
 import { type RawObject, objectOrEmpty, isObject, stringify } from "../model/raw-object";
-import { assertSupportedSchema, readNodeOutputs } from "../state/migrations";
-import type { NodeOutputs } from "../state/outputs";
+import { assertSupportedSchema } from "../state/migrations";
+import { type NodeOutputs, readNodeOutputs } from "../state/outputs";
 
 /** The key with which Pulumi marks a secret in a stack export. */
 const SECRET_SIGNATURE_KEY = "4dabf18193072939515e22adb298388d";

@@ -17,9 +17,9 @@ import { shortList } from "../basics/text";
 import { completeInputs } from "../inputs/check";
 import { type ChangeEffect, NODE_FIELDS } from "../inputs/schema";
 import { withCurrentDefaults, migrateOwner } from "./changed-defaults";
-import { hasNewerSchema, applyMigrations, migrateOutputs, readNodeOutputs, schemaVersionOf } from "./migrations";
+import { hasNewerSchema, applyMigrations, migrateOutputs, schemaVersionOf } from "./migrations";
 import { type RawObject, objectOrEmpty, containsUnknown, isObject, stringify, UNKNOWN } from "../model/raw-object";
-import { inputsFromOutputs, diagnosticRowOf, type NodeOutputs } from "./outputs";
+import { inputsFromOutputs, diagnosticRowOf, type NodeOutputs, readNodeOutputs } from "./outputs";
 
 export interface DiffResult {
     readonly changes: boolean;

@@ -1,7 +1,5 @@
 import { RefusedError } from "../basics/errors";
-import { parseStoredDrift } from "../model/drift";
 import { type RawObject, stringify } from "../model/raw-object";
-import type { NodeOutputs } from "./outputs";
 
 /**
  * Converts stored outputs or inputs from one schema version to the next. The data is not validated, so a migration must
@@ -19,7 +17,9 @@ const MIGRATIONS: readonly Migration[] = [];
 /** The current schema version, which is stored with the outputs. */
 export const SCHEMA_VERSION = 1 + MIGRATIONS.length;
 
-type Versioned = RawObject | Pick<NodeOutputs, "schemaVersion">;
+interface Versioned {
+    readonly schemaVersion?: unknown;
+}
 
 /** Outputs without a `schemaVersion` have version 1. */
 export function schemaVersionOf({ schemaVersion }: Versioned): number {
@@ -45,15 +45,6 @@ export function migrateOutputs(outs: RawObject, migrations: readonly Migration[]
     return version >= currentVersion
         ? outs
         : { ...applyMigrations(outs, version, migrations), schemaVersion: currentVersion };
-}
-
-/**
- * Converts stored outputs to the form that all other code uses: the current schema, with typed `drift`. The other
- * fields are not validated. `encodeOutputs` is the inverse.
- */
-export function readNodeOutputs(stored: RawObject): NodeOutputs {
-    const outs = migrateOutputs(stored);
-    return { ...outs, drift: parseStoredDrift(outs) } as unknown as NodeOutputs;
 }
 
 /** Whether a later release wrote this state, in a schema that this release cannot interpret. */

@@ -1,10 +1,10 @@
 import type { ResourceRow } from "../basics/diagnostics";
-import { type Drift, hasDrift } from "../model/drift";
+import { type Drift, hasDrift, parseStoredDrift } from "../model/drift";
 import type { ObservedOutputs } from "../model/outputs";
 import { messageOf } from "../basics/errors";
 import { type StoredInputs, nodeKindOf, type NodeInputs } from "../model/inputs";
 import { completeInputs } from "../inputs/check";
-import { SCHEMA_VERSION } from "./migrations";
+import { migrateOutputs, SCHEMA_VERSION } from "./migrations";
 import { type RawObject, containsMatch } from "../model/raw-object";
 import { parseOwner, buildNodeUrn } from "../model/owner";
 import type { Lifecycle } from "../model/intent";
@@ -43,6 +43,15 @@ export function withDriftOnce<T extends ObservedOutputs>(outs: T, drift: Drift):
 export function inputsFromOutputs(outs: RawObject | NodeOutputs): NodeInputs {
     const { requestedNodeName: nodeName, ...rest } = outs as RawObject;
     return completeInputs(nodeKindOf(rest["role"]), { ...rest, nodeName });
+}
+
+/**
+ * Converts stored outputs to the form that all other code uses: the current schema, with typed `drift`. The other
+ * fields are not validated. `encodeOutputs` is the inverse.
+ */
+export function readNodeOutputs(stored: RawObject): NodeOutputs {
+    const outs = migrateOutputs(stored);
+    return { ...outs, drift: parseStoredDrift(outs) } as unknown as NodeOutputs;
 }
 
 /**

@@ -16,8 +16,7 @@ import {
     upgradeTarget,
 } from "../model/upgrade";
 import type { DiffResult } from "./diff";
-import { readNodeOutputs } from "./migrations";
-import { type NodeOutputs, withAddedDrift } from "./outputs";
+import { type NodeOutputs, readNodeOutputs, withAddedDrift } from "./outputs";
 
 /**
  * Adds an entry to the `drift` output if the node's k0s is older than the target version. Any entry in `drift` makes

@@ -8,7 +8,7 @@ import { previewLive } from "../../provider/preview/live";
 import type { PlannedChange } from "../../provider/preview/planned-change";
 import type { Run } from "../../provider/run/run";
 import { computeDiff } from "../../provider/state/diff";
-import { readNodeOutputs } from "../../provider/state/migrations";
+import { readNodeOutputs } from "../../provider/state/outputs";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import type { HostOptions } from "../world/sim/model/host";
 import { created, programOf } from "../world/sim/program-of";

@@ -11,8 +11,7 @@ import {
     pendingUpgradeDrift,
     summarizeDrift,
 } from "../../provider/model/drift";
-import { readNodeOutputs } from "../../provider/state/migrations";
-import { encodeOutputs } from "../../provider/state/outputs";
+import { encodeOutputs, readNodeOutputs } from "../../provider/state/outputs";
 import { stored } from "../world/support/node-bags";
 
 /** What releases have stored, with the first release that did. Only ever add to this list. */
