@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { MkeWorkerPoolArgs } from "pulumi-mke";
 import { addSystemPods } from "../../scenes/rollout/harm";
-import { type Simulation, startSimulation } from "../sim";
+import { RESOURCES, type Simulation, startSimulation } from "../sim";
 import { registerProgram } from "../engine/scene-program";
 import { Stack } from "../engine/stack";
 import { hurryTime } from "../engine/virtual-time";
@@ -20,6 +20,7 @@ const CONFIG = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } 
 const CHANGES = {
     restart: { restartTriggers: [1] },
     reboot: { maintenance: { id: "bench", reboot: "always" } },
+    replace: { drain: { deleteLocalData: "recreate" } },
 } as const;
 
 export type Change = keyof typeof CHANGES;
@@ -31,14 +32,18 @@ export type RolloutCost = Readonly<Record<"requests" | "kibibytes" | "cpuMillise
 let sim: Simulation;
 let stack: Stack;
 let workers: string[];
+/** The blank machines that replace the workers. */
+let successors: string[];
 
 const rolling = {
     /** Creates the cluster, and a stack that has adopted it. */
     async start(count: number): Promise<void> {
         sim = await startSimulation({ speed: 1, wobble: false });
         workers = Array.from({ length: count }, (_, at) => `w${at + 1}`);
-        for (const [at, name] of [...CONTROLLERS, ...workers].entries()) {
+        successors = workers.map((name) => `${name}b`);
+        for (const [at, name] of [...CONTROLLERS, ...workers, ...successors].entries())
             sim.host(name, { address: `10.92.${at >> 7}.${(at & 127) + 1}` });
+        for (const [at, name] of [...CONTROLLERS, ...workers].entries()) {
             if (at === 0) sim.bootstrapController(name, CONFIG);
             else if (CONTROLLERS.includes(name)) sim.addSettled(name, "controller+worker", CONFIG);
             else sim.addSettled(name, "worker");
@@ -47,14 +52,13 @@ const rolling = {
         keepNodesPadded(sim);
         addSystemPods(sim);
         stack = new Stack("bench", await sim.anotherBastion(), []);
-        await (
-            await prepareUp({})
-        )();
-        for (let at = 0; at < count; at += REPLICAS) deploy(`group-${at}`, workers.slice(at, at + REPLICAS));
+        const adopt = await prepareUp(workers, {});
+        await adopt();
+        for (let at = 0; at < count; at += REPLICAS) deploy(`group-${at}`, at);
     },
 
     async roll(change: Change): Promise<RolloutCost> {
-        const up = await prepareUp(CHANGES[change]);
+        const up = await prepareUp(change === "replace" ? successors : workers, CHANGES[change]);
         const before = interruptions(change);
         let [requests, bytes] = [0, 0];
         sim.api.onResponse = (request, body) => {
@@ -69,22 +73,25 @@ const rolling = {
     },
 };
 
-function deploy(group: string, on: readonly string[]): void {
+/** Gives a group of workers its Deployments, and a StatefulSet with one local volume on each worker. */
+function deploy(group: string, firstIndex: number): void {
     const { apps } = sim.cluster;
-    for (const name of on) apps.label(name, { group });
-    for (let at = 0; at < PODS_PER_NODE; at += 1)
-        apps.add({ name: `${group}-app-${at}`, namespace: group, on, nodeSelector: { group } });
+    const groupOf = (names: readonly string[]): string[] => names.slice(firstIndex, firstIndex + REPLICAS);
+    for (const name of [...groupOf(workers), ...groupOf(successors)]) apps.label(name, { group });
+    const placement = { namespace: group, on: groupOf(workers), nodeSelector: { group } };
+    apps.add({ ...placement, name: `${group}-db`, kind: "StatefulSet", volume: "local", readiness: "probe" });
+    for (let at = 1; at < PODS_PER_NODE; at += 1) apps.add({ ...placement, name: `${group}-app-${at}` });
 }
 
 function interruptions(change: Change): number {
-    return change === "restart"
-        ? sim.events.filter(isRestart).length
-        : sim.hosts.reduce((sum, { boots }) => sum + boots, 0);
+    if (change === "restart") return sim.events.filter(isRestart).length;
+    if (change === "reboot") return sim.hosts.reduce((sum, { boots }) => sum + boots, 0);
+    return workers.filter((name) => sim.cluster.store.get(RESOURCES.nodes, name) === undefined).length;
 }
 
 /** Runs the program, which is not the provider's work, and returns its `pulumi up`. */
-async function prepareUp(pool: Partial<MkeWorkerPoolArgs>): Promise<() => Promise<void>> {
-    const hosts = { cp: CONTROLLERS.join(" "), pools: { pool: workers.join(" ") } };
+async function prepareUp(names: readonly string[], pool: Partial<MkeWorkerPoolArgs>): Promise<() => Promise<void>> {
+    const hosts = { cp: CONTROLLERS.join(" "), pools: { pool: names.join(" ") } };
     const { program, dependencies } = await registerProgram(sim, stack, { ...hosts, args: { pool } });
     return async () => {
         for (const { error } of await stack.up(program, { dependencies })) if (error) throw error;

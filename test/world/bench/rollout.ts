@@ -3,18 +3,18 @@ import type { Change, RolloutCost, Rolling } from "./rolling";
 import { type Figure, ratio } from "./table";
 
 /** How much the cost per node may grow from the smallest cluster to a larger one. */
-const GOAL = 2;
+const GOAL = 1.5;
 /** The baseline if only one size is given. */
 const FEWEST_WORKERS = 2;
 
-const CHANGES: readonly Change[] = ["restart", "reboot"];
+const CHANGES: readonly Change[] = ["restart", "reboot", "replace"];
 const COSTS = [
     ["requests", "API requests", "requests"],
     ["kibibytes", "API bytes", "KiB"],
     ["cpuMilliseconds", "the provider's CPU time", "ms"],
 ] as const;
 
-/** A rolling restart of k0s, and a rolling reboot with drains. Each size runs in a new process. */
+/** A rolling restart of k0s, a rolling reboot with drains, and a replacement of all workers. Each size runs in a new process. */
 export async function rollOut(sizes: readonly number[]): Promise<Figure[]> {
     const [smallest = FEWEST_WORKERS, ...larger] =
         sizes.length > 1 ? sizes.toSorted((a, b) => a - b) : [FEWEST_WORKERS, ...sizes];
@@ -35,6 +35,10 @@ export async function rollOut(sizes: readonly number[]): Promise<Figure[]> {
 function measure(workers: number): Promise<Record<Change, RolloutCost>> {
     return Other.using("rolling.js", async (process: Other<Rolling>) => {
         await process.ask("start", workers);
-        return { restart: await process.ask("roll", "restart"), reboot: await process.ask("roll", "reboot") };
+        return {
+            restart: await process.ask("roll", "restart"),
+            reboot: await process.ask("roll", "reboot"),
+            replace: await process.ask("roll", "replace"),
+        };
     });
 }
