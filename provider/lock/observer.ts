@@ -1,6 +1,6 @@
 import type { LeaseObject } from "../adapters/kube";
 import { parseOwner } from "../model/owner";
-import { ownerOfHolder } from "./leases";
+import { isHeldByThisProcess, ownerOfHolder } from "./leases";
 import type { LockClock } from "./timing";
 
 interface Observation {
@@ -8,6 +8,12 @@ interface Observation {
     readonly firstSeenAt: number;
     readonly wasRenewed: boolean;
 }
+
+/**
+ * When this process first saw the current version of each Lease of an earlier run of its stack, by Lease UID. All
+ * observers share it, so that a retry after a kill waits once for the Leases of the killed run, not once per lock.
+ */
+const earlierRunSightings = new WeakMap<LockClock, Map<string, Omit<Observation, "wasRenewed">>>();
 
 export interface ObserverOptions {
     readonly holder: string;
@@ -32,18 +38,18 @@ export class LeaseObserver {
         private readonly options: ObserverOptions,
     ) {}
 
-    /** Also records the observation that the other methods use. A Lease is never stale when it is first seen. */
+    /** Also records the observation that the other methods use. A Lease is never stale when this process first sees it. */
     isStale(lease: LeaseObject): boolean {
         const version = `${lease.uid} ${lease.holder} ${lease.renewTime}`;
         const previous = this.observations.get(lease.name);
         const isUnchanged = previous?.version === version;
-        const firstSeenAt = isUnchanged ? previous.firstSeenAt : this.clock.monotonic();
+        const firstSeenAt = isUnchanged ? previous.firstSeenAt : this.firstSighting(lease, version);
         this.observations.set(lease.name, {
             version,
             firstSeenAt,
             wasRenewed: previous !== undefined && (previous.wasRenewed || !isUnchanged),
         });
-        return isUnchanged && this.clock.monotonic() - firstSeenAt >= this.effectiveDurationMs(lease);
+        return this.clock.monotonic() - firstSeenAt >= this.effectiveDurationMs(lease);
     }
 
     /** A stale Lease may be taken over if it belongs to the same stack, or if `lock.adoptStale` is set. */
@@ -76,6 +82,18 @@ export class LeaseObserver {
     /** Restarts all expiry timers after an API outage, during which no holder could renew. */
     resetExpiryTimers(): void {
         this.observations.clear();
+        earlierRunSightings.delete(this.clock);
+    }
+
+    private firstSighting(lease: LeaseObject, version: string): number {
+        const now = this.clock.monotonic();
+        if (isHeldByThisProcess(lease) || !belongToSameStack(lease.holder, this.options.holder)) return now;
+        const sightings = earlierRunSightings.get(this.clock) ?? new Map<string, Omit<Observation, "wasRenewed">>();
+        earlierRunSightings.set(this.clock, sightings);
+        const earlier = sightings.get(lease.uid);
+        if (earlier?.version === version) return earlier.firstSeenAt;
+        sightings.set(lease.uid, { version, firstSeenAt: now });
+        return now;
     }
 
     private effectiveDurationMs({ holder, durationSeconds }: LeaseObject): number {

@@ -29,6 +29,24 @@ describe("a lock whose holder stopped renewing", () => {
         assert.match(scene.lines.join("\n"), /took over the lock pulumi-mke-control-plane of org\/project\/stack\/c1/);
     });
 
+    it("is not awaited again if the process has seen it unchanged while it waited for another lock", async () => {
+        for (const name of ["pulumi-mke-node-w1", "pulumi-mke-drain-0"]) scene.leases.put({ name, holder: OURS });
+        const first = await scene.start(scene.node("w1"));
+        await scene.clock.advance(66_000);
+        assert.equal(isHeld(first), true);
+        assert.equal(isHeld(await scene.start(scene.drain(1))), true);
+    });
+
+    it("is awaited again if it was renewed after the process last saw it", async () => {
+        for (const name of ["pulumi-mke-node-w1", "pulumi-mke-drain-0"]) scene.leases.put({ name, holder: OURS });
+        await scene.start(scene.node("w1"));
+        await scene.clock.advance(66_000);
+        await scene.leases.kube.replaceLease(scene.leases.get("pulumi-mke-drain-0") ?? assert.fail());
+        const second = await scene.start(scene.drain(1));
+        await scene.clock.advance(55_000);
+        assert.equal(isHeld(second), false);
+    });
+
     it("expires after the default duration for the same stack if its Lease specifies none", async () => {
         scene.leases.put({ name: CONTROL_PLANE, holder: OURS, durationSeconds: 0 });
         const operation = await scene.start(scene.controlPlane());
