@@ -13,7 +13,8 @@ import { ReadBatcher } from "../basics/read-batcher";
 import type { ClusterFacts, ControlNodeObject, Member, MemberHealth } from "../model/cluster";
 import type { ClusterConnection } from "./controller";
 import { type ListedEtcdMember, requireHelperInMembers } from "./members";
-import type { HeartbeatFacts } from "../model/heartbeats";
+import type { HeartbeatFacts, MemberIdentity } from "../model/heartbeats";
+import { readNodesAndHeartbeats, type Subject } from "./heartbeats";
 import { queryMemberFailFast } from "./unresponsive-members";
 import { omitUndefined } from "../basics/omit-undefined";
 import { parseUpgradeRecord } from "../model/upgrade";
@@ -23,8 +24,8 @@ import { parseUpgradeRecord } from "../model/upgrade";
  * 6). A healthy but overloaded host can take several seconds, which must not be mistaken for lost quorum.
  */
 const HEALTH_PROBE_TIMEOUT = 10_000;
-/** The namespace of the kubelets' Leases, which are named after their Nodes, and of the k0s controllers' Leases. */
-export const NODE_LEASE_NAMESPACE = "kube-node-lease";
+
+export { NODE_LEASE_NAMESPACE } from "./heartbeats";
 
 export interface ViewOptions {
     /**
@@ -33,6 +34,8 @@ export interface ViewOptions {
      * would pass that check, but would lack this recent write (safety.md 9).
      */
     readonly lease?: LeaseObject;
+    /** The node that the caller operates on. If set, a large cluster's other Ready workers are presumed to be alive. */
+    readonly subject?: Subject;
 }
 
 /** The result of probing a member's own API server. */
@@ -48,7 +51,7 @@ interface Snapshot extends Omit<ClusterFacts, "helperController" | "members"> {
 }
 
 /** Concurrent reads through the same client are batched. */
-const batchedReads = new WeakMap<Kube, ReadBatcher<LeaseObject | undefined, Snapshot>>();
+const batchedReads = new WeakMap<Kube, ReadBatcher<ViewOptions, Snapshot>>();
 
 /** Minimum milliseconds for a read. A polling caller starts its last read after its deadline has passed. */
 const MIN_READ_TIME = 1000;
@@ -60,23 +63,24 @@ const MIN_READ_TIME = 1000;
  */
 export async function readCluster(
     connection: ClusterConnection,
-    { lease }: ViewOptions,
+    options: ViewOptions,
     deadline: Deadline,
 ): Promise<ClusterFacts> {
     const { helperController, helperControllerFacts, kube } = connection;
+    const { lease } = options;
     const timeoutError = (): TimeoutError =>
         new TimeoutError({
             stage: "inspecting the cluster",
             host: helperController.address,
             what: "no response in time",
         });
-    const batcher = batchedReads.get(kube) ?? new ReadBatcher((leases) => readSnapshot(connection, leases));
+    const batcher = batchedReads.get(kube) ?? new ReadBatcher((batch) => readSnapshot(connection, batch));
     batchedReads.set(kube, batcher);
     const readDeadline = Deadline.after(Math.max(deadline.remaining, MIN_READ_TIME));
     try {
         const { members, memberProbes, ...otherFacts } = await awaitWithDeadline(
             readDeadline,
-            batcher.read(lease),
+            batcher.read(options),
             timeoutError,
         );
         const healthOf = (id: bigint): MemberHealth =>
@@ -93,12 +97,9 @@ export async function readCluster(
     }
 }
 
-async function readSnapshot(
-    connection: ClusterConnection,
-    leases: readonly (LeaseObject | undefined)[],
-): Promise<Snapshot> {
+async function readSnapshot(connection: ClusterConnection, batch: readonly ViewOptions[]): Promise<Snapshot> {
     const { kube, etcd } = connection;
-    const lockLeases = leases.filter((lease) => lease !== undefined);
+    const lockLeases = batch.flatMap(({ lease }) => lease ?? []);
     const pendingStatus = etcd.status();
     const pendingMembers = etcd.members();
     const pendingControlNodes = kube.controlNodes();
@@ -107,7 +108,11 @@ async function readSnapshot(
         etcdMembers: await kube.etcdMembers(),
         mke: await kube.hasMke(),
     }));
-    const pendingNodes = readNodes(kube);
+    const pendingControllers = Promise.all([pendingMembers, pendingCustomResources]).then(
+        ([{ members }, { etcdMembers }]) => ({ members: members.map(toIdentity), etcdMembers }),
+    );
+    const subjects = batch.map(({ subject }) => subject);
+    const pendingNodes = readNodesAndHeartbeats(kube, subjects, pendingControllers);
     const readHeartbeats = async (): Promise<HeartbeatFacts> => ({
         ...(await pendingNodes),
         ...(await pendingCustomResources),
@@ -123,6 +128,7 @@ async function readSnapshot(
         etcd.alarms(),
         pendingNodes,
         pendingCustomResources,
+        pendingControllers,
     ]);
     return {
         members,
@@ -164,19 +170,12 @@ async function probeAllMembers(
     return new Map(await Promise.all(probes));
 }
 
-/**
- * Reads the Nodes and their heartbeat Leases. `now` is taken here, because probing the etcd members may take seconds
- * longer, which would make the heartbeats look older.
- */
-async function readNodes(kube: Kube): Promise<Pick<ClusterFacts, "nodes" | "heartbeats" | "now">> {
-    const [nodes, leases] = await Promise.all([kube.nodes(), kube.leases(NODE_LEASE_NAMESPACE)]);
-    const renewTimes = leases.map(({ name, renewTime }) => [name, Date.parse(renewTime)] as const);
-    const heartbeats = Object.fromEntries(renewTimes.filter(([, time]) => !Number.isNaN(time)));
-    return { nodes, heartbeats, now: kube.now() };
+function toIdentity({ id, name, peerUrls }: ListedEtcdMember): MemberIdentity {
+    return { id, name, peerHosts: peerUrls.map(hostOf) };
 }
 
-function toMember({ id, name, peerUrls, learner }: ListedEtcdMember, health: MemberHealth): Member {
-    return { id, name, peerHosts: peerUrls.map(hostOf), learner, health };
+function toMember(member: ListedEtcdMember, health: MemberHealth): Member {
+    return { ...toIdentity(member), learner: member.learner, health };
 }
 
 /** The host of a URL, without IPv6 brackets or zone. Go allows a zone in URLs, but JavaScript does not. */

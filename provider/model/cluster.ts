@@ -22,6 +22,11 @@ export interface ClusterFacts {
      * Lease has the name of its Node. k0s's own Leases, such as each controller's `k0s-ctrl-*`, are included too.
      */
     readonly heartbeats: Readonly<Record<string, number>>;
+    /**
+     * Set in a large cluster if `heartbeats` covers only the Leases with these names. Every other Node is Ready and no
+     * controller, and is presumed to be alive.
+     */
+    readonly checkedHeartbeats?: readonly string[];
     /** The API server's time when it listed the Nodes, in milliseconds since 1970. Ages are measured against it. */
     readonly now: number;
     /** True when the `MkeConfig` CRD exists. */

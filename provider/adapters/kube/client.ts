@@ -5,6 +5,7 @@ import type { ControlNodeObject, EtcdMemberObject, NodeObject, NodeTaint } from 
 import type { HostView } from "../host";
 import { KubeRequester, type CustomKind, withPreconditions, parseListPage, ignoringStatuses } from "./requester";
 import { CertificateClient } from "./certificates";
+import { Collection } from "./collection";
 import { type KubeCredentials, readKubeCredentials } from "./credentials";
 import { KubeError } from "./errors";
 import { classifyEvictionError } from "./eviction";
@@ -87,6 +88,8 @@ export function openKube(sshHost: HostView, credentials: KubeCredentials, option
 
 class KubeClient implements Kube {
     private readonly requester: KubeRequester;
+    private readonly allNodes: Collection<NodeObject>;
+    private readonly allBudgets: Collection<DisruptionBudget>;
     readonly mke: MkeClient;
     readonly storage: StorageClient;
     readonly system: SystemClient;
@@ -95,6 +98,8 @@ class KubeClient implements Kube {
 
     constructor(private readonly transport: KubeTransport) {
         this.requester = new KubeRequester(transport);
+        this.allNodes = new Collection(this.requester, NODES_PATH, parseNode);
+        this.allBudgets = new Collection(this.requester, BUDGETS_PATH, parseBudget);
         this.mke = new MkeClient(this.requester);
         this.storage = new StorageClient(this.requester);
         this.workloads = new WorkloadClient(this.requester);
@@ -143,7 +148,7 @@ class KubeClient implements Kube {
     }
 
     async nodes(): Promise<readonly NodeObject[]> {
-        return this.requester.listRaw(NODES_PATH, parseNode);
+        return this.allNodes.read();
     }
 
     async node(name: string): Promise<NodeObject | undefined> {
@@ -212,7 +217,7 @@ class KubeClient implements Kube {
     }
 
     async disruptionBudgets(): Promise<readonly DisruptionBudget[]> {
-        return this.requester.listRaw(BUDGETS_PATH, parseBudget);
+        return this.allBudgets.read();
     }
 
     async dynamicConfig(): Promise<unknown> {

@@ -3,13 +3,13 @@ import { ApiError, MkeError } from "../../basics/errors";
 import { type Apis, createApis } from "./apis";
 import { KubeError } from "./errors";
 import { JsonReader, MalformedResponseError } from "./json-reader";
-import type { Transport } from "./transport";
+import type { LineHandler, Transport } from "./transport";
 
 const NOT_FOUND = 404;
 const CONFLICT = 409;
 const GONE = 410;
 /** Parsing many large Nodes at once would block the event loop. */
-const PAGE_SIZE = 100;
+export const PAGE_SIZE = 100;
 const LIST_ATTEMPTS = 5;
 
 /** The pagination parameters of a list request. */
@@ -26,6 +26,13 @@ export interface ListPage<T> {
     readonly items: readonly T[];
     readonly metadata?: { readonly _continue?: string; readonly continue?: string };
 }
+
+export interface VersionedList<T> {
+    readonly items: readonly T[];
+    readonly resourceVersion: string | undefined;
+}
+
+type Query = Readonly<Record<string, string>>;
 
 /** Converts an object's raw JSON. Throws if it is malformed. */
 export type Parse<T> = (json: unknown) => T;
@@ -80,11 +87,25 @@ export class KubeRequester {
     }
 
     /** Like `list`, but skips client-node's models, whose deserialisation dominates the cost of a large list. */
-    listRaw<T>(path: string, parse: Parse<T>, query: Readonly<Record<string, string>> = {}): Promise<readonly T[]> {
-        return this.list(async ({ get }, { limit, _continue }) => {
+    async listRaw<T>(path: string, parse: Parse<T>, query: Query = {}): Promise<readonly T[]> {
+        return (await this.listWithVersion(path, parse, query)).items;
+    }
+
+    /** Like `listRaw`, with the resourceVersion that all pages of the list share. */
+    async listWithVersion<T>(path: string, parse: Parse<T>, query: Query = {}): Promise<VersionedList<T>> {
+        let resourceVersion: string | undefined;
+        const items = await this.list(async ({ get }, { limit, _continue }) => {
             const page = { ...query, limit: String(limit), ...(_continue !== undefined && { continue: _continue }) };
-            return parseListPage(JSON.parse(await get(`${path}?${new URLSearchParams(page).toString()}`)), parse);
+            const json: unknown = JSON.parse(await get(`${path}?${new URLSearchParams(page).toString()}`));
+            resourceVersion = JsonReader.of(json).object("metadata").string("resourceVersion");
+            return parseListPage(json, parse);
         });
+        return { items, resourceVersion };
+    }
+
+    /** Passes each line of a successful response to `onLine` as it arrives, until `onLine` returns true. */
+    async readLines(path: string, onLine: LineHandler): Promise<void> {
+        await this.transport.send({ method: "GET", path, onLine });
     }
 
     /** Lists across all namespaces. Returns an empty list if the CRD is not installed. */

@@ -1,17 +1,31 @@
 import { parseRequirement, parseSelectorRequirements } from "./budgets";
-import { type CustomKind, type KubeRequester, withPreconditions } from "./requester";
+import { Collection } from "./collection";
+import { ignoringStatuses, type KubeRequester, withPreconditions } from "./requester";
 import { JsonReader } from "./json-reader";
 import type { KubeStorage, VolumeAttachment } from "./index";
 import type { Claim, ObjectName, PersistentVolume } from "../../model/workloads";
 
-const ATTACHMENTS: CustomKind = { group: "storage.k8s.io", version: "v1", plural: "volumeattachments" };
+const VOLUMES_PATH = "/api/v1/persistentvolumes";
+const ATTACHMENTS_PATH = "/apis/storage.k8s.io/v1/volumeattachments";
+const NOT_FOUND = 404;
+
+interface NodeAttachment {
+    readonly node: string;
+    readonly attachment: VolumeAttachment;
+}
 
 export class StorageClient implements KubeStorage {
-    constructor(private readonly requester: KubeRequester) {}
+    private readonly allVolumes: Collection<PersistentVolume>;
+    private readonly allAttachments: Collection<NodeAttachment>;
 
-    /** VolumeAttachments have no field selector for the Node, so all of them are listed. */
+    constructor(private readonly requester: KubeRequester) {
+        this.allVolumes = new Collection(requester, VOLUMES_PATH, parseVolume);
+        this.allAttachments = new Collection(requester, ATTACHMENTS_PATH, parseAttachment);
+    }
+
+    /** VolumeAttachments have no field selector for the Node, so all of them are read. */
     async attachmentsOn(nodeName: string): Promise<readonly VolumeAttachment[]> {
-        const attachments = await this.requester.listCustom(ATTACHMENTS, parseAttachment);
+        const attachments = (await ignoringStatuses([NOT_FOUND], this.allAttachments.read())) ?? [];
         return attachments.filter(({ node }) => node === nodeName).map(({ attachment }) => attachment);
     }
 
@@ -26,7 +40,7 @@ export class StorageClient implements KubeStorage {
     }
 
     volumes(): Promise<readonly PersistentVolume[]> {
-        return this.requester.listRaw("/api/v1/persistentvolumes", parseVolume);
+        return this.allVolumes.read();
     }
 }
 
@@ -59,7 +73,7 @@ export function parseVolume(json: unknown): PersistentVolume {
     };
 }
 
-function parseAttachment(json: unknown): { readonly node: string; readonly attachment: VolumeAttachment } {
+function parseAttachment(json: unknown): NodeAttachment {
     const object = JsonReader.of(json);
     const spec = object.object("spec");
     const name = object.object("metadata").requiredString("name");

@@ -2,6 +2,7 @@ import { Agent, type IncomingMessage, request as startRequest, type RequestOptio
 import type { Duplex, Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
+import { StringDecoder } from "node:string_decoder";
 import { connect as connectTls } from "node:tls";
 import { createGunzip } from "node:zlib";
 import { formatHostPort } from "../../model/addresses";
@@ -26,6 +27,7 @@ const SERVER_NAME = "localhost";
  */
 const MAX_CONCURRENT_REQUESTS = 16;
 const IDLE_TIMEOUT_MS = 5000;
+const OK = 200;
 /**
  * Writes to these objects commonly pass admission webhooks. The API server waits up to 30 s for a webhook that does not
  * respond, and may admit the request afterwards. Such a request therefore gets a multiple of the usual timeout, and may
@@ -43,7 +45,12 @@ export interface HttpRequest {
     readonly path: string;
     readonly headers?: Readonly<Record<string, string>>;
     readonly body?: string | undefined;
+    /** For a watch: receives the body of a successful response, whose `text` is then empty. */
+    readonly onLine?: LineHandler;
 }
+
+/** Returns true if it needs no further line, which closes the connection. */
+export type LineHandler = (line: string) => boolean;
 
 export interface HttpResponse {
     readonly status: number;
@@ -131,7 +138,7 @@ export class KubeTransport implements Transport {
     }
 
     private exchange(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
-        const { method, path, headers, body } = request;
+        const { method, path, headers, body, onLine } = request;
         const content = body === undefined ? undefined : Buffer.from(body);
         const options: RequestOptions = {
             ...{ agent: this.agent, host: SERVER_NAME, port: this.server.port, method, path, signal },
@@ -149,7 +156,9 @@ export class KubeTransport implements Transport {
                 this.sampleClock(response.headers.date);
                 const { statusCode: status = 0, headers } = response;
                 const head = { status, contentType: headers["content-type"] ?? "" };
-                text(decompressBody(response)).then((content) => resolve({ ...head, text: content }), reject);
+                const stream = decompressBody(response);
+                const reading = onLine && status === OK ? readLines(stream, onLine).then(() => "") : text(stream);
+                reading.then((content) => resolve({ ...head, text: content }), reject);
             });
             clientRequest.on("error", (error) => {
                 // The server may have closed a keep-alive connection before the request arrived. Only reads are resent.
@@ -186,6 +195,17 @@ function decompressBody(response: IncomingMessage): Readable {
     // A truncated response must fail the reader too.
     pipeline(response, content).catch((error: unknown) => content.destroy(error as Error));
     return content;
+}
+
+/** Drops an incomplete last line. Leaving the loop destroys the stream. */
+async function readLines(stream: AsyncIterable<Buffer | string>, onLine: LineHandler): Promise<void> {
+    const decoder = new StringDecoder();
+    let incompleteLine = "";
+    for await (const chunk of stream) {
+        const lines = (incompleteLine + decoder.write(chunk)).split("\n");
+        incompleteLine = lines.pop() ?? "";
+        if (lines.some((line) => onLine(line))) return;
+    }
 }
 
 type ConnectionCallback = (error: Error | null, stream: Duplex) => void;

@@ -24,11 +24,11 @@ export class WorkloadClient implements KubeWorkloads {
 
     podsInNamespace(namespace: string, selector: readonly SelectorRequirement[]): Promise<readonly WorkloadPod[]> {
         const query = selector.length === 0 ? {} : { labelSelector: formatSelector(selector) };
-        return this.requester.listRaw(
-            `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods`,
-            parseWorkloadPod,
-            query,
-        );
+        return this.requester.listRaw(podsPath(namespace), parseWorkloadPod, query);
+    }
+
+    unscheduledPods(namespace: string): Promise<readonly WorkloadPod[]> {
+        return this.requester.listRaw(podsPath(namespace), parseWorkloadPod, { fieldSelector: "spec.nodeName=" });
     }
 
     findOwner(owner: WorkloadOwner): Promise<OwnerObject | undefined> {
@@ -38,6 +38,10 @@ export class WorkloadClient implements KubeWorkloads {
     statefulSetsOf(controller: WorkloadOwner): Promise<readonly WorkloadOwner[]> {
         return this.owners.statefulSetsOf(controller);
     }
+}
+
+function podsPath(namespace: string): string {
+    return `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods`;
 }
 
 export function parseWorkloadPod(json: unknown): WorkloadPod {

@@ -57,7 +57,7 @@ export function livenessOfStoredMachine(
     return assessLiveness({ node: isSameMachine ? node : undefined, member }, cluster);
 }
 
-type HeartbeatFacts = Pick<ClusterFacts, "heartbeats" | "now">;
+type HeartbeatFacts = Pick<ClusterFacts, "heartbeats" | "checkedHeartbeats" | "now">;
 
 /** True if the kubelet is alive, without which evicted pods cannot terminate. */
 export function hasHeartbeat(node: Pick<NodeObject, "name">, cluster: HeartbeatFacts): boolean {
@@ -72,6 +72,8 @@ export function isRecentHeartbeat(renewTime: number, now: number): boolean {
     return now - renewTime <= HEARTBEAT_MAX_AGE_MS;
 }
 
-function leaseRenewTime({ name }: Pick<NodeObject, "name">, { heartbeats }: HeartbeatFacts): number {
-    return heartbeats[name] ?? 0;
+/** A Lease that was not read is no evidence that its kubelet has stopped. */
+function leaseRenewTime({ name }: Pick<NodeObject, "name">, cluster: HeartbeatFacts): number {
+    if (cluster.checkedHeartbeats?.includes(name) === false) return cluster.now;
+    return cluster.heartbeats[name] ?? 0;
 }

@@ -64,7 +64,8 @@ export async function gatherFacts(
     // - the IP addresses behind the API server URLs that workers use;
     // - for a removal, the API server that each kubelet actually uses, because a worker may depend on this controller;
     // - otherwise, the broken nodes that can never recover because their hosts were erased or replaced.
-    const pendingCluster = readCluster(session.cluster, omitUndefined({ lease: held?.lease }), deadline)
+    const subject = { nodeName: session.state.nodeName ?? session.inputs.nodeName, host: session.inputs.host };
+    const pendingCluster = readCluster(session.cluster, omitUndefined({ lease: held?.lease, subject }), deadline)
         .then((facts) => withResolvedServers(session, facts, deadline))
         .then((facts) =>
             action === "remove" ? withWorkerApiServers(session, facts) : detectReplacedMachines(session, facts),

@@ -85,7 +85,8 @@ export async function readSystemPods(operation: Operation, node: NodeObject): Pr
         const facts = { ...here, node: other, pods: [] };
         if (!unproven.some((name) => isMeantFor(name, facts))) continue;
         const withPods = { ...facts, pods: await cluster.kube.system.podsOn(other.name) };
-        unproven = unproven.filter((name) => !workingDaemonSets(withPods).includes(name));
+        const working = workingDaemonSets(withPods);
+        unproven = unproven.filter((name) => !working.includes(name));
         elsewhere.push(withPods);
     }
     return { here, elsewhere };

@@ -86,10 +86,12 @@ async function findObstacle(
 
 /** Deletes the Pending pods whose claim has been deleted. Their owner creates a claim only together with a new pod. */
 export async function deleteOrphanedPods(kube: Kube, claims: readonly ClaimToRecreate[]): Promise<void> {
+    const namespaces = [...new Set(claims.map(({ namespace }) => namespace))];
+    const unscheduledPods = (await Promise.all(namespaces.map((name) => kube.workloads.unscheduledPods(name)))).flat();
     for (const claim of claims) {
-        const pendingPods = (await kube.workloads.podsInNamespace(claim.namespace, [])).filter(
-            ({ nodeName, state, claims: names }) =>
-                nodeName === undefined && state !== "ended" && names.includes(claim.name),
+        const pendingPods = unscheduledPods.filter(
+            ({ namespace, state, claims: names }) =>
+                namespace === claim.namespace && state !== "ended" && names.includes(claim.name),
         );
         // Read the claim after the pods, so that a new pod is never matched with the absence of its new claim.
         const current = pendingPods.length === 0 ? undefined : await kube.storage.claim(claim);

@@ -1,8 +1,12 @@
 import { RESOURCES, type Simulation } from "../sim";
 import type { KubeObject } from "../sim/model/store";
+import { historyOf } from "../sim/servers/api-watch";
 
 const IMAGES = 30;
 const OWNED_FIELDS = 120;
+/** The default of the kubelet's `nodeStatusReportFrequency`. */
+const REPORT_SECONDS = 300;
+const REPORT_BATCHES = 60;
 
 /** Gives a Node a realistic size: the images that a long-running kubelet reports, and `managedFields`. */
 export function padNode(sim: Simulation, name: string): void {
@@ -14,6 +18,20 @@ export function keepNodesPadded({ cluster }: Simulation): void {
     cluster.watchers.push((resource, object) => {
         if (resource === RESOURCES.nodes) pad(object);
     });
+}
+
+/**
+ * A kubelet rewrites its Node's status every five minutes even if nothing has changed, and each watch receives the whole
+ * Node. The store is bypassed, because every write would wake the simulated controllers.
+ */
+export function sendStatusReports({ cluster }: Pick<Simulation, "cluster">, batch = 0): void {
+    const nodes = cluster.store.list(RESOURCES.nodes).filter((_, index) => index % REPORT_BATCHES === batch);
+    for (const node of nodes) {
+        cluster.store.nextRevision();
+        historyOf(cluster, RESOURCES.nodes).record(node, "changed");
+    }
+    const next = (): void => sendStatusReports({ cluster }, (batch + 1) % REPORT_BATCHES);
+    cluster.world.clock.after(REPORT_SECONDS / REPORT_BATCHES, next);
 }
 
 function pad(node: KubeObject): void {

@@ -7,7 +7,7 @@ import { registerProgram } from "../engine/scene-program";
 import { Stack } from "../engine/stack";
 import { hurryTime } from "../engine/virtual-time";
 import { isRestart } from "../support/upgrade";
-import { keepNodesPadded, padNode } from "./node-size";
+import { keepNodesPadded, padNode, sendStatusReports } from "./node-size";
 import { serve } from "./process";
 import { providerCpu } from "./provider-cpu";
 
@@ -50,6 +50,7 @@ const rolling = {
             padNode(sim, name);
         }
         keepNodesPadded(sim);
+        sendStatusReports(sim);
         addSystemPods(sim);
         stack = new Stack("bench", await sim.anotherBastion(), []);
         const adopt = await prepareUp(workers, {});

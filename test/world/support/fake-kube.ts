@@ -83,6 +83,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
         workloads: {
             podsOn: async () => [],
             podsInNamespace: async () => [],
+            unscheduledPods: async () => [],
             findOwner: async () => undefined,
             statefulSetsOf: async () => [],
         },

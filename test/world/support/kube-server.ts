@@ -15,14 +15,15 @@ import { fixture } from "./fixtures";
 const START_LIMIT = 90_000;
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-/** What it runs on. */
+/** The binaries that `KubeServer` needs. */
 export const KUBE_SERVER_PARTS = ["etcd", "kube-apiserver"] as const;
 const kubeProgram = findProgram("kube-apiserver");
 
 /** A real kube-apiserver on a real etcd, with the CRDs of k0s, and an admin's credentials. */
 export class KubeServer {
     private readonly folder = temporaryFolder("kube");
-    private readonly processes: RunningProgram[] = [];
+    private process: RunningProgram | undefined;
+    private flags: readonly string[] = [];
 
     private constructor(
         readonly etcd: EtcdCluster,
@@ -43,7 +44,7 @@ export class KubeServer {
         }
     }
 
-    /** As k0s writes it to `pki/admin.conf`. */
+    /** The kubeconfig that k0s writes to `pki/admin.conf`. */
     get adminConf(): string {
         const encode = (text: string): string => Buffer.from(text).toString("base64");
         const { ca, cert, key } = this.credentials;
@@ -69,7 +70,7 @@ export class KubeServer {
         return openKube(loopbackHost({}), this.credentials, { server: this.address, timeout });
     }
 
-    /** A request as it comes, for what the provider's client does not do. */
+    /** Sends a raw request, for calls that the provider's client does not have. */
     async request(method: "GET" | "POST" | "PATCH" | "DELETE", path: string, body?: unknown): Promise<unknown> {
         const transport = new KubeTransport(loopbackHost({}), this.address, this.credentials, 10_000);
         try {
@@ -82,8 +83,14 @@ export class KubeServer {
         }
     }
 
+    /** Restarts kube-apiserver, which empties its watch cache. */
+    async restart(): Promise<void> {
+        await this.process?.stop();
+        await this.startProcess();
+    }
+
     async stop(): Promise<void> {
-        await Promise.all(this.processes.map((process) => process.stop()));
+        await this.process?.stop();
         await this.etcd.stop();
         this.folder.remove();
     }
@@ -92,12 +99,18 @@ export class KubeServer {
         return { host: "127.0.0.1", port: this.port };
     }
 
-    private async run(ca: TestCa): Promise<void> {
-        const process = new RunningProgram(kubeProgram ?? "kube-apiserver", await this.args(ca));
-        this.processes.push(process);
+    private async startProcess(): Promise<RunningProgram> {
+        const process = new RunningProgram(kubeProgram ?? "kube-apiserver", this.flags);
+        this.process = process;
         const kube = this.kube(2000);
         const ready = async (): Promise<boolean> => (await kube.isReady("/readyz")) && (await kube.clusterId()) !== "";
         await process.until(ready, START_LIMIT).finally(() => kube.close());
+        return process;
+    }
+
+    private async run(ca: TestCa): Promise<void> {
+        this.flags = await this.args(ca);
+        const process = await this.startProcess();
         for (const name of ["crd-etcdmembers.json", "crd-controlnodes.json"]) {
             await this.request("POST", CRDS, fixture(name));
         }

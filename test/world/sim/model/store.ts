@@ -107,6 +107,8 @@ export class ObjectStore {
     private readonly objects = new Map<string, KubeObject>();
     /** The same objects by kind, and by kind and namespace. */
     private readonly collections = new Map<string, Map<string, KubeObject>>();
+    /** The pods by Node name, as kube-apiserver indexes them. */
+    private readonly podsByNode = new Map<unknown, Map<string, KubeObject>>();
     private revision = 100;
 
     constructor(
@@ -130,6 +132,11 @@ export class ObjectStore {
         this.collections.get(prefix)?.forEach((object, key) => {
             if (matches?.(object) !== false) keys.push(key);
         });
+        return keys.sort().map((key) => this.objects.get(key) as KubeObject);
+    }
+
+    podsOn(nodeName: string): KubeObject[] {
+        const keys = [...(this.podsByNode.get(nodeName)?.keys() ?? [])];
         return keys.sort().map((key) => this.objects.get(key) as KubeObject);
     }
 
@@ -209,29 +216,34 @@ export class ObjectStore {
         const key = keyOf(resource, name, namespace);
         const object = this.objects.get(key);
         if (object === undefined) return;
-        for (const map of this.mapsOf(key)) map.delete(key);
+        for (const map of this.mapsOf(key, object)) map.delete(key);
         this.nextRevision();
         this.onChange(resource, object, "deleted");
     }
 
     private put(key: string, object: KubeObject): void {
-        for (const map of this.mapsOf(key)) map.set(key, object);
+        this.podsByNode.get(this.objects.get(key)?.spec?.["nodeName"])?.delete(key);
+        for (const map of this.mapsOf(key, object)) map.set(key, object);
     }
 
-    private mapsOf(key: string): Map<string, KubeObject>[] {
-        const collections = [...key.matchAll(/\//g)].map(({ index }) => {
-            const prefix = key.slice(0, index + 1);
-            const collection = this.collections.get(prefix) ?? new Map<string, KubeObject>();
-            this.collections.set(prefix, collection);
-            return collection;
-        });
-        return [this.objects, ...collections];
+    private mapsOf(key: string, { kind, spec }: KubeObject): Map<string, KubeObject>[] {
+        const prefixes = [...key.matchAll(/\//g)].map(({ index }) => key.slice(0, index + 1));
+        const collections = prefixes.map((prefix) => ensureIndex(this.collections, prefix));
+        const byNode = kind === "Pod" ? [ensureIndex(this.podsByNode, spec?.["nodeName"])] : [];
+        return [this.objects, ...collections, ...byNode];
     }
 
-    private nextRevision(): string {
+    /** Public for changes that are reported to watches without being stored. */
+    nextRevision(): string {
         this.revision += 1;
         return String(this.revision);
     }
+}
+
+function ensureIndex<K>(indexes: Map<K, Map<string, KubeObject>>, key: K): Map<string, KubeObject> {
+    const index = indexes.get(key) ?? new Map<string, KubeObject>();
+    indexes.set(key, index);
+    return index;
 }
 
 function keyOf({ plural, namespaced }: Resource, name: string, namespace = ""): string {

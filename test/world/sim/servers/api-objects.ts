@@ -4,6 +4,7 @@ import type { SimCluster } from "../k0s/cluster";
 import { apiVersionOf, type KubeObject, RESOURCES } from "../model/store";
 import { scaleOf } from "./api-discovery";
 import { type ApiRequest, type ApiResponse, type ApiTarget, matcherOf, StatusError } from "./api-request";
+import { historyOf } from "./api-watch";
 import { applyPatch } from "./patch";
 
 interface Preconditions {
@@ -60,7 +61,10 @@ function list(cluster: SimCluster, { resource, namespace }: ApiTarget, { query }
     const left = leftOf.get(cluster) ?? new Map<string, Leftover>();
     leftOf.set(cluster, left);
     const token = query.get("continue");
-    if (token === null && resource.plural === "nodes") nodeListings.set(cluster, (nodeListings.get(cluster) ?? 0) + 1);
+    const isWholeCollection = token === null && namespace === undefined && !query.has("fieldSelector");
+    if (isWholeCollection) historyOf(cluster, resource);
+    if (isWholeCollection && resource.plural === "nodes")
+        nodeListings.set(cluster, (nodeListings.get(cluster) ?? 0) + 1);
     const found = token === null ? listed(cluster, { resource, namespace }, query) : left.get(token);
     if (found === undefined) {
         const message = "The provided continue parameter is too old to display a consistent list result.";
@@ -91,7 +95,10 @@ function listed(
     { resource, namespace }: Pick<ApiTarget, "resource" | "namespace">,
     query: URLSearchParams,
 ): Leftover {
-    const items = store.list(resource, namespace, matcherOf(query));
+    const nodeName = /^spec\.nodeName=([^,]+)$/.exec(query.get("fieldSelector") ?? "")?.[1];
+    const isIndexed = resource === RESOURCES.pods && namespace === undefined && nodeName !== undefined;
+    const matches = matcherOf(query);
+    const items = isIndexed ? store.podsOn(nodeName).filter(matches) : store.list(resource, namespace, matches);
     return { revision: String(store.currentRevision), items };
 }
 

@@ -7,6 +7,7 @@ import type { SimHost } from "../model/host";
 import type { World } from "../model/world";
 import { discover } from "./api-discovery";
 import { serveObjects } from "./api-objects";
+import { BOOKMARK_SECONDS, historyOf } from "./api-watch";
 import { HttpsServer } from "./https-server";
 import type { HttpRequest, HttpResponse } from "./in-memory/http";
 import { withRenewals } from "./kubelet-leases";
@@ -93,6 +94,7 @@ export class ApiServers {
         try {
             cluster.gate?.(request.method);
             await this.etcdAnswers(daemon);
+            if (request.query.has("watch")) await this.world().clock.wait(BOOKMARK_SECONDS);
             return this.world().act(() => this.serve(host, cluster, request));
         } catch (error) {
             if (error instanceof StatusError) return error.response;
@@ -111,6 +113,10 @@ export class ApiServers {
         if (request.method !== "GET") {
             const values = { body: JSON.stringify(request.body ?? null) };
             this.world().events.add("api-write", `${request.method} ${request.path}`, { host: host.name, values });
+        }
+        if (request.query.has("watch")) {
+            const events = historyOf(cluster, target.resource).since(Number(request.query.get("resourceVersion")));
+            return { status: 200, content: events.map((event) => `${this.render(event)}\n`).join("") };
         }
         const response = serveObjects(cluster, target, request);
         const { clock } = this.world();

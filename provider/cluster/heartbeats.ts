@@ -1,0 +1,66 @@
+/**
+ * Reads the Nodes and their heartbeat Leases. Every kubelet renews its Lease every 10 s, so in a large cluster a watch
+ * would transfer even more than a list. An operation on one node therefore reads only the Leases that it may need.
+ */
+import type { Kube, LeaseObject } from "../adapters/kube";
+import { haveCommonAddress } from "../model/addresses";
+import type { ClusterFacts, NodeObject } from "../model/cluster";
+import { heartbeatLeasesOf, type MemberIdentity } from "../model/heartbeats";
+
+/** The namespace of the kubelets' Leases, which are named after their Nodes, and of the k0s controllers' Leases. */
+export const NODE_LEASE_NAMESPACE = "kube-node-lease";
+/** Up to this many Nodes, one request lists all Leases. */
+const SMALL_CLUSTER = 100;
+/** Reading one Lease by name costs about as much as listing this many. */
+const LEASES_PER_REQUEST = 10;
+
+/** Identifies the node of an operation. A node that has yet to join may have no name. */
+export interface Subject {
+    readonly nodeName: string | undefined;
+    readonly host: string;
+}
+
+interface Controllers extends Pick<ClusterFacts, "etcdMembers"> {
+    readonly members: readonly MemberIdentity[];
+}
+
+/**
+ * `subjects` has one entry per caller, and `undefined` asks for all heartbeats. `now` is taken here, because probing the
+ * etcd members may take seconds longer, which would make the heartbeats look older.
+ */
+export async function readNodesAndHeartbeats(
+    kube: Kube,
+    subjects: readonly (Subject | undefined)[],
+    pendingControllers: Promise<Controllers>,
+): Promise<Pick<ClusterFacts, "nodes" | "heartbeats" | "checkedHeartbeats" | "now">> {
+    const nodes = await kube.nodes();
+    const canSelect = nodes.length > SMALL_CLUSTER && subjects.every((subject) => subject !== undefined);
+    const names = canSelect ? selectHeartbeats(nodes, subjects, await pendingControllers) : undefined;
+    if (names === undefined || names.length * LEASES_PER_REQUEST > nodes.length)
+        return { nodes, heartbeats: renewTimesOf(await kube.leases(NODE_LEASE_NAMESPACE)), now: kube.now() };
+    const leases = await Promise.all(names.map((name) => kube.lease(NODE_LEASE_NAMESPACE, name)));
+    const heartbeats = renewTimesOf(leases.filter((lease) => lease !== undefined));
+    return { nodes, heartbeats, checkedHeartbeats: names, now: kube.now() };
+}
+
+/** The Leases of the subjects, of the controllers, and of all Nodes that are not Ready. */
+function selectHeartbeats(
+    nodes: readonly NodeObject[],
+    subjects: readonly Subject[],
+    { members, etcdMembers }: Controllers,
+): string[] {
+    const hosts = subjects.map(({ host }) => host);
+    const selectedNodes = nodes.filter(({ ready, addresses }) => !ready || haveCommonAddress(addresses, hosts));
+    return [
+        ...new Set([
+            ...subjects.flatMap(({ nodeName }) => nodeName ?? []),
+            ...selectedNodes.map(({ name }) => name),
+            ...members.flatMap((member) => heartbeatLeasesOf(member, { nodes, etcdMembers })),
+        ]),
+    ];
+}
+
+function renewTimesOf(leases: readonly LeaseObject[]): Record<string, number> {
+    const renewTimes = leases.map(({ name, renewTime }) => [name, Date.parse(renewTime)] as const);
+    return Object.fromEntries(renewTimes.filter(([, time]) => !Number.isNaN(time)));
+}

@@ -1,0 +1,68 @@
+/** The watch cache of the simulated API server. A watch is served as one response, which ends with a bookmark. */
+import type { SimCluster } from "../k0s/cluster";
+import type { KubeObject, Resource, StoreChange } from "../model/store";
+import { StatusError } from "./api-request";
+
+/** The delay of the bookmark in a watch with a timeout of 3 s (observed.md 6). */
+export const BOOKMARK_SECONDS = 1.25;
+/** kube-apiserver keeps at least this many events, and at least those of this many seconds. */
+const KEPT = { events: 100, seconds: 75 };
+const EVENT_TYPES = { created: "ADDED", changed: "MODIFIED", deleted: "DELETED" } as const;
+
+interface Entry {
+    readonly time: number;
+    readonly revision: number;
+    readonly change: StoreChange;
+    readonly object: KubeObject;
+}
+
+/** The recent changes to the objects of one resource type. */
+export class WatchHistory {
+    private readonly entries: Entry[] = [];
+    /** A watch must start at this revision or a later one. */
+    private oldestRevision: number;
+
+    constructor(private readonly cluster: SimCluster) {
+        this.oldestRevision = cluster.store.currentRevision;
+    }
+
+    /** Records a change at the store's current revision. */
+    record(object: KubeObject, change: StoreChange): void {
+        const { entries, cluster } = this;
+        const time = cluster.world.clock.now;
+        entries.push({ time, revision: cluster.store.currentRevision, change, object });
+        while (entries.length > KEPT.events && (entries[0]?.time ?? time) < time - KEPT.seconds)
+            this.oldestRevision = entries.shift()?.revision ?? this.oldestRevision;
+    }
+
+    /** The events of a watch that starts after this revision. */
+    since(start: number): object[] {
+        if (start < this.oldestRevision) {
+            const message = `too old resource version: ${start} (${this.oldestRevision})`;
+            return [{ type: "ERROR", object: new StatusError(410, "Expired", message).response.content }];
+        }
+        const events = this.entries
+            .filter(({ revision }) => revision > start)
+            .map(({ revision, change, object }) => ({
+                type: EVENT_TYPES[change],
+                object: { ...object, metadata: { ...object.metadata, resourceVersion: String(revision) } },
+            }));
+        const metadata = { resourceVersion: String(this.cluster.store.currentRevision) };
+        return [...events, { type: "BOOKMARK", object: { metadata } }];
+    }
+}
+
+const histories = new WeakMap<SimCluster, Map<string, WatchHistory>>();
+
+/** The history starts with the first call, because most resource types are never watched. */
+export function historyOf(cluster: SimCluster, { plural }: Resource): WatchHistory {
+    const byPlural = histories.get(cluster) ?? new Map<string, WatchHistory>();
+    if (!histories.has(cluster)) {
+        histories.set(cluster, byPlural);
+        // This watcher runs first, because the others may change further objects.
+        cluster.watchers.unshift((resource, object, change) => byPlural.get(resource.plural)?.record(object, change));
+    }
+    const history = byPlural.get(plural) ?? new WatchHistory(cluster);
+    byPlural.set(plural, history);
+    return history;
+}
