@@ -14,31 +14,28 @@ const COSTS = [
     ["cpuMilliseconds", "the provider's CPU time", "ms"],
 ] as const;
 
-/** A rolling restart of k0s, a rolling reboot with drains, and a replacement of all workers. Each size runs in a new process. */
+/** A rolling restart of k0s, a rolling reboot with drains, and a replacement of all workers. Each measurement runs in a new process. */
 export async function rollOut(sizes: readonly number[]): Promise<Figure[]> {
     const [smallest = FEWEST_WORKERS, ...larger] =
         sizes.length > 1 ? sizes.toSorted((a, b) => a - b) : [FEWEST_WORKERS, ...sizes];
-    const baseline = await measure(smallest);
     const figures: Figure[] = [];
-    for (const workers of larger) {
-        const own = await measure(workers);
-        for (const change of CHANGES)
+    for (const change of CHANGES) {
+        const baseline = await measure(smallest, change);
+        for (const workers of larger) {
+            const own = await measure(workers, change);
             for (const [cost, name, unit] of COSTS) {
-                const costs = { own: own[change][cost], baseline: baseline[change][cost] };
+                const costs = { own: own[cost], baseline: baseline[cost] };
                 const title = `${change} ${workers} workers: ${name} per node`;
                 figures.push(ratio(title, { ...costs, baselineName: `${smallest} workers`, unit, goal: GOAL }));
             }
+        }
     }
     return figures;
 }
 
-function measure(workers: number): Promise<Record<Change, RolloutCost>> {
+function measure(workers: number, change: Change): Promise<RolloutCost> {
     return Other.using("rolling.js", async (process: Other<Rolling>) => {
         await process.ask("start", workers);
-        return {
-            restart: await process.ask("roll", "restart"),
-            reboot: await process.ask("roll", "reboot"),
-            replace: await process.ask("roll", "replace"),
-        };
+        return process.ask("roll", change);
     });
 }

@@ -147,6 +147,7 @@ export class ApiServers {
 
     private render(content: object): string {
         const { drift } = this.world().clock;
+        if (Math.abs(this.wall(drift)) < 1) return JSON.stringify(content);
         const shown = (time: string): Date => new Date(this.wall(Date.parse(time) + drift));
         return JSON.stringify(content).replace(
             TIME_FIELDS,
