@@ -9,11 +9,18 @@ interface HostAddresses {
 /** A DNS name that k0s accepts in a certificate. Underscores are allowed. */
 export const DNS_NAME = /^\w[\w-]{0,62}(\.\w[\w-]{0,62})*$/;
 
+/** The common case, which is compared thousands of times per operation in a large cluster. */
+const CANONICAL_IPV4 = /^[\d.]*\d$/;
+
+/** Up to this many pairs of addresses, comparing each pair is faster than building a set. */
+const FEW_PAIRS = 8;
+
 /** fe80::/10 */
 const IPV6_LINK_LOCAL = /^fe[89ab][0-9a-f]:/;
 
 /** The canonical form for comparisons: lower case, IPv6 compressed without brackets or zone, and no trailing dot. */
 export function normalizeAddress(address: string): string {
+    if (CANONICAL_IPV4.test(address)) return address;
     const strippedAddress = address
         .trim()
         .toLowerCase()
@@ -44,7 +51,9 @@ export function intersectAddresses(addresses: readonly string[], otherAddresses:
 }
 
 export function haveCommonAddress(addresses: readonly string[], otherAddresses: readonly string[]): boolean {
-    return intersectAddresses(addresses, otherAddresses).length > 0;
+    if (addresses.length * otherAddresses.length > FEW_PAIRS)
+        return intersectAddresses(addresses, otherAddresses).length > 0;
+    return addresses.some((one) => otherAddresses.some((other) => normalizeAddress(one) === normalizeAddress(other)));
 }
 
 /**

@@ -55,11 +55,11 @@ export class DeclaredNodeIndex<N extends IndexedNode = DeclaredNode> {
 
     match(kind: NodeKind, { owner, host, peerAddress, isHostFromProgram = true }: ExistingNode): NodeMatch<N> {
         const resource = this.byKey.get(nodeKey(kind, owner));
-        const addresses = [host ?? [], peerAddress ?? []].flat();
-        const resourcesAtAddress = new Set(
-            addresses.flatMap((address) => this.byAddress.get(normalizeAddress(address)) ?? []),
-        );
-        const otherResources = [...resourcesAtAddress].filter((candidate) => candidate !== resource);
+        const addresses = [host, peerAddress].filter((address) => address !== undefined);
+        const otherResources: N[] = [];
+        for (const address of addresses)
+            for (const candidate of this.byAddress.get(normalizeAddress(address)) ?? [])
+                if (candidate !== resource && !otherResources.includes(candidate)) otherResources.push(candidate);
         const toMatch = (disposition: NodeDisposition): NodeMatch<N> => ({ disposition, resource, otherResources });
         if (resource?.host !== undefined && haveCommonAddress([resource.host], addresses)) return toMatch("kept");
         if (otherResources.length > 0) return toMatch("moved");

@@ -16,10 +16,14 @@ export function formatOwner({ stack, parents, name }: OwnerParts): string {
     return `${stack}/${parents === "" ? "" : `${parents}::`}${name}`;
 }
 
+/** `organisation/project/stack`. */
+export function stackOfOwner(owner: string): string {
+    return /^[^/]*\/[^/]*\/[^/]*/.exec(owner)?.[0] ?? owner;
+}
+
 export function parseOwner(owner: string): OwnerParts {
-    const parts = owner.split("/");
-    const stack = parts.slice(0, 3).join("/");
-    const resourcePath = parts.slice(3).join("/");
+    const stack = stackOfOwner(owner);
+    const resourcePath = owner.slice(stack.length + 1);
     const separatorIndex = resourcePath.indexOf("::");
     if (separatorIndex < 0) return { stack, parents: "", name: resourcePath };
     return { stack, parents: resourcePath.slice(0, separatorIndex), name: resourcePath.slice(separatorIndex + 2) };

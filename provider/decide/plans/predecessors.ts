@@ -79,7 +79,7 @@ export function findDownPredecessors(context: ReplacementContext, cluster: Clust
     const componentAddresses = component?.hosts.flatMap(({ host }) => host ?? []) ?? [];
     const desiredAddresses = [...keptAddresses, ...componentAddresses];
     const recordedPredecessors = recordedNodes
-        .filter((node) => !isReplacedInRun(node) && isDown(node, cluster))
+        .filter((node) => isDown(node, cluster) && !isReplacedInRun(node))
         .flatMap((node) => asPredecessor(node, context, isErased(node, cluster)) ?? []);
     const replacedPredecessors = replaced.filter(({ node }) => isDown(node, cluster));
     // Spare a node whose address the program still uses, unless k0s was erased from its host.

@@ -7,7 +7,7 @@ import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
 import type { RemovalContext } from "../../model/manifest";
-import { parseOwner } from "../../model/owner";
+import { stackOfOwner } from "../../model/owner";
 import { DeclaredNodeIndex } from "../../model/declared-node-index";
 import type { HealthExemptions } from "./cluster-health";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "./recorded-nodes";
@@ -24,7 +24,8 @@ export function selectDepartingNodes(
     owner: string,
     { declaredNodes, removeUnreachableHosts }: Pick<RemovalContext, "declaredNodes" | "removeUnreachableHosts">,
 ): RecordedNode[] {
-    const stackNodes = nodes.filter((node) => parseOwner(node.owner).stack === parseOwner(owner).stack);
+    const stack = stackOfOwner(owner);
+    const stackNodes = nodes.filter((node) => stackOfOwner(node.owner) === stack);
     const declaredIndex = new DeclaredNodeIndex(stackNodes.length > 0 ? declaredNodes : []);
     return stackNodes.filter((node) => {
         const { host, peerAddress = host, machineId = "" } = node;

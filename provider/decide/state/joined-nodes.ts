@@ -80,6 +80,7 @@ export function findUnjoinedNodes(kind: NodeKind, context: ClusterContext, hasSu
     const unconfirmed = declared
         .filter((candidate) => candidate.kind === kind && candidate.progress !== "joined")
         .filter(createClusterFilter(context));
+    if (unconfirmed.length === 0) return [];
     const skippedNodeIndex = new DeclaredNodeIndex(unconfirmed.filter(({ progress }) => progress === "declared"));
     const foundInCluster = listExistingNodes(kind, cluster).flatMap((node) => {
         // An existing node shows that these skipped resources have joined:

@@ -7,7 +7,7 @@
  * EtcdMember objects. This file reads those annotations back.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
-import { haveCommonAddress } from "../../model/addresses";
+import { haveCommonAddress, normalizeAddress } from "../../model/addresses";
 import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { type ClusterFacts, type EtcdMemberObject, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
@@ -60,13 +60,22 @@ export function recordedControllers(
 
 /** Lists the Nodes that have an owner and share no address with an etcd member. */
 export function recordedWorkers({ nodes, members }: ClusterFacts): RecordedNode[] {
-    const peers = members.flatMap(({ peerHosts }) => peerHosts);
-    return nodes.flatMap((node) => {
-        const owner = ownerOf(node);
-        const [host] = node.addresses;
-        if (owner === undefined || host === undefined || haveCommonAddress(node.addresses, peers)) return [];
-        return [{ ...identityOf(node), owner, host, isHostFromProgram: false }];
-    });
+    const peers = new Set(members.flatMap(({ peerHosts }) => peerHosts).map(normalizeAddress));
+    return nodes
+        .filter(({ addresses }) => !addresses.some((address) => peers.has(normalizeAddress(address))))
+        .map(toRecordedWorker)
+        .filter((worker) => worker !== undefined);
+}
+
+/** In a large cluster, successive reads return the same object for each Node that has not changed. */
+const workersByNode = new WeakMap<NodeObject, RecordedNode>();
+
+function toRecordedWorker(node: NodeObject): RecordedNode | undefined {
+    const [owner, host] = [ownerOf(node), node.addresses[0]];
+    if (owner === undefined || host === undefined) return undefined;
+    const worker = workersByNode.get(node) ?? { ...identityOf(node), owner, host, isHostFromProgram: false };
+    workersByNode.set(node, worker);
+    return worker;
 }
 
 function toRecordedController(etcdMember: EtcdMemberObject, { nodes }: ClusterFacts): RecordedNode | undefined {

@@ -30,7 +30,9 @@ export interface Shortfall extends Loss {
 
 export interface DrainContext extends Pick<DrainRecord, "nodeName" | "lostClaims" | "claimsToRecreate"> {
     readonly nodes: readonly NodeObject[];
-    /** Set if the Node is being removed. Its pods then do not count. */
+    /** The Node is being removed, so its pods do not count. */
+    readonly isRemoval?: boolean;
+    /** In a removal, explains why a pod is unschedulable. Absent if no pod is. */
     readonly removal?: RemovalFacts | undefined;
 }
 
@@ -41,7 +43,6 @@ export interface RemovalFacts {
     readonly successorNames: readonly string[];
     /** In a replacement, the cluster before the new Nodes joined, if that was recorded. */
     readonly preJoin?: PreJoinRecord | undefined;
-    /** Needed only if a pod is unschedulable. */
     readonly budgets: readonly DisruptionBudget[];
 }
 
@@ -140,8 +141,8 @@ function findPodToBlame(
     return podsWithCause("starting", "unschedulable")[0] ?? blockedByDrain[0];
 }
 
-function isOnLeavingNode(pod: WorkloadPod, { nodeName, removal }: DrainContext): boolean {
-    return removal !== undefined && pod.nodeName === nodeName;
+function isOnLeavingNode(pod: WorkloadPod, { nodeName, isRemoval }: DrainContext): boolean {
+    return isRemoval === true && pod.nodeName === nodeName;
 }
 
 /** Why a pod that should take over is not Ready. */

@@ -22,12 +22,22 @@ export function claimsOf({ namespace, claims }: Pick<WorkloadPod, "namespace" | 
     return claims.map((name) => qualifiedName({ namespace, name }));
 }
 
-function fieldsAndLabelsOf({ name, labels }: NodePlacement): Record<string, string> {
-    return { ...labels, "metadata.name": name };
+/** Cached, because each of a thousand volumes may be matched against the same Node. */
+const selectableByNode = new WeakMap<NodePlacement, Readonly<Record<string, string>>>();
+
+function fieldsAndLabelsOf(node: NodePlacement): Readonly<Record<string, string>> {
+    const selectable = selectableByNode.get(node) ?? { ...node.labels, "metadata.name": node.name };
+    selectableByNode.set(node, selectable);
+    return selectable;
 }
 
 export function matchesVolumeAffinity(node: NodePlacement, { nodeSelectorTerms }: PersistentVolume): boolean {
     return nodeSelectorTerms.some((term) => term.length > 0 && matchesSelector(fieldsAndLabelsOf(node), term));
+}
+
+/** True if the volume's affinity selects the Node, or if it is a `hostPath` volume without affinity. */
+export function mayBeOn(node: NodePlacement, volume: PersistentVolume): boolean {
+    return volume.nodeSelectorTerms.length === 0 ? volume.hostPath !== undefined : matchesVolumeAffinity(node, volume);
 }
 
 /**
@@ -64,12 +74,14 @@ export function strandedVolumes({ node, pods, volumes, others, remaining }: Volu
     const disposableClaims = pods.flatMap((pod) =>
         claimsOf(pod.owner?.kind === "DaemonSet" ? pod : { ...pod, claims: pod.ephemeralClaims }),
     );
+    // The first pod that uses a claim counts.
+    const podsByClaim = new Map(pods.toReversed().flatMap((pod) => claimsOf(pod).map((claim) => [claim, pod])));
     return volumes.flatMap((volume) => {
-        const { claim, hostPath, nodeSelectorTerms } = volume;
+        const { claim, nodeSelectorTerms } = volume;
         if (claim === undefined || disposableClaims.includes(claim)) return [];
-        const pod = pods.find((candidate) => claimsOf(candidate).includes(claim));
-        const isPinnedHere = pod !== undefined || matchesVolumeAffinity(node, volume);
-        if (nodeSelectorTerms.length === 0 ? hostPath === undefined : !isPinnedHere) return [];
+        const pod = podsByClaim.get(claim);
+        const isUsedHere = pod !== undefined && nodeSelectorTerms.length > 0;
+        if (!isUsedHere && !mayBeOn(node, volume)) return [];
         const isLocal = isLocalTo(node, volume, others);
         const canAttach = (other: NodePlacement): boolean =>
             matchesVolumeAffinity(other, volume) && areTaintsTolerated(other, pod);

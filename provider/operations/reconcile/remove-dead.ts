@@ -45,9 +45,13 @@ export function replacementContextOf(
             },
         }),
         // The old nodes that Pulumi replaces in this run. Each has its own `onUnreachable` setting.
-        replaced: program.replacements
-            .listConcurrent(inputs, cluster.helperController.clusterId)
-            .map(({ old }) => ({ node: old, mayRemoveUnreachable: permitsDeadRemoval(run.removalInputs(old)) })),
+        replaced: program.replacements.listConcurrent(inputs, cluster.helperController.clusterId).map(({ old }) => ({
+            node: old,
+            // Computed on demand: the inputs are costly to derive, and needed only for a node that is down.
+            get mayRemoveUnreachable() {
+                return permitsDeadRemoval(run.removalInputs(old));
+            },
+        })),
         // The addresses that the program still uses.
         keptAddresses: [inputs.host, ...(host === undefined ? [] : addressesOf(host)), ...program.hosts()],
     };

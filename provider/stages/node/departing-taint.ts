@@ -56,14 +56,15 @@ async function setTaints(
     taintedNames: readonly string[],
 ): Promise<void> {
     const { stack } = parseOwner(operation.inputs.owner);
+    const departingNames = new Set(taintedNames);
     const queue = new Queue(CONCURRENCY);
     const update = ({ name }: NodeObject): Promise<void> =>
         changeTaints({ ...operation, nodeName: name }, ({ taints }) => [
             ...taints.filter(({ key }) => key !== DEPARTING_TAINT.key),
-            ...(taintedNames.includes(name) ? [DEPARTING_TAINT] : []),
+            ...(departingNames.has(name) ? [DEPARTING_TAINT] : []),
         ]);
     const outdatedNodes = nodes
-        .filter((node) => hasDepartingTaint(node) !== taintedNames.includes(node.name))
+        .filter((node) => hasDepartingTaint(node) !== departingNames.has(node.name))
         .filter(({ annotations }) => parseOwner(annotations[OWNER_ANNOTATION] ?? "").stack === stack);
     await settleAll(...outdatedNodes.map((node) => queue.run(() => update(node))));
 }

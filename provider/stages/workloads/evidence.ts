@@ -94,8 +94,11 @@ export async function readSystemPods(operation: Operation, node: NodeObject): Pr
 
 /** The Nodes that would take over this node's pods. */
 export function takersOf(operation: Operation, nodes: readonly NodeObject[]): NodeObject[] {
-    const { clusterFacts, handover, kind } = operation;
-    return nodesTakingOver(kind, handover?.successors ?? [], { ...clusterFacts, nodes: remainingOf(operation, nodes) });
+    return takersAmong(operation, remainingOf(operation, nodes));
+}
+
+function takersAmong({ clusterFacts, handover, kind }: Operation, remaining: readonly NodeObject[]): NodeObject[] {
+    return nodesTakingOver(kind, handover?.successors ?? [], { ...clusterFacts, nodes: remaining });
 }
 
 export function leavingNamesOf({ clusterFacts, inputs, departures }: Operation): string[] {
@@ -117,13 +120,15 @@ export async function readDrainContext(
     const { nodes } = clusterFacts;
     if (handover === undefined || record.nodeName !== nodeName) return { ...record, nodes };
     const hasUnschedulablePod = workloads.some(({ pods }) => pods.some(({ state }) => state === "unschedulable"));
+    if (!hasUnschedulablePod) return { ...record, nodes, isRemoval: true };
     const isReplacement = handover.kind === "replacement";
     const namesOf = (list: readonly NodeObject[]): string[] => list.map(({ name }) => name);
+    const remaining = remainingOf(operation, nodes);
     const removal = {
-        remainingNames: namesOf(remainingOf(operation, nodes)),
-        successorNames: isReplacement ? namesOf(takersOf(operation, nodes)) : [],
-        preJoin: hasUnschedulablePod && isReplacement ? await readPreJoinRecord(cluster.kube) : undefined,
-        budgets: hasUnschedulablePod ? await cluster.kube.disruptionBudgets() : [],
+        remainingNames: namesOf(remaining),
+        successorNames: isReplacement ? namesOf(takersAmong(operation, remaining)) : [],
+        preJoin: isReplacement ? await readPreJoinRecord(cluster.kube) : undefined,
+        budgets: await cluster.kube.disruptionBudgets(),
     };
-    return { ...record, nodes, removal };
+    return { ...record, nodes, isRemoval: true, removal };
 }

@@ -4,7 +4,13 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { workloadsToRecord } from "../../decide/workloads/baseline";
 import type { VolumeEvidence } from "../../decide/workloads/losses";
 import { peerStatus } from "../../decide/workloads/replicas";
-import { claimsOf, isServedElsewhere, type StrandedVolume, strandedVolumes } from "../../decide/workloads/volumes";
+import {
+    claimsOf,
+    isServedElsewhere,
+    mayBeOn,
+    type StrandedVolume,
+    strandedVolumes,
+} from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
 import { parseQualifiedName, type PersistentVolume, workloadName, type WorkloadPod } from "../../model/workloads";
@@ -32,7 +38,8 @@ export async function findStrandedVolumes(
     if (node === undefined) return { stranded: [], otherAffectedNodes: [] };
     const podsHere = servingFirst(await kube.workloads.podsOn(nodeName));
     const volumes = await withClaimsOf(kube, podsHere, pinnedVolumes);
-    const remaining = nodes.filter(({ name }) => name !== nodeName && !leavingNames.includes(name));
+    const goneNames = new Set([nodeName, ...leavingNames]);
+    const remaining = nodes.filter(({ name }) => !goneNames.has(name));
     const strandedOn = (subject: NodeObject, pods: readonly WorkloadPod[]): StrandedVolume[] =>
         strandedVolumes({
             node: subject,
@@ -54,8 +61,12 @@ export async function findStrandedVolumes(
         if (!isServedElsewhere(volume, pod, nodeName)) stranded.push({ ...volume, pod, claimUid: claim.uid });
     }
     const claimSets = stranded.map(({ claim }) => withoutOrdinal(claim));
+    const siblingVolumes = volumes.filter(({ claim = "" }) => claimSets.includes(withoutOrdinal(claim)));
     const isAffected = (other: NodeObject): boolean => {
-        const lostThere = other === node || remaining.includes(other) ? [] : strandedOn(other, []);
+        if (other === node || !goneNames.has(other.name)) return false;
+        // A shortcut for large clusters, in which few Nodes have a volume of the same applications.
+        if (!siblingVolumes.some((volume) => mayBeOn(other, volume))) return false;
+        const lostThere = strandedOn(other, []);
         return lostThere.length > 0 && lostThere.every(({ claim }) => claimSets.includes(withoutOrdinal(claim)));
     };
     return {
