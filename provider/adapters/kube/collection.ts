@@ -2,7 +2,7 @@
  * A cluster-wide collection, such as the Nodes, that is read many times per node of a rollout. Listing it each time
  * would make the cost of a rollout quadratic, so a large collection is listed once and then updated through a watch.
  *
- * A read is as fresh as a list (safety.md 9). It first asks the API server for the current resourceVersion, and then
+ * A read is as fresh as a list. It first asks the API server for the current resourceVersion, and then
  * watches from the last known one until an event or a bookmark has reached the current one. No watch stays open between
  * reads, so a connection that has gone silent cannot be mistaken for a cluster in which nothing changes.
  *
@@ -14,7 +14,7 @@ import { type KubeRequester, PAGE_SIZE, type Parse } from "./requester";
 
 /**
  * The API server sends a bookmark 2 s before a watch times out, and otherwise only once a minute. With this timeout,
- * the bookmark arrives after about a second (observed.md 6).
+ * the bookmark arrives after about a second (observed.md 7).
  */
 const WATCH_SECONDS = 3;
 /** After this many consecutive watches that did not catch up, the client only lists, which saves their timeouts. */
