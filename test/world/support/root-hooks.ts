@@ -16,7 +16,7 @@ const IN_MEMORY = [
     /^scenes\/e2e\/(printed-programs|rebuild|reinstall|removal|resource-options)/,
     /^scenes\/examples\/clouds/,
     /^scenes\/(matrix\/|states\/|interrupted\/(killed|another-between|others-at-work|power-cut))/,
-    /^world\/sim\/(shapes|failing-programs)\./,
+    /^scenes\/(configurations\/|interrupted\/full-disk)/,
 ];
 
 /** Mocha runs these hooks in every worker. Hooks that a shared module declared would apply only to the first file. */
