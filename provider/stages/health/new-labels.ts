@@ -12,7 +12,7 @@ import type { NodeObject } from "../../model/cluster";
 import { matchesSelector } from "../../model/selector";
 import type { Operation } from "../operation";
 import { nothingToDo, type Outcome, stage } from "../stage";
-import { takersOf } from "../workloads/evidence";
+import { takersOf } from "../workloads/leaving-nodes";
 
 const STAGE = "waiting for the new nodes' labels";
 

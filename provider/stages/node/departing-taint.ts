@@ -11,7 +11,7 @@ import type { NodeObject } from "../../model/cluster";
 import { parseOwner } from "../../model/owner";
 import type { Operation } from "../operation";
 import { nothingToDo, stage } from "../stage";
-import { leavingNamesOf } from "../workloads/evidence";
+import { leavingNamesOf } from "../workloads/leaving-nodes";
 import { changeTaints } from "./evict-taint";
 
 const CONCURRENCY = 4;

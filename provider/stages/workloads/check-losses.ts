@@ -5,21 +5,15 @@
 import type { Kube } from "../../adapters/kube";
 import { toRecorded } from "../../decide/workloads/baseline";
 import { type Evidence, isVolumeLoss, losses, type VolumeEvidence } from "../../decide/workloads/losses";
-import { awaitsNodeDeletion, type Loss } from "../../decide/workloads/protection";
+import { awaitsNodeDeletion, type Loss, protectsWorkloads } from "../../decide/workloads/protection";
 import { applyMinReadyTime } from "../../decide/workloads/recovery";
 import { mayBeDeletedWithNode, survivesReinstall } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import type { DrainInputs } from "../../model/inputs";
 import { type ClaimToRecreate, type DrainRecord, parseQualifiedName } from "../../model/workloads";
 import type { Operation } from "../operation";
-import {
-    leavingNamesOf,
-    readDrainContext,
-    readEvictionEvidence,
-    readRemainingPods,
-    readSystemPods,
-    remainingOf,
-} from "./evidence";
+import { readDrainContext, readEvictionEvidence, readRemainingPods, readSystemPods } from "./evidence";
+import { leavingNamesOf, remainingOf } from "./leaving-nodes";
 import { erasurePolicyOf, policyOf } from "./overrides";
 import { WorkloadReader } from "./reader";
 import { describeWarning, lossCheck, requireNoStoppingLoss, type Subject } from "./refuse-losses";
@@ -46,8 +40,7 @@ export const checkLossesBeforeDrain = lossCheck(async (operation: Subject, node:
         };
         return { losses: losses(evidence), otherAffectedNodes };
     });
-    const recreatesClaims =
-        inputs.drain.recreateClaims === true && handover?.isServing === true && policy.kind !== "destroy";
+    const recreatesClaims = inputs.drain.recreateClaims === true && protectsWorkloads(handover);
     const recreated = found.filter(isVolumeLoss).filter(({ kind }) => recreatesClaims && kind === "replicated-volume");
     const accepted = found.filter((loss) => !(recreated as Loss[]).includes(loss));
     for (const loss of accepted) log.warn(describeWarning(operation, loss));

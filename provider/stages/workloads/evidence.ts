@@ -4,7 +4,6 @@ import type { SystemPodFacts } from "../../decide/state/system-pods";
 import { isExpired, shouldAwaitReplacement } from "../../decide/workloads/baseline";
 import { type Evidence, isMeantFor, workingDaemonSets } from "../../decide/workloads/losses";
 import type { DrainContext } from "../../decide/workloads/recovery";
-import { leavingNodeNames, nodesTakingOver } from "../../decide/workloads/successors";
 import { claimsOf, isLocalTo } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import type { DrainInputs } from "../../model/inputs";
@@ -14,6 +13,7 @@ import { readSystemFacts } from "../health/measure";
 import { podsToEvict } from "../node/drain-round";
 import type { Operation } from "../operation";
 import { readDrainRecords } from "./drain-records";
+import { remainingOf, takersAmong, takersOf } from "./leaving-nodes";
 import { readPreJoinRecord } from "./pre-join";
 import { WorkloadReader } from "./reader";
 import { withClaimsOf } from "./volume-evidence";
@@ -90,24 +90,6 @@ export async function readSystemPods(operation: Operation, node: NodeObject): Pr
         elsewhere.push(withPods);
     }
     return { here, elsewhere };
-}
-
-/** The Nodes that would take over this node's pods. */
-export function takersOf(operation: Operation, nodes: readonly NodeObject[]): NodeObject[] {
-    return takersAmong(operation, remainingOf(operation, nodes));
-}
-
-function takersAmong({ clusterFacts, handover, kind }: Operation, remaining: readonly NodeObject[]): NodeObject[] {
-    return nodesTakingOver(kind, handover?.successors ?? [], { ...clusterFacts, nodes: remaining });
-}
-
-export function leavingNamesOf({ clusterFacts, inputs, departures }: Operation): string[] {
-    return leavingNodeNames(clusterFacts, inputs.owner, departures());
-}
-
-export function remainingOf(operation: Operation, nodes: readonly NodeObject[]): NodeObject[] {
-    const leavingNames = new Set([operation.nodeName, ...leavingNamesOf(operation)]);
-    return nodes.filter(({ name }) => !leavingNames.has(name));
 }
 
 /** What `findShortfall` needs besides the workloads. */

@@ -6,11 +6,11 @@
 import type { Kube } from "../../adapters/kube";
 import { bestEffort } from "../../basics/best-effort";
 import { isExpired, isReplacementUnfinished } from "../../decide/workloads/baseline";
-import { leavingNodeNames } from "../../decide/workloads/successors";
 import { isObject, objectOrEmpty } from "../../model/raw-object";
 import { type PreJoinRecord, workloadName } from "../../model/workloads";
 import { type Operation, runsWorkloads } from "../operation";
 import { readDrainRecords } from "./drain-records";
+import { leavingNamesOf } from "./leaving-nodes";
 import { WorkloadReader } from "./reader";
 
 /** On the `kube-system` namespace: a `PreJoinRecord` as JSON. */
@@ -18,9 +18,9 @@ const PRE_JOIN_ANNOTATION = "pulumi-mke/before-join";
 
 /** Call before the new Node registers. A failure is ignored, because a missing record only makes removals stricter. */
 export async function recordBeforeJoin(operation: Operation): Promise<void> {
-    const { cluster, clusterFacts, departures, inputs } = operation;
-    const leavingNames = runsWorkloads(operation) ? leavingNodeNames(clusterFacts, inputs.owner, departures()) : [];
-    const leaving = clusterFacts.nodes.filter(({ name }) => leavingNames.includes(name));
+    const { cluster, clusterFacts } = operation;
+    const leavingNames = new Set(runsWorkloads(operation) ? leavingNamesOf(operation) : []);
+    const leaving = clusterFacts.nodes.filter(({ name }) => leavingNames.has(name));
     if (leaving.length === 0) return;
     const write = async ({ kube } = cluster): Promise<void> => {
         if (isReplacementUnfinished(await readPreJoinRecord(kube), leaving)) return;

@@ -1,0 +1,25 @@
+/** Splits the cluster's Nodes into those that leave in this run, those that stay, and those that take over pods. */
+import { leavingNodeNames, nodesTakingOver } from "../../decide/workloads/successors";
+import type { NodeObject } from "../../model/cluster";
+import type { Operation } from "../operation";
+
+/** The Nodes that would take over this node's pods. */
+export function takersOf(operation: Operation, nodes: readonly NodeObject[]): NodeObject[] {
+    return takersAmong(operation, remainingOf(operation, nodes));
+}
+
+export function takersAmong(
+    { clusterFacts, handover, kind }: Operation,
+    remaining: readonly NodeObject[],
+): NodeObject[] {
+    return nodesTakingOver(kind, handover?.successors ?? [], { ...clusterFacts, nodes: remaining });
+}
+
+export function leavingNamesOf({ clusterFacts, inputs, departures }: Operation): string[] {
+    return leavingNodeNames(clusterFacts, inputs.owner, departures());
+}
+
+export function remainingOf(operation: Operation, nodes: readonly NodeObject[]): NodeObject[] {
+    const leavingNames = new Set([operation.nodeName, ...leavingNamesOf(operation)]);
+    return nodes.filter(({ name }) => !leavingNames.has(name));
+}
