@@ -28,6 +28,7 @@ import type { ClusterFacts } from "../../model/cluster";
 import { nodeIps } from "../../model/flags";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
+import { findNodeByName } from "../../model/node-lookup";
 import type { Action } from "../../run/in-flight";
 import type { Run } from "../../run/run";
 import { withResolvedServers } from "./api-servers";
@@ -59,13 +60,32 @@ export async function gatherFacts(
     action: Action,
     { held, record }: ProgressSource = {},
 ): Promise<Facts> {
+    const situation = await gatherFreshSituation(
+        session,
+        action,
+        held,
+        session.state.nodeName ?? session.inputs.nodeName,
+    );
+    const facts = buildFacts(session, situation);
+    // `record` is the unfinished operation to consider for this node. `records` also includes those of other nodes.
+    if (held !== undefined) return { ...facts, record: held.unfinishedOperation, records: parseAllRecords(held.lease) };
+    // Until it holds the lock, an add plans from the host and the cluster alone, and ignores its saved progress.
+    return { ...facts, record: action === "add" ? undefined : record, records: [record ?? []].flat() };
+}
+
+async function gatherFreshSituation(
+    session: Session,
+    action: Action,
+    held: HeldLock | undefined,
+    nodeName: string | undefined,
+): Promise<Situation> {
     const deadline = Deadline.afterSeconds(READ_CLUSTER_SECONDS);
+    const options = omitUndefined({ lease: held?.lease, subject: { nodeName, host: session.inputs.host } });
     // If the node is a controller, planning needs more than the cluster's own report:
     // - the IP addresses behind the API server URLs that workers use;
     // - for a removal, the API server that each kubelet actually uses, because a worker may depend on this controller;
     // - otherwise, the broken nodes that can never recover because their hosts were erased or replaced.
-    const subject = { nodeName: session.state.nodeName ?? session.inputs.nodeName, host: session.inputs.host };
-    const pendingCluster = readCluster(session.cluster, omitUndefined({ lease: held?.lease, subject }), deadline)
+    const pendingCluster = readCluster(session.cluster, options, deadline)
         .then((facts) => withResolvedServers(session, facts, deadline))
         .then((facts) =>
             action === "remove" ? withWorkerApiServers(session, facts) : detectReplacedMachines(session, facts),
@@ -73,11 +93,14 @@ export async function gatherFacts(
     const situation = await gatherSituation(session, action, pendingCluster, () =>
         probePossiblyDeadHost(session, action, pendingCluster),
     );
-    const facts = buildFacts(session, situation);
-    // `record` is the unfinished operation to consider for this node. `records` also includes those of other nodes.
-    if (held !== undefined) return { ...facts, record: held.unfinishedOperation, records: parseAllRecords(held.lease) };
-    // Until it holds the lock, an add plans from the host and the cluster alone, and ignores its saved progress.
-    return { ...facts, record: action === "add" ? undefined : record, records: [record ?? []].flat() };
+    // A new node's name is known only after the probe. If a Node has that name, its heartbeat is needed too.
+    const { nodes, checkedHeartbeats } = situation.cluster;
+    const lacksHeartbeat =
+        checkedHeartbeats?.includes(situation.nodeName) === false &&
+        findNodeByName(nodes, situation.nodeName) !== undefined;
+    return lacksHeartbeat && nodeName === undefined
+        ? gatherFreshSituation(session, action, held, situation.nodeName)
+        : situation;
 }
 
 /** Facts for a refresh or a dry run, in which many nodes share one view of the cluster. */

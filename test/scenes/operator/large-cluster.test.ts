@@ -84,4 +84,16 @@ describeScenes("a cluster with more than 100 Nodes", __filename, [
             assert.ok(app.fewest >= 1);
         },
     },
+    {
+        title: "replaces a worker that has just died by a machine with the same host name",
+        start: { ...start, all: { onUnreachable: "remove-from-cluster" } },
+        async play(scene) {
+            addOtherNodes(scene);
+            scene.sim.host("twin", { address: "10.93.0.99", hostName: "w3" });
+            scene.sim.find("w3").powerOff();
+            await scene.wait(32);
+            await scene.up({ pools: { pool: "w1 w2 twin" } });
+            assert.ok(scene.usable.includes("w3"));
+        },
+    },
 ]);
