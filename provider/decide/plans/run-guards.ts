@@ -58,6 +58,8 @@ export function checkRunGuards(
         refuseUnregistered(context) ??
         (affectsMachine ? refuseListedHost(context) : undefined) ??
         (isNodeServing ? refuseErasingHealthyNode(context, cluster) : undefined) ??
+        // This applies to a broken controller too. Otherwise the retry would see two controllers, and erase one of them.
+        refuseDestroyBesideForeignNodes(context, cluster) ??
         (isLastController ? refuseDestroyingCluster(context) : undefined) ??
         (isNodeServing ? refuseTooManyReplacements(context.node, context.cascade, cluster) : undefined)
     );
@@ -238,7 +240,7 @@ function refuseIncompleteDestroy(context: NodeDeleteContext, cluster: ClusterFac
     const { node, declaredNodes, successor, component } = context;
     const keepsControlPlane = (successor ?? component) !== undefined;
     if (node.role === "worker" || cluster.members.length < 2 || keepsControlPlane) return undefined;
-    if (declaredNodes.length === 0) return refuseDestroyBesideForeignNodes(context, cluster);
+    if (declaredNodes.length === 0) return undefined;
     const departures = { declaredNodes, removeUnreachableHosts: [] };
     // "Recorded" nodes are read from annotations in the cluster. "Dropped" nodes are no longer in the program.
     const controllers = recordedControllers(cluster, []);
@@ -271,9 +273,11 @@ function refuseIncompleteDestroy(context: NodeDeleteContext, cluster: ClusterFac
  * controllers, and leaves at most one, of this stack.
  */
 function refuseDestroyBesideForeignNodes(
-    { node, deletedNodes }: NodeDeleteContext,
+    { node, deletedNodes, declaredNodes, successor, component, isDeletedFirst }: NodeDeleteContext,
     cluster: ClusterFacts,
 ): Refusal | undefined {
+    const isDestroy = declaredNodes.length === 0 && !isDeletedFirst && (successor ?? component) === undefined;
+    if (!isDestroy || node.role === "worker" || cluster.members.length < 2) return undefined;
     const deletedMemberIds = new Set(deletedNodes.flatMap(({ memberId }) => memberId ?? []));
     const otherMemberIds = cluster.members.map(({ id }) => memberIdToHex(id)).filter((id) => !deletedMemberIds.has(id));
     if (deletedMemberIds.size < 2 || otherMemberIds.length > 1) return undefined;

@@ -49,4 +49,15 @@ describeScenes("a destroy beside a worker that the stack does not own", __filena
             assert.equal(await scene.destroy({ targets: ["c4", "c5"].map((name) => resourceOf(scene, name)) }), "");
         },
     },
+    {
+        title: "erases no controller in a retry if one of three is dead",
+        start: { ...start, all: { onUnreachable: "remove-from-cluster" } },
+        async play(scene) {
+            await addForeignWorker(scene);
+            scene.sim.find("c3").powerOff();
+            await scene.wait(100);
+            for (let attempt = 0; attempt < 2; attempt += 1) assert.match(await scene.destroy(), /does not own remain/);
+            assert.deepEqual(scene.erased, []);
+        },
+    },
 ]);
