@@ -83,7 +83,9 @@ const NOT_LISTED: HostsChange = { kind: "nothing", reason: "not listed" };
  */
 export function planHostAddition(hosts: readonly unknown[] | undefined, inputs: HostInputs): HostsChange {
     if (inputs.role === "controller") return SKIP_WITHOUT_KUBELET;
-    if (findOwnEntries(hosts, inputs).length > 0) return { kind: "nothing", reason: "listed already" };
+    // A new node may have taken over its predecessor's public address, whose entry is removed with the predecessor.
+    const identity = inputs.isNew === true ? { ...inputs, aliases: [] } : inputs;
+    if (findOwnEntries(hosts, identity).length > 0) return { kind: "nothing", reason: "listed already" };
     const [otherRoleEntry] = findEntriesByAddress(hosts, [inputs.host, inputs.peerAddress ?? inputs.host]);
     if (otherRoleEntry !== undefined) {
         const role = JSON.stringify(otherRoleEntry.entry.role);

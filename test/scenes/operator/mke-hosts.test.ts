@@ -49,6 +49,16 @@ describeScenes("MkeConfig with public addresses", __filename, [
         },
     },
     {
+        title: "lists a successor that has taken over its predecessor's public address",
+        start: tutorialCluster({ hasCloudInit: true }),
+        async play(scene) {
+            const path = "/run/cloud-init/instance-data.json";
+            scene.sim.find("c4").files.write(path, scene.sim.find("c3").files.text(path) ?? assert.fail());
+            await scene.up({ cp: "c1 c2 c4" });
+            assert.deepEqual(listed(scene), [scene.sim.find("c4").address, ...PUBLIC.slice(0, 2)]);
+        },
+    },
+    {
         title: "gets no second entry for an adopted node, and its unmatched entries are named",
         start: tutorialCluster({ hasCloudInit: false }),
         async play(scene) {
