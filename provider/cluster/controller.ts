@@ -288,6 +288,7 @@ export async function describeController(
         k0sVersion: version,
         dataDir,
         ...service,
+        ...(facts.dropIns && { dropIns: facts.dropIns }),
     };
     return { helperControllerFacts, ...startupConfig };
 }

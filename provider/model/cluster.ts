@@ -82,6 +82,8 @@ export interface HelperFacts {
     readonly args?: readonly string[];
     /** A GOARCH value, such as `amd64`. */
     readonly arch: string;
+    /** The paths of its containerd drop-ins. Absent if it has none. */
+    readonly dropIns?: readonly string[];
 }
 
 /** An etcd member, from etcd itself. */

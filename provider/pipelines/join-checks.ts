@@ -23,7 +23,7 @@ import { dryRunMkeRegistration } from "../stages/mke/update-mke-config";
 import type { HostOperation } from "../stages/operation";
 import { checkCompatibility } from "../stages/upgrade/compatibility";
 import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
-import { checkInheritedDropIns } from "../stages/upgrade/inherited-drop-ins";
+import { checkInheritedDropIns } from "../stages/files/inherited-drop-ins";
 import { checkRunningImages } from "../stages/upgrade/running-images";
 import { type Check, dryRunChecks } from "./checks";
 import { pipeline, type StepResult, step, type Steps } from "./pipeline";
@@ -100,6 +100,16 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
         steps: (_, { controllers }) => [step(checkReachability, controllers), checkKonnectivity],
     },
     {
+        name: "inherited containerd drop-ins",
+        requiredAccess: "cluster",
+        requiredInputs: ["files"],
+        steps: ({ inputs, cluster, clusterFacts }) =>
+            step(checkInheritedDropIns, {
+                version: inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion,
+                isUpgrade: upgradeByJoin(inputs, clusterFacts) !== undefined,
+            }),
+    },
+    {
         name: "compatibility with the new version",
         requiredAccess: "cluster",
         requiredInputs: ["files"],
@@ -156,7 +166,6 @@ function compatibilityChecks({ inputs, clusterFacts, cluster }: HostOperation): 
         upgrade && [
             // `[]`: check only the joining host, and none of the existing controllers.
             step(checkCompatibility, { ...upgrade, cluster }, []),
-            step(checkInheritedDropIns, upgrade),
             step(checkRunningImages, upgrade),
         ]
     );

@@ -117,7 +117,7 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
             return [
                 () => requireFilesUnreferenced(operation, reconfigurePlan, pathsToDelete, commandDeadline()),
                 willReadFiles &&
-                    !mayCommandsChangeFiles(operation, { maintenance }) &&
+                    !mayCommandsChangeFiles(operation, { maintenance, sequence }) &&
                     (() => requireReferencedFiles(operation, reconfigurePlan?.config, commandDeadline(), filesToWrite)),
             ];
         },
@@ -193,8 +193,15 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
     },
 ];
 
-/** Maintenance commands may create or correct files. Those files are checked after the commands have run. */
-function mayCommandsChangeFiles({ inputs }: HostOperation, { maintenance }: Pick<NodeUpdate, "maintenance">): boolean {
+/**
+ * Maintenance commands may create or correct files, which are then checked after the commands have run. That is too late
+ * if a version change restarts k0s first.
+ */
+function mayCommandsChangeFiles(
+    { inputs }: HostOperation,
+    { maintenance, sequence }: Pick<NodeUpdate, "maintenance" | "sequence">,
+): boolean {
+    if (sequence[0]?.kind === "version") return false;
     return maintenance?.nextStep === "commands" && (inputs.maintenance?.commands ?? []).length > 0;
 }
 

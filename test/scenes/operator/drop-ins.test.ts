@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { ran, type Scene } from "../../world/engine/scene";
-import { DROP_IN, isRestart, LEGACY_DROP_IN } from "../../world/support/upgrade";
+import { DROP_IN, isRestart, LEGACY_DROP_IN, NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
 import { describeScenes } from "./scenes";
 
 const start = { cp: "c1", pools: { pool: "w1 w2" } };
@@ -90,6 +90,43 @@ describeScenes("a containerd drop-in", __filename, [
             scene.sim.find("w1").files.write(DROP_IN, TYPO);
             await scene.up({ args: { pool: { restartTriggers: [2] } } });
             assert.deepEqual(hostsWith(scene, DROP_IN), []);
+        },
+    },
+    {
+        title: "on the host stops an upgrade before its restart, even if maintenance commands follow",
+        start: { cp: "c1", role: "controller", balancer: "none", pools: { pool: "w1" } },
+        async play(scene) {
+            scene.sim.find("w1").files.write(DROP_IN, LEGACY_DROP_IN);
+            const maintenance = { id: "1", reboot: "never" as const, commands: ["echo patch"] };
+            const errors = await scene.tryUp({
+                all: upgradeTo(scene.sim, NEXT_PATCH),
+                args: { pool: { maintenance } },
+            });
+            assert.match(errors, /containerd 1 format/);
+            assert.ok(!scene.sim.events.filter(isRestart).some(({ host }) => host === "w1"));
+        },
+    },
+    {
+        title: "that a join would copy from a controller is refused until `files` replaces it",
+        start: { cp: "c1" },
+        async play(scene) {
+            const registry =
+                '[plugins."io.containerd.grpc.v1.cri".registry]\nconfig_path = "/etc/containerd/certs.d"\n';
+            scene.sim.find("c1").files.write(DROP_IN, `version = 2\n${registry}`);
+            assert.match(await scene.tryUp({ cp: "c1 c2" }), /would copy a drop-in.*containerd 1 format/);
+            assert.deepEqual(scene.sim.memberNames(), ["c1"]);
+            await scene.up({ cp: "c1 c2", per: { c2: withDropIn("version = 3\n") } });
+        },
+    },
+    {
+        title: "in a new machine's image refuses its join until it is removed",
+        start,
+        async play(scene) {
+            const [{ files }, grown] = [scene.sim.find("w3"), { pools: { pool: "w1 w2 w3" } }];
+            files.write(DROP_IN, LEGACY_DROP_IN);
+            assert.match(await scene.tryUp(grown), /containerd 1 format[^]*Nothing was changed/);
+            files.remove(DROP_IN);
+            await scene.up(grown);
         },
     },
 ]);

@@ -1,0 +1,66 @@
+import { parseRegistrySettings } from "../../adapters/k0s/containerd-config";
+import type { Deadline } from "../../basics/deadline";
+import { RefusedError, nothingChangedNote } from "../../basics/errors";
+import { type HostOperation, runsWorkloads } from "../operation";
+import { onlyIf, stage } from "../stage";
+import { CHECK_SECONDS } from "../timing";
+import { findHostDropInProblems } from "./drop-ins";
+
+const STAGE = "checking inherited drop-ins";
+
+interface Join {
+    readonly version: string;
+    /** The joining controller is newer than an existing one. */
+    readonly isUpgrade: boolean;
+}
+
+/**
+ * Refuses a join with a containerd drop-in that k0s rejects: a controller would exit after joining etcd. Checks the
+ * drop-ins on the host, and the registry drop-ins that a join copies from the helper controller.
+ */
+export const checkInheritedDropIns = onlyIf(
+    (operation: HostOperation, join: Join) =>
+        runsWorkloads(operation) && listOnHost(operation, join).length + listOnHelper(operation).length > 0,
+    stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, join: Join, deadline: Deadline) => {
+        const { target, cluster, inputs } = operation;
+        const k0s = { version: join.version, flags: inputs.installFlags };
+        const onHost = await findHostDropInProblems(target, listOnHost(operation, join), k0s, deadline);
+        const own = onHost.find(({ isCertain }) => isCertain);
+        if (own !== undefined) throw refusalError(operation, own.what, "Convert or remove the file on the host.");
+        const onHelper = await findHostDropInProblems(cluster.helperController, listOnHelper(operation), k0s, deadline);
+        for (const { path, content, what, isCertain } of onHelper) {
+            // A join copies only the drop-ins that configure registries.
+            if (!isCertain || !(await parseRegistrySettings(path, content)).hasRegistries) continue;
+            throw refusalError(
+                operation,
+                `the join would copy a drop-in from ${cluster.helperController.address}: ${what}`,
+                "Add the converted file to `files` under the same path.",
+            );
+        }
+    }),
+);
+
+/**
+ * Omits the drop-ins that `files` replaces or that the host's removal deletes. `hooks.beforeAdd` may correct the others,
+ * but an upgrade does not rely on that.
+ */
+function listOnHost({ hostFacts: { dropIns = [], files = {} }, inputs }: HostOperation, { isUpgrade }: Join): string[] {
+    if (inputs.hooks.beforeAdd.length > 0 && !isUpgrade) return [];
+    return dropIns.filter((path) => !(path in inputs.files) && !(path in files));
+}
+
+/** Omits the drop-ins that the host or its `files` input supplies instead. */
+function listOnHelper({ cluster, hostFacts, inputs }: HostOperation): string[] {
+    const { dropIns = [] } = cluster.helperControllerFacts;
+    return dropIns.filter((path) => !(path in inputs.files) && hostFacts.dropIns?.includes(path) !== true);
+}
+
+function refusalError({ target, wasAlreadyChanged }: HostOperation, what: string, fix: string): RefusedError {
+    return new RefusedError({
+        stage: STAGE,
+        host: target.address,
+        what,
+        advice: [nothingChangedNote(wasAlreadyChanged), fix],
+        topic: "upgrade-refused",
+    });
+}
