@@ -1,15 +1,106 @@
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { tmpdir, userInfo } from "node:os";
+import { dirname, join } from "node:path";
+import { text } from "node:stream/consumers";
 import { after, before, it } from "mocha";
 import { blocksOf } from "../../docs/blocks";
+import { findPulumi } from "../support/find-pulumi";
 import { publishWorkingTree } from "../support/git-repository";
 import { skipWithout } from "../support/real-parts";
 import { joinByHand } from "./by-hand";
 import { assertCluster } from "./checks";
+import { DEFAULT_FLAGS, defaultConfig, releaseOf } from "./default-cluster";
+import { describeOnDefaultCluster } from "./default-suite";
+import { binaryIn, type K0sBinary } from "./from-blank";
 import { describeOnOwnLab } from "./lab";
-import { c1, on, w1 } from "./machines";
+import { c1, c2, c3, GATEWAY, hostKeyOf, labKey, on, w1, WORKER_FLAGS } from "./machines";
+
+const MACHINES = [c1, c2, c3, w1];
+
+/** Returns the README's program with every substitution that the lab needs. Each must match. */
+async function adaptToLab(program: string, k0s: K0sBinary): Promise<string> {
+    const { files } = await releaseOf(k0s);
+    const shared = { files, preflight: { cgroupV2: false } };
+    const controller = { ...shared, installFlags: DEFAULT_FLAGS, k0sConfig: await defaultConfig() };
+    const worker = { ...shared, installFlags: WORKER_FLAGS };
+    const substitutions: Record<string, readonly [RegExp, string]> = {
+        "the machines' addresses": [/10\.77\.0\./g, GATEWAY.replace(/\d+$/, "")],
+        "a local k0s binary instead of the release on GitHub": [/k0s: \{.*?\}/, `k0s: ${JSON.stringify(k0s)}`],
+        // Lab machines lack two of the README's requirements: internet access and, on many hosts, cgroup v2.
+        "the controllers' offline images and cgroup v1 settings": [
+            /MkeControlPlane\("controller", \{/,
+            `$& ...${JSON.stringify(controller)},`,
+        ],
+        "the worker's offline images and cgroup v1 settings": [
+            /MkeWorkerPool\("worker", \{/,
+            `$& ...${JSON.stringify(worker)},`,
+        ],
+    };
+    for (const [name, [pattern, replacement]] of Object.entries(substitutions)) {
+        assert.match(program, pattern, name);
+        console.log(`lab: substituted ${name}`);
+        program = program.replace(pattern, replacement);
+    }
+    return program;
+}
+
+/**
+ * Runs a script in `folder` as a new user, and returns its output. A mount namespace gives it an empty `~/.pulumi`, and
+ * a `~/.ssh` with the lab's key and host keys. Setting HOME would not do: `ssh` and `pulumi login --local` ignore it.
+ */
+async function runAsNewUser(folder: string, script: string): Promise<string> {
+    for (const name of ["ssh", "pulumi", "cli"]) await mkdir(join(folder, name), { mode: 0o700 });
+    const knownHosts = await Promise.all(MACHINES.map(async (host) => `${host.address} ${await hostKeyOf(host)}\n`));
+    await writeFile(join(folder, "ssh/known_hosts"), knownHosts.join(""));
+    await writeFile(join(folder, "ssh/id_ed25519"), await labKey(), { mode: 0o600 });
+    const setup = [
+        "set -e; exec 2>&1; mkdir -p ~/.ssh ~/.pulumi",
+        `mount --bind "${dirname(findPulumi() ?? "")}" cli; PATH=$PWD/cli:$PATH`,
+        "mount --bind ssh ~/.ssh; mount --bind pulumi ~/.pulumi",
+        "unset PULUMI_HOME PULUMI_BACKEND_URL PULUMI_ACCESS_TOKEN PULUMI_STACK",
+    ];
+    const env = {
+        ...process.env,
+        HOME: userInfo().homedir,
+        REPO: await publishWorkingTree(folder),
+        PULUMI_SKIP_UPDATE_CHECK: "true",
+        // These two respond to Pulumi's prompts.
+        PULUMI_CONFIG_PASSPHRASE: "lab",
+        PULUMI_SKIP_CONFIRMATIONS: "true",
+    };
+    const shell = spawn("unshare", ["--mount", "bash", "-c", [...setup, script].join("\n")], { cwd: folder, env });
+    const [output] = await Promise.all([text(shell.stdout), once(shell, "close")]);
+    console.log(output);
+    assert.equal(shell.exitCode, 0);
+    return output;
+}
+
+describeOnDefaultCluster("the README, followed from an empty folder", [c1, c2, c3], () => {
+    let folder: string;
+
+    before(async () => {
+        folder = await mkdtemp(join(tmpdir(), "pulumi-mke-readme-"));
+    });
+    after(() => rm(folder, { recursive: true, force: true }));
+
+    it("creates a cluster on blank machines, whose Nodes kubectl lists as Ready", async function () {
+        skipWithout(this, "pulumi-language-nodejs");
+        const k0s = binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set");
+        // The first block runs the demo and the tests.
+        const [, createProject, program = "", deploy, ...others] = blocksOf("README.md", /^(console|ts)$/);
+        assert.deepEqual(others, []);
+        const saveProgram = `cat > index.ts <<'EOF'\n${await adaptToLab(program, k0s)}EOF\n`;
+
+        const output = await runAsNewUser(folder, [createProject, saveProgram, deploy].join("").replace(/^\$ /gm, ""));
+
+        const readyNodes = [...output.matchAll(/^(\S+) +Ready /gm)].map(([, name]) => name);
+        assert.deepEqual(readyNodes, ["c1", "c2", "c3", "w1"]);
+        await assertCluster({ controllers: [c1, c2, c3], workers: [w1] });
+    });
+});
 
 const GUIDE = "docs/guides/adopting-a-cluster.md";
 
