@@ -1,4 +1,4 @@
-/** The clusters whose bootstrap and upgrade are measured. */
+/** Defines the lab clusters that the benchmarks bootstrap and upgrade, and boots their machines. */
 import { join } from "node:path";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { Document } from "yaml";
@@ -10,6 +10,7 @@ import {
     defaultProgram,
     type Release,
     releaseOf,
+    removeBundles,
 } from "../lab/default-cluster";
 import { clusterConfig, clusterProgram, type K0sBinary, type Layout } from "../lab/from-blank";
 import {
@@ -26,6 +27,7 @@ import {
     placeImage,
     w1,
 } from "../lab/machines";
+import { withTempFolder } from "./setup";
 
 const MACHINES: Layout = { controllers: [c1, c2, c3], workers: [w1, machineAt("w2", 22)] };
 
@@ -35,27 +37,27 @@ export interface BenchCluster {
     readonly boot: (machine: Machine) => Promise<void>;
     readonly releaseOf: (k0s: K0sBinary) => Promise<Release>;
     readonly program: (release: Release) => PulumiFn;
-    /** The same cluster for k0sctl. */
+    /** The k0s configuration and the flags with which k0sctl installs the same cluster. */
     readonly k0sConfig: unknown;
     readonly controllerFlags: readonly string[];
-    /** The least number of pods in `kube-system` on each node. */
+    /** The minimum number of pods in `kube-system` on each node. */
     readonly podsPerNode: number;
-    /** It has a CNI and DNS, so clients can request a Service during the upgrade. */
+    /** True if the cluster has a CNI and DNS, so that client pods can request a Service during the upgrade. */
     readonly servesClients: boolean;
 }
 
-/** No system pods but the node-local balancer, if that. `folder` receives its image. */
+/** A cluster whose only system pod is the optional node-local load balancer. The pods' image is built in `folder`. */
 export async function minimalCluster(folder: string, nodeLocal: boolean): Promise<BenchCluster> {
     const layout = { ...MACHINES, nodeLocal };
     const image = join(folder, "image.tar");
     await makeImage(image);
     const config = new Document(await clusterConfig(nodeLocal));
-    // The provider's bootstrap enables it by default, and k0sctl does not.
+    // The provider enables node-local load balancing by default, but k0sctl does not.
     if (nodeLocal) config.setIn(["spec", "network", "nodeLocalLoadBalancing", "enabled"], true);
     return {
         title: "minimal cluster",
         layout,
-        boot: (machine) => bootMachine(machine).then(() => placeImage(machine, image)),
+        boot: (machine) => bootWithImage(machine, image),
         releaseOf: (k0s) => Promise.resolve({ k0s, files: {} }),
         program: ({ k0s }) => clusterProgram(layout, k0s),
         k0sConfig: config.toJS(),
@@ -65,7 +67,7 @@ export async function minimalCluster(folder: string, nodeLocal: boolean): Promis
     };
 }
 
-/** k0s's default components, from an image bundle. */
+/** A cluster with k0s's default components, whose images come from a bundle. */
 export async function defaultCluster(): Promise<BenchCluster> {
     return {
         title: "default cluster",
@@ -80,6 +82,19 @@ export async function defaultCluster(): Promise<BenchCluster> {
     };
 }
 
+/** Boots a machine with an image archive that k0s imports when it starts. */
+export async function bootWithImage(machine: Machine, image: string): Promise<void> {
+    await bootMachine(machine);
+    await placeImage(machine, image);
+}
+
+/** Calls `action` with an empty lab and a temporary folder. Afterwards deletes all lab machines and image bundles. */
+export async function withLab<T>(action: (folder: string) => Promise<T>): Promise<T> {
+    await destroyLab();
+    return withTempFolder(action).finally(() => destroyLab().then(removeBundles));
+}
+
+/** Replaces all lab machines with blank ones, and runs load balancers for the Kubernetes and k0s APIs during `action`. */
 export async function onBlankMachines<T>({ layout, boot }: BenchCluster, action: () => Promise<T>): Promise<T> {
     const { controllers, workers } = layout;
     await destroyLab();

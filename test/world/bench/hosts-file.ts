@@ -1,12 +1,17 @@
+/** Checks that the CPU time to read and convert a hosts file grows linearly with the number of hosts. */
 import assert from "node:assert/strict";
 import { generateProgram } from "../../../cli/convert-program";
 import { k0sctl, read } from "../../hosts-file/files";
+import { cpuMillisecondsPerCall } from "./measure";
 import { type Figure, ratio } from "./table";
 
+/** The numbers of hosts in the two files that are compared. */
 const SMALL = 1000;
 const LARGE = 10_000;
+/** The fastest round counts. */
 const ROUNDS = 3;
 
+/** For each format, a function that returns a file with one controller and these workers. */
 const FORMATS: Readonly<Record<string, (workers: readonly string[]) => string>> = {
     "hosts.yaml": (workers) =>
         `connection: { keyPath: id }\ncontrollers: [c1]\nworkers:\n  - ${workers.join("\n  - ")}\n`,
@@ -17,8 +22,7 @@ const FORMATS: Readonly<Record<string, (workers: readonly string[]) => string>> 
         ),
 };
 
-/** Reading and converting a hosts file must take linear time. */
-export function readHostsFiles(): Figure[] {
+export function benchHostsFiles(): Figure[] {
     return Object.entries(FORMATS).map(([format, textFor]) => {
         const measure = (hosts: number): number =>
             cpuTime(textFor(Array.from({ length: hosts - 1 }, (_, i) => `w${i}`)), hosts);
@@ -33,15 +37,12 @@ export function readHostsFiles(): Figure[] {
     });
 }
 
-/** Milliseconds per file. Both sizes process the same number of hosts, so that both pay for garbage collection. */
+/** Returns the milliseconds per file. The small file is read repeatedly, so that it causes garbage collections too. */
 function cpuTime(text: string, hosts: number): number {
-    const repeats = LARGE / hosts;
-    const start = process.cpuUsage();
-    for (let i = 0; i < repeats; i++) {
+    const readAndConvert = (): void => {
         const file = read(text, { mode: "prefer-legacy" });
         assert.equal(file.nodes.length, hosts);
         generateProgram(file, "/");
-    }
-    const { user, system } = process.cpuUsage(start);
-    return (user + system) / 1000 / repeats;
+    };
+    return cpuMillisecondsPerCall(readAndConvert, LARGE / hosts);
 }

@@ -1,116 +1,159 @@
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+/** Compares a bootstrap and an upgrade of a lab cluster with a baseline tool, and the upgrade with its floor. */
+import { loadavg } from "node:os";
 import { LOG_VARIABLE } from "../../../provider/basics/log";
 import { Clients } from "../lab/client";
 import { ClientLogs } from "../lab/client-logs";
-import { type Release, removeBundles } from "../lab/default-cluster";
+import type { Release } from "../lab/default-cluster";
 import { binaryIn } from "../lab/from-blank";
-import { c1, destroyLab } from "../lab/machines";
+import { c1 } from "../lab/machines";
 import { Writer } from "../lab/writer";
-import { Engine } from "../support/engine";
 import { findPulumi } from "../support/find-pulumi";
-import { type BenchCluster, defaultCluster, minimalCluster, onBlankMachines } from "./clusters";
-import { type Installer, untilAllReady, withK0sctl, withPulumi, withScript } from "./installers";
+import { type BenchCluster, defaultCluster, minimalCluster, onBlankMachines, withLab } from "./clusters";
+import { type Installer, k0sctlInstaller, pulumiInstaller, scriptInstaller, waitUntilAllReady } from "./installers";
+import { secondsOf } from "./measure";
 import { measureMembership, membershipFigures, type MembershipTimings } from "./membership";
-import { type Figure, medianRatio, notMeasured, secondsOf } from "./table";
+import { withEngine } from "./setup";
+import { type Figure, median, medianRatio, notMeasured, ratio, withoutBaseline } from "./table";
+import { floorTable, upgradeFloor } from "./upgrade-floor";
+import { recordUpgrade } from "./upgrade-recorder";
 
+type ClusterKind = "minimal" | "default";
+
+/** The highest acceptable multiples of a baseline's times. */
 type Goals = Readonly<Record<"bootstrap" | "upgrade" | "longestGap", number>>;
 
-const GOALS: Readonly<Record<"minimal" | "default" | "script", Goals>> = {
+const K0SCTL_GOALS: Readonly<Record<ClusterKind, Goals>> = {
     minimal: { bootstrap: 1.1, upgrade: 1, longestGap: 1 },
     default: { bootstrap: 1.1, upgrade: 1.5, longestGap: 1 },
-    script: { bootstrap: 1.2, upgrade: 1.2, longestGap: 1.2 },
 };
+const SCRIPT_GOALS: Goals = { bootstrap: 1.2, upgrade: 1.2, longestGap: 1.2 };
+/** The highest acceptable multiple of an upgrade's floor, which upgrade-floor.ts defines. */
+const FLOOR_GOAL = 1.15;
 
-interface Outcome {
-    /** Seconds, like the next two. */
+/** The times are in seconds. */
+interface RunResult {
     readonly bootstrap: number;
     readonly upgrade: number;
+    readonly floor: number;
+    /** The longest time between two successful API writes during the upgrade. */
     readonly longestGap: number;
-    /** API writes and requests of clients during the upgrade. */
+    /** The number of API writes and of client pods' requests during the upgrade. */
     readonly requests: number;
-    readonly failed: number;
+    readonly failedRequests: number;
 }
 
-/** Bootstraps and upgrades lab machines with k0sctl or a script, and then with Pulumi. Reports the median of the runs. */
-export async function bootstrapAndUpgrade(kind: "minimal" | "default", runs: number): Promise<Figure[]> {
+interface Baseline {
+    readonly installer: Installer;
+    readonly goals: Goals;
+}
+
+/** In each run, the baseline and then Pulumi bootstrap and upgrade blank machines. Reports the medians of the runs. */
+export async function benchLifecycle(kind: ClusterKind, runs: number): Promise<Figure[]> {
     const [from, to, cli] = [binaryIn("K0S_BINARY"), binaryIn("K0S_UPGRADE_BINARY"), findPulumi()];
     const { K0SCTL_BINARY: k0sctl, KUBE_ROUTER_BINARY: router } = process.env;
     const part = `bootstrap and upgrade of the ${kind} cluster`;
     if (from === undefined || to === undefined || cli === undefined)
         return notMeasured(part, "K0S_BINARY, K0S_UPGRADE_BINARY and the Pulumi CLI");
-    if (kind === "default" && (k0sctl === undefined || router === undefined))
-        return notMeasured(part, "K0SCTL_BINARY and KUBE_ROUTER_BINARY");
-    // The table of stages needs every stage's line.
+    if (kind === "default" && router === undefined) return notMeasured(part, "KUBE_ROUTER_BINARY");
+    // Only the debug log has a line for every stage, which the table of stages needs.
     process.env[LOG_VARIABLE] = "debug";
-    const folder = await mkdtemp(join(tmpdir(), "mke-bench-"));
-    const [baseline, own, membership]: [Outcome[], Outcome[], MembershipTimings[]] = [[], [], []];
-    try {
+    return withLab(async (folder) => {
         // The script cannot set up node-local load balancing.
         const cluster = await (kind === "default" ? defaultCluster() : minimalCluster(folder, k0sctl !== undefined));
-        const other = k0sctl === undefined ? withScript(cluster.layout) : withK0sctl(cluster, k0sctl, folder);
+        const baseline = baselineFor(kind, cluster, k0sctl);
         const releases = [await cluster.releaseOf(from), await cluster.releaseOf(to)] as const;
+        const [baselineRuns, ownRuns, membership]: [RunResult[], RunResult[], MembershipTimings[]] = [[], [], []];
         for (let run = 0; run < runs; run += 1) {
-            await rm(join(folder, "known_hosts"), { force: true });
-            baseline.push(await onBlankMachines(cluster, () => measure(other, cluster, ...releases)));
-            const engine = await Engine.start(cli, { name: "bench", show: (text) => process.stderr.write(text) });
-            await onBlankMachines(cluster, async () => {
-                own.push(await measure(withPulumi(cluster, engine), cluster, ...releases));
-                if (kind === "minimal") membership.push(await measureMembership(cluster.layout, engine, to));
-            }).finally(() => engine.close());
+            if (baseline !== undefined)
+                baselineRuns.push(
+                    await onBlankMachines(cluster, () => measure(baseline.installer, cluster, ...releases)),
+                );
+            await withEngine(cli, (engine) =>
+                onBlankMachines(cluster, async () => {
+                    ownRuns.push(await measure(pulumiInstaller(cluster, engine), cluster, ...releases));
+                    if (kind === "minimal") membership.push(await measureMembership(cluster.layout, engine, to));
+                }),
+            );
         }
-        const comparison = { baselineName: other.name, goals: GOALS[k0sctl === undefined ? "script" : kind] };
-        const figures = figuresOf(cluster, own, baseline, comparison);
+        const figures = lifecycleFigures(cluster.title, { own: ownRuns, baseline: baselineRuns }, baseline);
         return kind === "minimal" ? [...figures, ...membershipFigures(membership)] : figures;
-    } finally {
-        await destroyLab();
-        await removeBundles();
-        await rm(folder, { recursive: true });
-    }
+    });
 }
 
-function figuresOf(
-    { title }: BenchCluster,
-    own: readonly Outcome[],
-    baseline: readonly Outcome[],
-    { baselineName, goals }: { readonly baselineName: string; readonly goals: Goals },
+/** Without k0sctl, the baseline is a script, which can install only the minimal cluster. */
+function baselineFor(kind: ClusterKind, cluster: BenchCluster, k0sctl: string | undefined): Baseline | undefined {
+    if (k0sctl !== undefined) return { installer: k0sctlInstaller(cluster, k0sctl), goals: K0SCTL_GOALS[kind] };
+    return kind === "minimal" ? { installer: scriptInstaller(cluster.layout), goals: SCRIPT_GOALS } : undefined;
+}
+
+function lifecycleFigures(
+    title: string,
+    runs: Readonly<Record<"own" | "baseline", readonly RunResult[]>>,
+    baseline: Baseline | undefined,
 ): Figure[] {
-    const seconds = (name: string, cost: keyof Goals): Figure =>
-        medianRatio(`${title}: ${name}`, cost, { own, baseline }, { baselineName, goal: goals[cost], unit: "s" });
-    const sum = (runs: readonly Outcome[], what: keyof Outcome): number =>
-        runs.reduce((all, run) => all + run[what], 0);
-    const failures = (runs: readonly Outcome[]): string => `${sum(runs, "failed")} of ${sum(runs, "requests")}`;
+    const ownMedian = (field: keyof RunResult): number => median(runs.own.map((run) => run[field]));
+    const compare = (name: string, field: keyof Goals): Figure => {
+        const what = `${title}: ${name}`;
+        if (baseline === undefined)
+            return withoutBaseline(what, `${ownMedian(field).toFixed(1)} s`, "K0SCTL_BINARY is not set");
+        return medianRatio(what, field, runs, {
+            baselineName: baseline.installer.name,
+            goal: baseline.goals[field],
+            unit: "s",
+        });
+    };
+    const sum = (results: readonly RunResult[], field: keyof RunResult): number =>
+        results.reduce((total, result) => total + result[field], 0);
+    const failures = (results: readonly RunResult[]): string =>
+        `${sum(results, "failedRequests")} of ${sum(results, "requests")}`;
     return [
-        seconds("bootstrap", "bootstrap"),
-        seconds("upgrade", "upgrade"),
-        seconds("longest gap between writes in the upgrade", "longestGap"),
+        compare("bootstrap", "bootstrap"),
+        compare("upgrade", "upgrade"),
+        ratio(`${title}: upgrade against its floor`, {
+            own: ownMedian("upgrade"),
+            baseline: ownMedian("floor"),
+            baselineName: "k0s and the pods",
+            goal: FLOOR_GOAL,
+            unit: "s",
+        }),
+        compare("longest gap between writes in the upgrade", "longestGap"),
         {
             what: `${title}: failed requests in all upgrades`,
-            measured: failures(own),
-            reference: `${baselineName}: ${failures(baseline)}`,
+            measured: failures(runs.own),
+            reference: baseline === undefined ? "" : `${baseline.installer.name}: ${failures(runs.baseline)}`,
             goal: "0",
-            met: sum(own, "failed") === 0,
+            met: sum(runs.own, "failedRequests") === 0,
         },
     ];
 }
 
-async function measure(installer: Installer, cluster: BenchCluster, from: Release, to: Release): Promise<Outcome> {
+/** Bootstraps the cluster, and then upgrades it while clients send requests. */
+async function measure(installer: Installer, cluster: BenchCluster, from: Release, to: Release): Promise<RunResult> {
     const { controllers, workers } = cluster.layout;
-    const timed = (what: "bootstrap" | "upgrade", release: Release): Promise<number> =>
-        secondsOf(() => installer[what](release).then(() => untilAllReady(cluster, release.k0s)));
-    const bootstrap = await timed("bootstrap", from);
+    const install = (action: "bootstrap" | "upgrade", release: Release): Promise<void> =>
+        installer[action](release).then(() => waitUntilAllReady(cluster, release.k0s));
+    const bootstrap = await secondsOf(() => install("bootstrap", from));
     if (cluster.servesClients) await Clients.start(c1, workers);
     const clients = new ClientLogs(cluster.servesClients ? workers : []);
     const writer = await Writer.start(c1, () => controllers);
-    const upgrade = await timed("upgrade", to).finally(() => Promise.all([writer.stop(), clients.stop()]));
+    const recording = await recordUpgrade(cluster.layout, () => install("upgrade", to)).finally(() =>
+        Promise.all([writer.stop(), clients.stop()]),
+    );
+    const floor = upgradeFloor(recording);
+    const [, fiveMinuteLoad = NaN] = loadavg();
+    console.log(`${installer.name}, at a load average of ${fiveMinuteLoad.toFixed(1)}:\n${floorTable(floor)}\n`);
     const { writes, refusedByAll, longestGap } = writer.written;
-    const sent = await clients.requests();
-    const requests = writes + refusedByAll + sent.length;
-    const unserved = sent.filter(({ isServed }) => !isServed);
+    const clientRequests = await clients.requests();
+    const unserved = clientRequests.filter(({ isServed }) => !isServed);
     for (const { line } of unserved) console.error(`${installer.name}: failed request on ${line}`);
-    const failed = refusedByAll + unserved.length;
-    const outcome = { bootstrap, upgrade, longestGap, requests, failed };
-    console.error(`${installer.name}: ${JSON.stringify(outcome)}`);
-    return outcome;
+    const result = {
+        bootstrap,
+        upgrade: (recording.end - recording.start) / 1000,
+        floor: floor.total,
+        longestGap,
+        requests: writes + refusedByAll + clientRequests.length,
+        failedRequests: refusedByAll + unserved.length,
+    };
+    console.error(`${installer.name}: ${JSON.stringify(result)}`);
+    return result;
 }

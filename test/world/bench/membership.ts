@@ -1,4 +1,4 @@
-/** Backups and removals on a running lab cluster of three controllers. */
+/** Measures controller removals and membership backups on a running lab cluster of three controllers. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
@@ -7,12 +7,14 @@ import { completeInputs } from "../../../provider/inputs/check";
 import { clusterProgram, type K0sBinary, type Layout } from "../lab/from-blank";
 import { type Machine, labKey, on } from "../lab/machines";
 import type { Engine } from "../support/engine";
-import { type Figure, median, ratio, secondsOf } from "./table";
+import { secondsOf } from "./measure";
+import { type Figure, median, ratio } from "./table";
 
 const BUNDLE = "/var/lib/k0s/images/bench.tar";
+/** The highest acceptable multiple of the simpler case. */
 const GOAL = 1.5;
 
-/** Seconds. */
+/** All values are in seconds. */
 export interface MembershipTimings {
     readonly backup: number;
     readonly backupWithBundle: number;
@@ -20,9 +22,9 @@ export interface MembershipTimings {
     readonly twoToOne: number;
 }
 
-/** Leaves one controller. The last to be removed is k0s's leader, which is the slow case. */
+/** Removes two controllers, and then backs up the third. k0s's leader is removed last, because that is the slow case. */
 export async function measureMembership(layout: Layout, engine: Engine, k0s: K0sBinary): Promise<MembershipTimings> {
-    const leader = await k0sLeader(layout.controllers);
+    const leader = await findK0sLeader(layout.controllers);
     const survivor =
         layout.controllers.find((machine) => machine !== leader) ?? assert.fail("there is only one controller");
     const shrinkTo = (...kept: Machine[]): Promise<number> => {
@@ -32,7 +34,7 @@ export async function measureMembership(layout: Layout, engine: Engine, k0s: K0s
     const threeToTwo = await shrinkTo(survivor, leader);
     const twoToOne = await shrinkTo(survivor);
     const backup = await timeBackup(survivor);
-    // Stopped, so that k0s does not try to import the file. Random data does not compress, like an image layer.
+    // containerd is paused, so that k0s cannot import the file. Like an image layer, random data does not compress.
     await on(survivor, `pkill -STOP -x containerd; head -c 450M /dev/urandom >${BUNDLE}; sync`);
     const timings = { threeToTwo, twoToOne, backup, backupWithBundle: await timeBackup(survivor) };
     console.error(`pulumi up: ${JSON.stringify(timings)}`);
@@ -40,25 +42,25 @@ export async function measureMembership(layout: Layout, engine: Engine, k0s: K0s
 }
 
 export function membershipFigures(runs: readonly MembershipTimings[]): Figure[] {
-    const of = (what: keyof MembershipTimings): number => median(runs.map((timings) => timings[what]));
+    const medianOf = (field: keyof MembershipTimings): number => median(runs.map((timings) => timings[field]));
     const common = { unit: "s", goal: GOAL };
     return [
         ratio("membership backup beside a 450 MB bundle (real)", {
             ...common,
-            own: of("backupWithBundle"),
-            baseline: of("backup"),
+            own: medianOf("backupWithBundle"),
+            baseline: medianOf("backup"),
             baselineName: "without",
         }),
         ratio("two controllers to one (real)", {
             ...common,
-            own: of("twoToOne"),
-            baseline: of("threeToTwo"),
+            own: medianOf("twoToOne"),
+            baseline: medianOf("threeToTwo"),
             baselineName: "three to two",
         }),
     ];
 }
 
-async function k0sLeader(controllers: Layout["controllers"]): Promise<Machine> {
+async function findK0sLeader(controllers: Layout["controllers"]): Promise<Machine> {
     const holderOf = (lease: string): Promise<string> =>
         on(controllers[0], `k0s kubectl -n kube-node-lease get lease ${lease} -o jsonpath={.spec.holderIdentity}`);
     const leader = await holderOf("k0s-endpoint-reconciler");
@@ -66,7 +68,7 @@ async function k0sLeader(controllers: Layout["controllers"]): Promise<Machine> {
     return controllers[holders.indexOf(leader)] ?? assert.fail("k0s has no leader");
 }
 
-/** Times the second of two backups. The first hashes new bundles, which the upload of a bundle in `files` has done already. */
+/** Times the second of two backups. The first one hashes new bundles, which an upload through `files` normally does. */
 async function timeBackup(machine: Machine): Promise<number> {
     const { connection } = completeInputs("controller", { connection: { user: "root", privateKey: await labKey() } });
     const machineId = (await on(machine, "cat /etc/machine-id")).trim();

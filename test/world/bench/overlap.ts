@@ -1,41 +1,34 @@
+/** Measures how much faster the default cluster bootstraps because the joins of controllers overlap (safety.md 14). */
 import { join } from "node:path";
-import { removeBundles } from "../lab/default-cluster";
 import { binaryIn } from "../lab/from-blank";
-import { destroyLab } from "../lab/machines";
-import { Engine } from "../support/engine";
 import { findPulumi } from "../support/find-pulumi";
-import { defaultCluster, onBlankMachines } from "./clusters";
-import { type Figure, median, notMeasured, ratio, secondsOf } from "./table";
+import { defaultCluster, onBlankMachines, withLab } from "./clusters";
+import { secondsOf } from "./measure";
+import { withEngine } from "./setup";
+import { type Figure, median, notMeasured, ratio } from "./table";
 
-/** Releasing the lock early is hard control flow, so it has to save at least 5 %. */
+/** Releasing the lock early complicates the control flow, so it must save at least 5 %. */
 const GOAL = 0.95;
 
-/** What the default cluster gains because the joins of its controllers overlap (safety.md 14). */
-export async function overlaps(runs: number): Promise<Figure[]> {
+export async function benchOverlap(runs: number): Promise<Figure[]> {
     const [k0s, cli] = [binaryIn("K0S_BINARY"), findPulumi()];
     if (k0s === undefined || cli === undefined || process.env["KUBE_ROUTER_BINARY"] === undefined)
         return notMeasured("overlapping joins", "K0S_BINARY, KUBE_ROUTER_BINARY and the Pulumi CLI");
     const cluster = await defaultCluster();
-    const [own, serial]: [number[], number[]] = [[], []];
-    try {
-        const release = await cluster.releaseOf(k0s);
-        const measure = async (preload: readonly string[]): Promise<number> => {
-            const engine = await Engine.start(cli, {
-                name: "bench",
-                preload,
-                show: (text) => process.stderr.write(text),
-            });
-            const bootstrap = (): Promise<number> => secondsOf(() => engine.up(cluster.program(release)));
-            return onBlankMachines(cluster, bootstrap).finally(() => engine.close());
-        };
+    const [overlapping, serial]: [number[], number[]] = [[], []];
+    await withLab(async () => {
+        const program = cluster.program(await cluster.releaseOf(k0s));
+        const timeBootstrap = (preload: readonly string[]): Promise<number> =>
+            onBlankMachines(cluster, () =>
+                withEngine(cli, (engine) => secondsOf(() => engine.up(program)), { preload }),
+            );
         for (let run = 0; run < runs; run += 1) {
-            serial.push(await measure([join(__dirname, "without-overlap.js")]));
-            own.push(await measure([]));
+            serial.push(await timeBootstrap([join(__dirname, "without-overlap.js")]));
+            overlapping.push(await timeBootstrap([]));
         }
-    } finally {
-        await destroyLab();
-        await removeBundles();
-    }
+    });
     const baseline = { baseline: median(serial), baselineName: "without the overlap" };
-    return [ratio("bootstrap with overlapping joins", { ...baseline, own: median(own), unit: "s", goal: GOAL })];
+    return [
+        ratio("bootstrap with overlapping joins", { ...baseline, own: median(overlapping), unit: "s", goal: GOAL }),
+    ];
 }

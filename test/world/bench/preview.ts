@@ -1,27 +1,29 @@
+/** Measures the provider's share of a preview: the CPU time of `check` and `diff`, and the time to load it. */
 import { silentLog } from "../../../provider/basics/log";
 import { check } from "../../../provider/inputs/check";
 import { type RawObject, UNKNOWN } from "../../../provider/model/raw-object";
 import { diff } from "../../../provider/state/diff";
 import { checked, PROGRAM, stored } from "../support/node-bags";
 import { newSshKey } from "../support/ssh-key";
+import type { LoadTimeMethods, LoadTimes } from "./load-time-process";
+import { cpuMillisecondsPerCall } from "./measure";
 import { Other } from "./process";
-import type { Loading } from "./loading";
 import { type Figure, ratio } from "./table";
 
-const WARM_UP = 50;
-const ROUNDS = 500;
-const HELPERS = 20;
-/** Multiple of a JSON round trip of the same inputs. */
+const WARM_UP_CALLS = 50;
+const MEASURED_CALLS = 500;
+const CONTROLLERS = 20;
+/** The highest acceptable multiple of the CPU time for a JSON round trip of the same inputs. */
 const CALL_GOAL = 5;
-/** Processes that are started, of which the fastest counts. */
+/** The fastest of this many process starts counts. */
 const STARTS = 5;
-/** Fraction of the time that Pulumi's SDK takes to load. */
-const START_GOAL = 0.2;
+/** The highest acceptable fraction of the time that Pulumi's SDK takes to load. */
+const LOAD_GOAL = 0.2;
 
-/** `check` and `diff`, each with the inputs that take it longest. */
-export function callsOfPreview(): Figure[] {
-    const program = bigProgram();
-    const inputs = checked(program);
+/** Measures `check` and `diff` with the inputs that are slowest to process. */
+export function benchCheckAndDiff(): Figure[] {
+    const args = largeInputs();
+    const inputs = checked(args);
     const state = stored(inputs);
     const unknown = {
         ...inputs,
@@ -29,15 +31,15 @@ export function callsOfPreview(): Figure[] {
         host: UNKNOWN,
     };
     const cases: Readonly<Record<string, () => unknown>> = {
-        "`check`, 20 controllers, all inputs": () => check("controller", { ...PROGRAM, ...program }),
+        "`check`, 20 controllers, all inputs": () => check("controller", { ...PROGRAM, ...args }),
         "`diff`, nothing changed": () => diff(state, inputs, silentLog),
         "`diff`, not known yet": () => diff(state, unknown, silentLog),
         "`diff`, everything changed": () => diff(state, checked(), silentLog),
     };
     return Object.entries(cases).map(([what, action]) => {
-        const baseline = cost(() => JSON.parse(JSON.stringify(inputs)));
+        const baseline = warmCpuTime(() => JSON.parse(JSON.stringify(inputs)));
         return ratio(what, {
-            own: cost(action),
+            own: warmCpuTime(action),
             baseline,
             baselineName: "JSON round trip",
             unit: "ms CPU",
@@ -46,27 +48,23 @@ export function callsOfPreview(): Figure[] {
     });
 }
 
-/** From a process with Pulumi's SDK in it to the first answer of `check` and `diff`. */
-export async function startOfPreview(): Promise<Figure> {
-    const starts: { readonly sdk: number; readonly own: number }[] = [];
-    for (let start = 0; start < STARTS; start += 1) {
-        const process = new Other<Loading>("loading.js");
-        starts.push(await process.ask("load"));
-        process.end();
-    }
-    const [sdk, own] = [Math.min(...starts.map((one) => one.sdk)), Math.min(...starts.map((one) => one.own))];
+/** Measures the time from when Pulumi's SDK has loaded until the first `check` and `diff` have returned. */
+export async function benchLoadTime(): Promise<Figure> {
+    const starts: LoadTimes[] = [];
+    while (starts.length < STARTS)
+        starts.push(await Other.using("load-time-process.js", (child: Other<LoadTimeMethods>) => child.ask("load")));
     return ratio("loading for a preview", {
-        own,
-        baseline: sdk,
+        own: Math.min(...starts.map(({ provider }) => provider)),
+        baseline: Math.min(...starts.map(({ sdk }) => sdk)),
         baselineName: "loading the SDK",
         unit: "ms",
-        goal: START_GOAL,
+        goal: LOAD_GOAL,
     });
 }
 
-/** A program with everything there is, and a login of its own for each of many controllers. */
-function bigProgram(): RawObject {
-    const login = () => ({
+/** Returns large values for the inputs that can grow, and separate credentials for each controller. */
+function largeInputs(): RawObject {
+    const newConnection = () => ({
         user: "admin",
         privateKey: newSshKey(),
         password: "x".repeat(40),
@@ -74,9 +72,12 @@ function bigProgram(): RawObject {
         hostKey: `SHA256:${"a".repeat(43)}`,
         proxy: { host: "bastion.example.com", privateKey: newSshKey() },
     });
-    const controllers = Array.from({ length: HELPERS }, (_, i) => ({ host: `10.0.1.${i + 1}`, connection: login() }));
+    const controllers = Array.from({ length: CONTROLLERS }, (_, i) => ({
+        host: `10.0.1.${i + 1}`,
+        connection: newConnection(),
+    }));
     return {
-        connection: login(),
+        connection: newConnection(),
         cluster: { controllers },
         labels: Object.fromEntries(Array.from({ length: 30 }, (_, i) => [`example.com/label-${i}`, `value-${i}`])),
         taints: Array.from({ length: 10 }, (_, i) => `example.com/taint-${i}=x:NoSchedule`),
@@ -88,11 +89,8 @@ function bigProgram(): RawObject {
     };
 }
 
-/** Milliseconds of CPU for one call: unlike the time on the clock, they do not depend on what else runs. */
-function cost(action: () => unknown): number {
-    for (let round = 0; round < WARM_UP; round += 1) action();
-    const began = process.cpuUsage();
-    for (let round = 0; round < ROUNDS; round += 1) action();
-    const { user, system } = process.cpuUsage(began);
-    return (user + system) / 1000 / ROUNDS;
+/** Lets the JIT compiler optimise `action`, and then returns the CPU milliseconds of one call. */
+function warmCpuTime(action: () => unknown): number {
+    cpuMillisecondsPerCall(action, WARM_UP_CALLS);
+    return cpuMillisecondsPerCall(action, MEASURED_CALLS);
 }

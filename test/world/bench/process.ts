@@ -1,66 +1,67 @@
+/** Calls functions in a child process, so that their CPU time and memory are measured apart from the benchmark's. */
 import { type ChildProcess, fork, type ForkOptions } from "node:child_process";
 import { join } from "node:path";
 
-/** What a process does for another one: plain data goes in and comes out. */
-type Services = Readonly<Record<string, (...args: never[]) => unknown>>;
+/** The functions that a child process offers. Their arguments and results must be serialisable as JSON. */
+type Methods = Readonly<Record<string, (...args: never[]) => unknown>>;
 
-interface Call {
+interface Request {
     readonly id: number;
-    readonly name: string;
+    readonly method: string;
     readonly args: readonly never[];
 }
 
-type Answer = { readonly id: number } & ({ readonly value: unknown } | { readonly error: string });
+type Response = { readonly id: number } & ({ readonly value: unknown } | { readonly error: string });
 
-/** Another process of this bench, so that its CPU and memory are its own. It ends with this one. */
-export class Other<S extends Services> {
+/** The parent's handle of a child process. The child exits when it is stopped or when the parent exits. */
+export class Other<M extends Methods> {
     private readonly child: ChildProcess;
-    private readonly waiting = new Map<number, (answer: Answer) => void>();
+    /** The callback of each request, by request ID. */
+    private readonly callbacks = new Map<number, (response: Response) => void>();
 
-    /** `file`: one of this folder that calls `serve`. */
-    constructor(private readonly file: string) {
-        // Source maps are for our errors: Pulumi's process reads none.
+    /** `file` is the name of a compiled module in this folder that calls `serve`. */
+    constructor(file: string) {
+        // The child does not inherit `--enable-source-maps`, because Pulumi starts a provider without that flag.
         const options: ForkOptions = { execArgv: [], stdio: ["ignore", "ignore", "inherit", "ipc"] };
         this.child = fork(join(__dirname, file), options);
-        this.child.on("message", (answer: Answer) => this.waiting.get(answer.id)?.(answer));
-        this.child.once("exit", () => this.fail());
+        this.child.on("message", (response: Response) => this.callbacks.get(response.id)?.(response));
+        this.child.once("exit", () => {
+            for (const [id, callback] of this.callbacks) callback({ id, error: `${file} has exited` });
+        });
     }
 
-    /** Starts a process for one action, and ends it afterwards. */
-    static using<S extends Services, T>(file: string, action: (other: Other<S>) => Promise<T>): Promise<T> {
-        const other = new Other<S>(file);
-        return action(other).finally(() => other.end());
+    /** Starts a child process for one action, and stops the process afterwards. */
+    static using<M extends Methods, T>(file: string, action: (child: Other<M>) => Promise<T>): Promise<T> {
+        const child = new Other<M>(file);
+        return action(child).finally(() => child.end());
     }
 
-    ask<N extends keyof S & string>(name: N, ...args: Parameters<S[N]>): Promise<Awaited<ReturnType<S[N]>>> {
-        const id = this.waiting.size;
+    /** Calls a method in the child process, and returns its result. */
+    ask<N extends keyof M & string>(method: N, ...args: Parameters<M[N]>): Promise<Awaited<ReturnType<M[N]>>> {
+        const id = this.callbacks.size;
         return new Promise((resolve, reject) => {
-            this.waiting.set(id, (answer) => {
-                if ("error" in answer) reject(new Error(answer.error));
-                else resolve(answer.value as Awaited<ReturnType<S[N]>>);
+            this.callbacks.set(id, (response) => {
+                if ("error" in response) reject(new Error(response.error));
+                else resolve(response.value as Awaited<ReturnType<M[N]>>);
             });
-            this.child.send({ id, name, args } satisfies Call);
+            this.child.send({ id, method, args } satisfies Request);
         });
     }
 
     end(): void {
         this.child.disconnect();
     }
-
-    private fail(): void {
-        for (const [id, tell] of this.waiting) tell({ id, error: `${this.file} has ended` });
-    }
 }
 
-/** Does this for the process that started this one. */
-export function serve(services: Services): void {
-    const answer = async ({ id, name, args }: Call): Promise<Answer> => {
+/** In a child process, serves the parent's calls of these methods until the parent disconnects. */
+export function serve(methods: Methods): void {
+    const handle = async ({ id, method, args }: Request): Promise<Response> => {
         try {
-            return { id, value: await services[name]?.(...args) };
+            return { id, value: await methods[method]?.(...args) };
         } catch (error) {
             return { id, error: String((error as Error).stack) };
         }
     };
-    process.on("message", (call: Call) => void answer(call).then((said) => process.send?.(said)));
+    process.on("message", (request: Request) => void handle(request).then((response) => process.send?.(response)));
     process.once("disconnect", () => process.exit());
 }

@@ -1,50 +1,49 @@
 /**
- * `npm run bench [-- PART... --workers 300,1000 --rounds N --runs N --hosts N --report]`: compares the provider with baselines measured in
- * the same run, and fails if a goal is missed. docs/development/benchmarks.md describes the parts.
+ * The entry point of `npm run bench [-- PART... --workers 300,1000 --rounds N --runs N --hosts N --report]`. It compares
+ * the provider with baselines from the same run, and fails if a goal is missed. docs/development/benchmarks.md
+ * describes the parts.
  */
 import { parseArgs } from "node:util";
 import { messageOf } from "../../../provider/basics/errors";
-import { copyProgram } from "./copying";
-import { readHostsFiles } from "./hosts-file";
-import { previewPool } from "./large-preview";
-import { adoptNodes, readNodes } from "./nodes";
-import { overlaps } from "./overlap";
-import { callsOfPreview, startOfPreview } from "./preview";
-import { realHosts } from "./real";
+import { benchCopyBinary } from "./copy-binary";
+import { benchDeadController } from "./dead-controller";
+import { benchHostsFiles } from "./hosts-file";
+import { benchLifecycle } from "./lifecycle";
+import { benchOverlap } from "./overlap";
+import { benchPoolPreview } from "./pool-preview";
+import { benchCheckAndDiff, benchLoadTime } from "./preview";
+import { benchRealHosts } from "./real-hosts";
+import { benchAdoption, benchRefresh } from "./refresh-and-adopt";
+import { benchReplacement } from "./replacement";
 import { rollOut } from "./rollout";
-import { type Figure, notMeasured, tableOf } from "./table";
-import type { ClusterSize } from "./world";
-import { replaceDeadController } from "./dead-controller";
-import { bootstrapAndUpgrade } from "./lifecycle";
-import { replaceControllers } from "./replacement";
+import type { ClusterSize } from "./simulation-process";
+import { type Figure, formatFigures } from "./table";
 
 const CONTROLLERS = 3;
 
 interface Options {
+    /** The cluster sizes from `--workers`. Each part has its own default. */
     readonly workers: readonly number[] | undefined;
+    /** The limit from `--hosts` for all cluster sizes. */
     readonly maxWorkers: number;
     readonly rounds: number;
     readonly runs: number;
 }
 
 const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> = {
-    preview: async () => [...callsOfPreview(), await startOfPreview()],
-    pool: (options) => atEachSize(options, [500], (size) => previewPool(size, options.runs)),
-    refresh: (options) => atEachSize(options, [300, 1000, 3000], (size) => readNodes(size, options.rounds)),
-    adopt: (options) => atEachSize(options, [300], adoptNodes),
+    preview: async () => [...benchCheckAndDiff(), await benchLoadTime()],
+    pool: (options) => atEachSize(options, [500], (size) => benchPoolPreview(size, options.runs)),
+    refresh: (options) => atEachSize(options, [300, 1000, 3000], (size) => benchRefresh(size, options.rounds)),
+    adopt: (options) => atEachSize(options, [300], benchAdoption),
     rollout: (options) => rollOut(sizesOf(options, [30, 300])),
-    copy: copyProgram,
-    dead: replaceDeadController,
-    files: async () => readHostsFiles(),
-    lifecycle: ({ runs }) => bootstrapAndUpgrade("minimal", runs),
-    default: ({ runs }) => bootstrapAndUpgrade("default", runs),
-    replace: ({ runs }) => replaceControllers(runs),
-    overlap: ({ runs }) => overlaps(runs),
-    real: async ({ runs }) => {
-        const { K0S_BINARY, K0SCTL_BINARY } = process.env;
-        if (K0S_BINARY === undefined) return notMeasured("real hosts", "K0S_BINARY");
-        return realHosts(K0S_BINARY, K0SCTL_BINARY, runs);
-    },
+    copy: benchCopyBinary,
+    dead: benchDeadController,
+    files: async () => benchHostsFiles(),
+    lifecycle: ({ runs }) => benchLifecycle("minimal", runs),
+    default: ({ runs }) => benchLifecycle("default", runs),
+    replace: ({ runs }) => benchReplacement(runs),
+    overlap: ({ runs }) => benchOverlap(runs),
+    real: ({ runs }) => benchRealHosts(runs),
 };
 
 function sizesOf({ workers, maxWorkers }: Options, defaults: readonly number[]): number[] {
@@ -62,7 +61,7 @@ async function atEachSize(
     return figures;
 }
 
-function count(option: string, text: string, min: number): number {
+function parseCount(option: string, text: string, min: number): number {
     if (/^\d+$/.test(text) && Number(text) >= min) return Number(text);
     throw new Error(`--${option} must be an integer of at least ${min}, got "${text}"`);
 }
@@ -82,17 +81,17 @@ async function main(): Promise<void> {
     const unknown = positionals.find((name) => !names.includes(name));
     if (unknown !== undefined) throw new Error(`unknown part "${unknown}"; choose from ${names.join(", ")}`);
     const options: Options = {
-        workers: values.workers?.split(",").map((text) => count("workers", text, 2)),
-        maxWorkers: values.hosts === undefined ? Infinity : count("hosts", values.hosts, 2),
-        rounds: count("rounds", values.rounds, 1),
-        runs: count("runs", values.runs, 1),
+        workers: values.workers?.split(",").map((text) => parseCount("workers", text, 2)),
+        maxWorkers: values.hosts === undefined ? Infinity : parseCount("hosts", values.hosts, 2),
+        rounds: parseCount("rounds", values.rounds, 1),
+        runs: parseCount("runs", values.runs, 1),
     };
     const figures: Figure[] = [];
     for (const [name, measure] of Object.entries(PARTS)) {
         if (positionals.length === 0 || positionals.includes(name)) figures.push(...(await measure(options)));
     }
     if (figures.length === 0) throw new Error("nothing was measured");
-    console.log(tableOf(figures));
+    console.log(formatFigures(figures));
     if (!values.report && figures.some(({ met }) => !met)) process.exitCode = 1;
 }
 

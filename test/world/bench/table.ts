@@ -1,14 +1,19 @@
-/** One line of the table. */
+/** Builds the figures that the benchmarks report, and formats them as a Markdown table. */
+
+/** One row of the results table. */
 export interface Figure {
+    /** The name of the measured quantity. */
     readonly what: string;
     readonly measured: string;
-    /** What it is held against; "" where there is nothing but the goal. */
+    /** The baseline and its value. Empty if the goal is an absolute number. */
     readonly reference: string;
     readonly goal: string;
+    /** False if the goal is missed, which fails the benchmark. */
     readonly met: boolean;
 }
 
 export interface Comparison {
+    /** The provider's cost. */
     readonly own: number;
     readonly baseline: number;
     readonly baselineName: string;
@@ -21,8 +26,7 @@ export interface Comparison {
 export function ratio(what: string, { own, baseline, baselineName, unit, goal }: Comparison): Figure {
     const amount = (value: number): string => `${Number(value.toPrecision(3))} ${unit}`;
     const reference = `${baselineName}: ${amount(baseline)}`;
-    if (baseline === 0)
-        return { what, measured: `${amount(own)}, ratio not measured`, reference, goal: "not checked", met: true };
+    if (baseline === 0) return withoutBaseline(what, `${amount(own)}, ratio not measured`, reference);
     return {
         what,
         measured: `${amount(own)} = ${(own / baseline).toFixed(2)}×`,
@@ -32,18 +36,23 @@ export function ratio(what: string, { own, baseline, baselineName, unit, goal }:
     };
 }
 
-/** `ratio` of the medians of one cost, in the provider's runs and in the baseline's. */
+/** Returns a figure that has no goal to check. `reference` explains why. */
+export function withoutBaseline(what: string, measured: string, reference: string): Figure {
+    return { what, measured, reference, goal: "not checked", met: true };
+}
+
+/** Compares the median of one cost in the provider's runs with its median in the baseline's runs. */
 export function medianRatio<Cost extends string>(
     what: string,
     cost: Cost,
     runs: Readonly<Record<"own" | "baseline", readonly Readonly<Record<Cost, number>>[]>>,
     comparison: Omit<Comparison, "own" | "baseline">,
 ): Figure {
-    const of = (side: keyof typeof runs): number => median(runs[side].map((run) => run[cost]));
-    return ratio(what, { ...comparison, own: of("own"), baseline: of("baseline") });
+    const medianOf = (side: keyof typeof runs): number => median(runs[side].map((run) => run[cost]));
+    return ratio(what, { ...comparison, own: medianOf("own"), baseline: medianOf("baseline") });
 }
 
-/** The result of a part that cannot run on this machine. */
+/** Prints why a benchmark cannot run on this machine, and returns no figures. */
 export function notMeasured(what: string, needs: string): Figure[] {
     console.log(`not measured: ${what}; needs ${needs}`);
     return [];
@@ -54,16 +63,9 @@ export function median(values: readonly number[]): number {
     return ((sorted[(sorted.length - 1) >> 1] ?? NaN) + (sorted[sorted.length >> 1] ?? NaN)) / 2;
 }
 
-export async function secondsOf(action: () => Promise<unknown>): Promise<number> {
-    const began = performance.now();
-    await action();
-    return (performance.now() - began) / 1000;
-}
+const HEADER = ["Figure", "Measured", "Baseline", "Goal", ""];
 
-const HEAD = ["Figure", "Measured", "Baseline", "Goal", ""];
-
-/** In Markdown, as docs/performance.md has it. */
-export function tableOf(figures: readonly Figure[]): string {
+export function formatFigures(figures: readonly Figure[]): string {
     const rows = figures.map(({ what, measured, reference, goal, met }) => [
         what,
         measured,
@@ -71,13 +73,13 @@ export function tableOf(figures: readonly Figure[]): string {
         goal,
         met ? "" : "MISSED",
     ]);
-    return markdownTable([HEAD, ...rows]);
+    return markdownTable([HEADER, ...rows]);
 }
 
 /** The first row is the header. */
 export function markdownTable(rows: readonly (readonly string[])[]): string {
     const widths = (rows[0] ?? []).map((_, column) => Math.max(3, ...rows.map((row) => row[column]?.length ?? 0)));
     const line = (cells: readonly string[]): string => `| ${cells.join(" | ")} |`;
-    const [head = "", ...body] = rows.map((row) => line(row.map((cell, column) => cell.padEnd(widths[column] ?? 0))));
-    return [head, line(widths.map((width) => "-".repeat(width))), ...body].join("\n");
+    const [header = "", ...body] = rows.map((row) => line(row.map((cell, column) => cell.padEnd(widths[column] ?? 0))));
+    return [header, line(widths.map((width) => "-".repeat(width))), ...body].join("\n");
 }

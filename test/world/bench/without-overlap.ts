@@ -1,4 +1,4 @@
-/** Preloaded in a provider process, so that controllers keep the lock while their Node starts. */
+/** The baseline of overlap.ts preloads this file, so that a joining controller keeps the lock until its Node is Ready. */
 import { InFlightOperations } from "../../../provider/run/in-flight";
 
 InFlightOperations.prototype.mayYieldLock = () => false;

@@ -1,11 +1,12 @@
+/** Summarises the provider's debug log as a table of the seconds that each node spent in each stage. */
 import { markdownTable } from "./table";
 
-/** A stage's last line, as the provider logs it or, indented, as the diagnostics at the end of `pulumi up` show it. */
+/** Matches the line that ends a stage. The diagnostics at the end of `pulumi up` indent these lines. */
 const STAGE_END = /^ *(?<node>\S+): (?<stage>.+?) … (?:.* )?after (?<seconds>[\d.]+) s$/gm;
 /** Stages that take fewer seconds on every node are left out. */
-const NOTABLE = 0.5;
+const MIN_SECONDS = 0.5;
 
-/** Seconds by stage and node, from the output of a run at the log level `debug`. Nodes overlap, so the columns do not add up to the run. */
+/** Nodes are processed concurrently, so the columns do not add up to the run's duration. */
 export function stageTable(output: string): string {
     const stages = new Map<string, Map<string, number>>();
     const nodes = new Set<string>();
@@ -17,7 +18,7 @@ export function stageTable(output: string): string {
     }
     const columns = [...nodes].sort();
     const rows = [...stages]
-        .filter(([, byNode]) => Math.max(...byNode.values()) >= NOTABLE)
+        .filter(([, byNode]) => Math.max(...byNode.values()) >= MIN_SECONDS)
         .map(([stage, byNode]) => [stage, ...columns.map((node) => byNode.get(node)?.toFixed(1) ?? "")]);
     return markdownTable([["Stage", ...columns], ...rows]);
 }

@@ -1,4 +1,4 @@
-/** A process with a simulated cluster in it, of any size. */
+/** A child process that simulates a cluster of any size, whose hosts accept SSH connections on loopback addresses. */
 import { caFingerprint, MARKER_PATH } from "../../../provider/adapters/host/probe";
 import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../../../provider/decide/host/names";
 import type { HostMarker } from "../../../provider/model/host";
@@ -13,42 +13,42 @@ export interface ClusterSize {
     readonly workers: number;
 }
 
-/** A machine as a program names it; no bastion is in between. */
-export interface Machine {
+/** The inputs for a direct SSH connection to a simulated host. */
+export interface SshHost {
     readonly host: string;
     readonly connection: { readonly user: string; readonly port: number; readonly privateKey: string };
 }
 
-/** A worker, and what the run that made it would have found. */
-export interface Worker extends Machine {
+/** A worker, with the outputs that the provider would have stored after creating it. */
+export interface SimulatedWorker extends SshHost {
     readonly owner: string;
-    readonly found: ObservedOutputs;
+    readonly outputs: ObservedOutputs;
 }
 
-export interface Cluster {
-    readonly controllers: readonly Machine[];
-    readonly workers: readonly Worker[];
+export interface SimulatedCluster {
+    readonly controllers: readonly SshHost[];
+    readonly workers: readonly SimulatedWorker[];
 }
 
-export type World = typeof world;
+export type SimulationMethods = typeof methods;
 
 let sim: Simulation;
 
-const world = {
-    async start({ controllers, workers }: ClusterSize): Promise<Cluster> {
+const methods = {
+    async start({ controllers, workers }: ClusterSize): Promise<SimulatedCluster> {
         sim = await startSimulation({ speed: 1, wobble: false });
         const names = (letter: string, count: number) => Array.from({ length: count }, (_, i) => `${letter}${i + 1}`);
-        for (const name of [...names("c", controllers), ...names("w", workers)]) settle(name);
+        for (const name of [...names("c", controllers), ...names("w", workers)]) addNode(name);
         return {
-            controllers: await Promise.all(names("c", controllers).map(machine)),
-            workers: await Promise.all(names("w", workers).map(worker)),
+            controllers: await Promise.all(names("c", controllers).map(describeHost)),
+            workers: await Promise.all(names("w", workers).map(describeWorker)),
         };
     },
 
-    /** From now on the workers are those of an earlier run; before, they are nobody's. */
-    mark(workers: readonly Worker[]): void {
-        for (const { owner, found } of workers) {
-            const { token, nodeName, clusterId = "", machineId = "" } = found;
+    /** Writes the host markers and Node annotations that record which resource owns each worker. */
+    markAsOwned(workers: readonly SimulatedWorker[]): void {
+        for (const { owner, outputs } of workers) {
+            const { token, nodeName, clusterId = "", machineId = "" } = outputs;
             const marker: HostMarker = { version: 1, role: "worker", owner, token, nodeName, clusterId, machineId };
             sim.find(nodeName).files.write(MARKER_PATH, JSON.stringify(marker), 0o600);
             sim.cluster.store.update(RESOURCES.nodes, nodeName, ({ metadata }) => {
@@ -61,17 +61,18 @@ const world = {
         }
     },
 
-    nodeListings: (): number => takeNodeListings(sim.cluster),
+    /** Returns how often the Nodes were listed since the last call. */
+    takeNodeListings: (): number => takeNodeListings(sim.cluster),
 
-    /** How many commands the controllers have been given since this was asked last. */
-    commands(): number {
+    /** Returns how many commands the controllers have run since the last call. */
+    takeControllerCommands(): number {
         const controllers = sim.hosts.filter(({ name }) => name.startsWith("c"));
         return controllers.reduce((sum, { commandLines }) => sum + commandLines.splice(0).length, 0);
     },
 };
 
-/** Each machine has an address of its own on the loopback interface. */
-function settle(name: string): void {
+/** Adds a host that has already joined the cluster. Each host has its own loopback address. */
+function addNode(name: string): void {
     const index = sim.hosts.length + 1;
     sim.host(name, { address: `127.77.${index >> 8}.${index & 255}` });
     if (name === "c1") sim.bootstrapController(name);
@@ -79,27 +80,28 @@ function settle(name: string): void {
     padNode(sim, name);
 }
 
-async function machine(name: string): Promise<Machine> {
+async function describeHost(name: string): Promise<SshHost> {
     const { host, user, port, privateKey } = await sim.directConnectionArgs(name);
     return { host, connection: { user, port, privateKey } };
 }
 
-async function worker(name: string): Promise<Worker> {
+async function describeWorker(name: string): Promise<SimulatedWorker> {
     const { cluster } = sim;
     const { address, machineId } = sim.find(name);
-    const found: ObservedOutputs = {
-        ...{
-            nodeName: name,
-            status: "ready",
-            state: "ready",
-            drift: [],
-            installedBinary: true,
-            token: `token-${name}`,
-        },
-        ...{ clusterId: cluster.id, caFingerprint: caFingerprint(cluster.pki.ca), peerAddress: address, machineId },
+    const outputs: ObservedOutputs = {
+        nodeName: name,
+        status: "ready",
+        state: "ready",
+        drift: [],
+        installedBinary: true,
+        token: `token-${name}`,
+        clusterId: cluster.id,
+        caFingerprint: caFingerprint(cluster.pki.ca),
+        peerAddress: address,
+        machineId,
         k0sVersion: K0S_VERSION,
     };
-    return { ...(await machine(name)), owner: `organization/project/stack/${name}`, found };
+    return { ...(await describeHost(name)), owner: `organization/project/stack/${name}`, outputs };
 }
 
-serve(world);
+serve(methods);

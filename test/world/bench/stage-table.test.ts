@@ -1,9 +1,10 @@
+/** Tests the table of stage durations that the benchmarks print. */
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { stageTable } from "./stages";
+import { stageTable } from "./stage-table";
 
-describe("the benchmark's table of stages", () => {
-    it("sums each node's stages, and ignores progress lines and brief stages", () => {
+describe("stageTable", () => {
+    it("sums the seconds of each stage per node, and ignores progress lines and short stages", () => {
         const output = [
             " +  pulumi:pulumi:Stack creating (9s) c2: joining etcd … voter after 9.0 s",
             "    c2: joining etcd … 10 s so far: a learner",

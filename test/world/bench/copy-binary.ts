@@ -1,0 +1,97 @@
+/** Compares copying a k0s binary from one host to ten others with ten parallel runs of `scp`, over a real sshd. */
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import type { Host } from "../../../provider/adapters/host";
+import { machineIdentityOf } from "../../../provider/adapters/host/machine-guard";
+import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
+import { Deadline } from "../../../provider/basics/deadline";
+import { copyFromHelper } from "../../../provider/cluster/copy-from-helper";
+import { whyNot } from "../support/real-parts";
+import { TestSshd } from "../support/sshd";
+import { secondsOf } from "./measure";
+import { withTempFolder } from "./setup";
+import type { Figure } from "./table";
+
+const TARGETS = 10;
+const BINARY_MIB = 32;
+/** The fastest round counts, for the provider and for `scp`. */
+const ROUNDS = 2;
+/** The lowest acceptable fraction of the speed of `scp`. */
+const GOAL = 0.8;
+
+/** Every host is this machine, with its own loopback address and folder. The first host has the binary. */
+const ADDRESSES = Array.from({ length: TARGETS + 1 }, (_, index) => `127.0.0.${index + 1}`);
+const K0S_PATHS = { dataDir: "/var/lib/k0s", k0sPath: "/usr/local/bin/k0s" };
+
+export async function benchCopyBinary(): Promise<Figure[]> {
+    const skipReason = whyNot("sshd", "root");
+    if (skipReason !== undefined) {
+        console.log(`copying k0s is not measured: ${skipReason}`);
+        return [];
+    }
+    const listenAddresses = ADDRESSES.slice(1).map((address) => `ListenAddress ${address}`);
+    const config = ["MaxStartups 100", "Subsystem sftp internal-sftp", ...listenAddresses];
+    const sshd = await TestSshd.start({ config });
+    try {
+        return [await withTempFolder((folder) => compareWithScp(sshd, folder))];
+    } finally {
+        closeAll();
+        sshd.stop();
+    }
+}
+
+async function compareWithScp(sshd: TestSshd, folder: string): Promise<Figure> {
+    const [binary, keyFile] = [join(folder, "k0s"), join(folder, "key")];
+    writeFileSync(binary, randomBytes(BINARY_MIB * 1024 * 1024));
+    writeFileSync(keyFile, sshd.key(), { mode: 0o600 });
+    for (const address of ADDRESSES) mkdirSync(join(folder, address));
+    const [source = assert.fail("there is no source host"), ...targets] = await Promise.all(
+        ADDRESSES.map((address) => connect(address, sshd)),
+    );
+    // The provider must read the binary from the source only once for all targets.
+    let reads = 0;
+    const countingSource = Object.assign(Object.create(source) as Host, {
+        openFile: (...request: Parameters<Host["openFile"]>) => {
+            reads += 1;
+            return source.openFile(...request);
+        },
+    });
+    const copyWithProvider = (target: Host): Promise<void> => {
+        const deadline = Deadline.afterSeconds(600);
+        return copyFromHelper(
+            countingSource,
+            binary,
+            { stage: "copying", deadline },
+            ({ content, size, sha256 = "" }) =>
+                target.putExecutable(join(folder, target.address, "k0s"), content, { size, sha256 }, deadline),
+        );
+    };
+    const copyWithScp = ({ address }: Host): Promise<unknown> =>
+        promisify(execFile)("scp", [
+            ...["-q", "-F", "none", "-P", String(sshd.port), "-i", keyFile],
+            ...["-o", "StrictHostKeyChecking=no", "-o", "UserKnownHostsFile=/dev/null", "-o", "IdentitiesOnly=yes"],
+            ...[binary, `root@${address}:${join(folder, address, "scp")}`],
+        ]);
+    let [providerSeconds, scpSeconds] = [Infinity, Infinity];
+    for (let round = 0; round < ROUNDS; round += 1) {
+        providerSeconds = Math.min(providerSeconds, await secondsOf(() => Promise.all(targets.map(copyWithProvider))));
+        scpSeconds = Math.min(scpSeconds, await secondsOf(() => Promise.all(targets.map(copyWithScp))));
+    }
+    const speed = scpSeconds / providerSeconds;
+    return {
+        what: `copy k0s (${BINARY_MIB} MiB) to ${TARGETS} hosts`,
+        measured: `${providerSeconds.toFixed(1)} s = ${(speed * 100).toFixed(0)} %, ${reads / ROUNDS} read of the source`,
+        reference: `${TARGETS} scp at once: ${scpSeconds.toFixed(1)} s`,
+        goal: `≥ ${GOAL * 100} %, 1 read`,
+        met: speed >= GOAL && reads === ROUNDS,
+    };
+}
+
+async function connect(address: string, sshd: TestSshd): Promise<Host> {
+    const host = openHost(address, sshd.connection());
+    return host.bindToMachine(machineIdentityOf(await host.probe(K0S_PATHS, Deadline.afterSeconds(60))));
+}

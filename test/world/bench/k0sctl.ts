@@ -1,0 +1,31 @@
+/** Runs k0sctl, the baseline of the benchmarks that use lab machines. */
+import { execFile } from "node:child_process";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { LAB_DIR, type Machine } from "../lab/machines";
+import { withTempFolder } from "./setup";
+
+/** Returns the fields that every entry of `spec.hosts` in a k0sctl.yaml needs. */
+export function k0sctlHost({ address }: Machine, isWorker: boolean): object {
+    return {
+        role: isWorker ? "worker" : "controller+worker",
+        ssh: { address, user: "root", keyPath: join(LAB_DIR, "key") },
+    };
+}
+
+/** Runs `k0sctl apply` for a k0sctl.yaml with this `spec`. */
+export function k0sctlApply(k0sctl: string, spec: object, ...flags: readonly string[]): Promise<void> {
+    return withTempFolder(async (folder) => {
+        const config = join(folder, "k0sctl.yaml");
+        await writeFile(config, JSON.stringify({ apiVersion: "k0sctl.k0sproject.io/v1beta1", kind: "Cluster", spec }));
+        const env = {
+            ...process.env,
+            DISABLE_TELEMETRY: "true",
+            DISABLE_UPGRADE_CHECK: "true",
+            // The file starts empty, because a recreated lab machine has a new host key at the same address.
+            SSH_KNOWN_HOSTS: join(folder, "known_hosts"),
+        };
+        await promisify(execFile)(k0sctl, ["apply", ...flags, "--config", config], { env, maxBuffer: 64 << 20 });
+    });
+}

@@ -1,0 +1,73 @@
+/** A child process that loads Pulumi's SDK and the provider, like a dynamic provider's process, and times its calls. */
+import { SDK_LOAD_SECONDS } from "./sdk-load-time";
+import * as providers from "../../../provider";
+import { closeAll } from "../../../provider/adapters/ssh/pool";
+import { LOG_VARIABLE, logInto } from "../../../provider/basics/log";
+import { clearSnapshotCache } from "../../../provider/cluster/snapshot-cache";
+import type { RawObject } from "../../../provider/model/raw-object";
+import type { NodeKind } from "../../../provider/model/inputs";
+import { type Cost, costOf, forEachConcurrently } from "./measure";
+import { serve } from "./process";
+
+/** A node resource as a Pulumi program declares it. */
+export interface DeclaredNode {
+    readonly kind: NodeKind;
+    readonly args: RawObject;
+}
+
+/** A node resource as Pulumi's state stores it. */
+export interface StoredNode {
+    readonly kind: NodeKind;
+    readonly id: string;
+    readonly outs: RawObject;
+}
+
+export type ProviderMethods = typeof methods;
+
+let log = "";
+
+const methods = {
+    /** Checks and creates the nodes, as `pulumi up` does. */
+    async create(
+        nodes: readonly DeclaredNode[],
+    ): Promise<{ readonly created: readonly StoredNode[]; readonly cost: Cost }> {
+        const created: StoredNode[] = [];
+        const cost = await costOf(() =>
+            forEachConcurrently(nodes, async ({ kind, args }) => {
+                const { inputs, failures } = await providers[kind].check({}, args);
+                if (failures.length > 0) throw new Error(JSON.stringify(failures));
+                created.push({ kind, ...(await providers[kind].create(inputs)) });
+            }),
+        );
+        return { created, cost };
+    },
+
+    /** Reads the nodes, as `pulumi refresh` does. Fails unless every node is ready. */
+    read: (nodes: readonly StoredNode[]): Promise<Cost> =>
+        costOf(() =>
+            forEachConcurrently(nodes, async ({ kind, id, outs }) => {
+                const { props } = await providers[kind].read(id, outs);
+                if (props?.["status"] !== "ready") throw new Error(`${id}: ${JSON.stringify(props?.["drift"])}`);
+            }),
+        ),
+
+    delete: ({ kind, id, outs }: StoredNode): Promise<Cost> => costOf(() => providers[kind].delete(id, outs)),
+
+    /** Starts to record the debug log, which has a line for every stage. */
+    recordLog(): void {
+        process.env[LOG_VARIABLE] = "debug";
+        logInto({ write: (text) => (log += text) });
+    },
+
+    recordedLog: () => log,
+
+    sdkLoadSeconds: () => SDK_LOAD_SECONDS,
+
+    /** Closes all connections and clears the cluster snapshot, so that the next call cannot reuse them. */
+    disconnect(): void {
+        closeAll();
+        clearSnapshotCache();
+    },
+};
+
+serve(methods);
