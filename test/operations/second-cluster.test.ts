@@ -3,7 +3,7 @@ import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type SimHost } from "../world/sim";
-import { serveAlone } from "../world/engine/manual-changes";
+import { startStandalone } from "../world/engine/manual-changes";
 import { impatientLocks, World } from "../world/support/interruption";
 import { controller } from "../world/support/provider";
 
@@ -87,7 +87,7 @@ describe("a controller that serves a second cluster of the same CA, and whose ss
         sim.onEvent(({ what }) => {
             if (!/^PATCH \S+\/etcdmembers\/c3$/.test(what)) return;
             sim.onEvent(undefined);
-            sim.world.act(() => serveAlone(c3));
+            sim.world.act(() => startStandalone(c3));
         });
         const error = await refusalOf(created);
         assert.equal(error.topic, "second-cluster");

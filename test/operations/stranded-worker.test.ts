@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
 import { differences } from "../world/engine/convergence";
-import { loseData, serverOf } from "../world/engine/manual-changes";
+import { loseData } from "../world/engine/manual-changes";
+import { serverOf } from "../world/engine/queries";
 import { impatientLocks, killed, Watch, World } from "../world/support/interruption";
 import { controller } from "../world/support/provider";
 

@@ -7,7 +7,7 @@ import type { Connection } from "../../provider/model/inputs";
 import type { RawObject } from "../../provider/model/raw-object";
 import { InitFailure } from "../../provider/state/outputs";
 import { RESOURCES } from "../world/sim";
-import { takePlace } from "../world/engine/manual-changes";
+import { replaceWithForeignNode } from "../world/engine/manual-changes";
 import { impatientLocks, World } from "../world/support/interruption";
 import { controller } from "../world/support/provider";
 
@@ -79,7 +79,7 @@ describe("a controller whose place somebody else's controller has by now", funct
         world = await World.start(["c2", "c3"]);
         const { sim } = world;
         const made = await world.create("c3", { backup: { skip: true } });
-        takePlace(sim.find("c3"), sim);
+        replaceWithForeignNode(sim.find("c3"), sim);
         await world.rest();
         const outs = await world.refresh("c3", made);
         assert.equal(outs["memberId"], made.outs["memberId"]);

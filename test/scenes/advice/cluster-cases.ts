@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RESOURCES, type Simulation } from "../../world/sim";
-import { createPlan } from "../../world/soak/deeds";
+import { createPlan } from "../../world/engine/manual-changes";
 import type { AdviceCase, Operator } from "./operator";
 
 /** Refusals about the rest of the cluster. */

@@ -1,8 +1,7 @@
 /** Child process of `control-plane.test.ts`. */
 import assert from "node:assert/strict";
-import { startSimulation } from "../../world/sim";
 import { serveCases } from "../../world/engine/forked-cases";
-import { Stack } from "../../world/engine/stack";
+import { withSimulation } from "../../world/engine/setup";
 import { CONTROL_PLANE_CASES } from "./control-plane-cases";
 import { ControlPlaneSite } from "./control-plane-site";
 
@@ -10,13 +9,10 @@ const MACHINES = ["c1", "c2", "c3", "c4", "c5"];
 
 serveCases(async (index) => {
     const { controllers, play } = CONTROL_PLANE_CASES[index] ?? assert.fail(`there is no case ${index}`);
-    const sim = await startSimulation({ speed: 1, wobble: false, seed: index + 1 });
-    try {
+    await withSimulation({ seed: index + 1 }, async (sim, stack) => {
         MACHINES.forEach((name, at) => sim.host(name, { address: `10.91.${index}.${11 + at}` }));
         sim.bootstrapController("c1");
         for (const name of MACHINES.slice(1, controllers)) sim.addSettled(name, "controller+worker");
-        await play(new ControlPlaneSite(sim, new Stack("stack", await sim.anotherBastion(), [])));
-    } finally {
-        await sim.close();
-    }
+        await play(new ControlPlaneSite(sim, stack));
+    });
 });

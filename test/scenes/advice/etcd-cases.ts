@@ -1,7 +1,8 @@
 import type { Verdict } from "../../../provider/decide/tables/verdicts";
 import type { Topic } from "../../../provider/basics/topics";
 import { RESOURCES } from "../../world/sim";
-import { loseData, MARKER, serveAlone } from "../../world/engine/manual-changes";
+import { MARKER_PATH } from "../../../provider/adapters/host/probe";
+import { loseData, startStandalone } from "../../world/engine/manual-changes";
 import { causeVerdict } from "../matrix/causes";
 import type { AdviceCase } from "./operator";
 
@@ -77,7 +78,7 @@ export const ETCD_CASES: readonly AdviceCase[] = [
         title: "runbook",
         running: THREE,
         async play(operator) {
-            serveAlone(await operator.adopt("c3"));
+            startStandalone(await operator.adopt("c3"));
             await operator.expectRefusal();
             operator.followRunbook("c3", /./);
         },
@@ -121,7 +122,7 @@ export const ETCD_CASES: readonly AdviceCase[] = [
         async play(operator) {
             const host = await operator.adopt("c1");
             host.stopService();
-            host.files.remove(MARKER);
+            host.files.remove(MARKER_PATH);
             await operator.expectRefusal();
             operator.runAdvised("c1", /`(systemctl start \w+)`/);
         },

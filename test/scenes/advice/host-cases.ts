@@ -1,5 +1,5 @@
 import { parseKey } from "../../world/sim/servers/ssh-server";
-import { comeFromElsewhere } from "../../world/engine/manual-changes";
+import { moveToOtherCluster } from "../../world/engine/manual-changes";
 import type { AdviceCase, Operator } from "./operator";
 
 const AUDIT_POLICY = "/etc/k0s/audit-policy.yaml";
@@ -10,7 +10,7 @@ export const HOST_CASES: readonly AdviceCase[] = [
         topic: "foreign-cluster",
         title: "runbook",
         async play(operator, sim) {
-            comeFromElsewhere(operator.declare("w1"), sim);
+            moveToOtherCluster(operator.declare("w1"), sim);
             await operator.expectRefusal();
             operator.followRunbook("w1", /./);
         },

@@ -6,8 +6,7 @@ import { type RawObject, objectOrEmpty } from "../../../provider/model/raw-objec
 import type { Topic } from "../../../provider/basics/topics";
 import type { K0sConfig, SimHost, Simulation } from "../../world/sim";
 import { differences } from "../../world/engine/convergence";
-import { Judge } from "../../world/soak/judge";
-import { Reader, runCommand } from "../../world/engine/runbook-follower";
+import { RunbookFollower, runCommand } from "../../world/engine/runbook-follower";
 import type { Outcome, Stack } from "../../world/engine/stack";
 
 /** Simulated seconds after which the cluster has noticed a fault or a repair. */
@@ -86,8 +85,10 @@ export class Operator {
 
     /** Runs the repair commands of the runbook section whose comments match `choice`. */
     followRunbook(name: string, choice: RegExp): void {
-        const reader = new Reader(this.sim, new Judge(this.sim), () => undefined);
-        reader.mend({ topic: this.topic, host: this.sim.find(name), goes: false }, choice);
+        new RunbookFollower(this.sim).repair(
+            { topic: this.topic, host: this.sim.find(name), isRemoved: false },
+            choice,
+        );
     }
 
     /** One `up` reaches the program, and a refresh then finds nothing to do. */

@@ -1,7 +1,6 @@
 /** Child process of `advice.test.ts`. */
 import assert from "node:assert/strict";
-import { startSimulation } from "../../world/sim";
-import { Stack } from "../../world/engine/stack";
+import { withSimulation } from "../../world/engine/setup";
 import { serveCases } from "../../world/engine/forked-cases";
 import { CASES } from "./cases";
 import { Operator } from "./operator";
@@ -10,20 +9,16 @@ const MACHINES = ["c1", "c2", "c3", "c4", "w1", "w2"];
 
 async function run(index: number): Promise<void> {
     const { topic, running = [], config, version, play } = CASES[index] ?? assert.fail(`there is no case ${index}`);
-    const sim = await startSimulation({ speed: 1, wobble: false, seed: index + 1 });
-    try {
+    await withSimulation({ seed: index + 1 }, async (sim, stack) => {
         MACHINES.forEach((name, at) =>
             sim.host(name, { address: `10.90.${index}.${11 + at}`, ...(version !== undefined && { k0s: version }) }),
         );
         sim.bootstrapController("c1", config);
         for (const name of running) sim.addSettled(name, name.startsWith("w") ? "worker" : "controller+worker");
-        const stack = new Stack("stack", await sim.anotherBastion(), []);
         const operator = new Operator(sim, stack, topic, new Set(["c1", ...running]));
         await play(operator, sim);
         await operator.expectConvergence();
-    } finally {
-        await sim.close();
-    }
+    });
 }
 
 serveCases(run);

@@ -36,7 +36,7 @@ export const JOINER_CASES: readonly BootstrapCase[] = [
             ])
                 assert.match(error, expected);
             assert.doesNotMatch(error, /^ *10\.91\.0\.(12|21): /m);
-            assert.deepEqual([site.founded, sim.find("c1").files.exists("/usr/local/bin/k0s")], [0, false]);
+            assert.deepEqual([site.clustersCreated, sim.find("c1").files.exists("/usr/local/bin/k0s")], [0, false]);
             await site.up(ONE);
         },
     },

@@ -74,7 +74,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
             await assertRefused(site, () => site.tryUp(ONE), SPENT, /--replace '\S+::cp-bootstrap'/);
             site.stack.state.delete(TICKET);
             await site.up(ONE);
-            assert.equal(site.founded, 2);
+            assert.equal(site.clustersCreated, 2);
         },
     },
     {
@@ -100,7 +100,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
             followRunbook(site, "c2", "to keep its cluster");
             await site.wait();
             await site.up(TWO);
-            assert.deepEqual([site.founded, site.sim.memberNames()], [1, TWO]);
+            assert.deepEqual([site.clustersCreated, site.sim.memberNames()], [1, TWO]);
         },
     },
     {
@@ -113,7 +113,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
             await assertRefused(site, () => site.tryUp(ONE), REFUSED, /marked as a node of cluster/);
             followRunbook(site, "c1", "to erase it");
             await site.up(ONE);
-            assert.equal(site.founded, 2);
+            assert.equal(site.clustersCreated, 2);
         },
     },
     {
@@ -143,7 +143,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
             }
             site.stack.state.delete(TICKET);
             await site.up(ONE);
-            assert.equal(site.founded, 2);
+            assert.equal(site.clustersCreated, 2);
         },
     },
     {
@@ -156,7 +156,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
             site.sim.find("c2").powerOn();
             await site.wait();
             await site.up(TWO);
-            assert.deepEqual([site.founded, site.sim.memberNames()], [1, TWO]);
+            assert.deepEqual([site.clustersCreated, site.sim.memberNames()], [1, TWO]);
         },
     },
     {
@@ -169,7 +169,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
             });
             assert.match(await site.tryUp(TWO), REFUSED);
             await site.up(TWO);
-            assert.deepEqual([site.founded, site.sim.memberNames()], [1, TWO]);
+            assert.deepEqual([site.clustersCreated, site.sim.memberNames()], [1, TWO]);
         },
     },
     {
@@ -207,7 +207,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
             bootstrapNode.files.removeTree("/var/lib/k0s/etcd");
             bootstrapNode.powerOn();
             await site.wait();
-            assert.equal(site.founded, 1);
+            assert.equal(site.clustersCreated, 1);
             assert.match(bootstrapNode.units.installed?.journal.join("\n") ?? "", /token/);
         },
     },

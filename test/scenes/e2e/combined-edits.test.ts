@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { secret } from "@pulumi/pulumi";
 import { it } from "mocha";
-import { serverOf } from "../../world/engine/manual-changes";
+import { serverOf } from "../../world/engine/queries";
 import { adopt, BALANCED, type Edit, installed, nodeNames, outputOf, programOf, RESET } from "./edits";
 import { describeEngine, type Scene, watchVoters } from "./scene";
 

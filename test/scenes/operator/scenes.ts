@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { after, describe, it } from "mocha";
 import { ForkedCases, serveCases } from "../../world/engine/forked-cases";
 import { Scene, type SceneStart } from "../../world/engine/scene";
+import { withSimulation } from "../../world/engine/setup";
 
 export interface SceneCase {
     readonly title: string;
@@ -14,7 +15,9 @@ export function describeScenes(subject: string, file: string, scenes: readonly S
     if (require.main?.filename === file) {
         return serveCases((index) => {
             const { start, play } = scenes[index] ?? assert.fail(`there is no scene ${index}`);
-            return Scene.use(index + 1, start, play);
+            return withSimulation({ seed: index + 1 }, async (sim, stack) =>
+                play(await Scene.adopt(sim, stack, start)),
+            );
         });
     }
     describe(subject, function () {

@@ -3,9 +3,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { MkeControlPlaneArgs, MkeWorkerPoolArgs } from "pulumi-mke";
 import type { RawObject } from "../../../provider/model/raw-object";
 import type { Topic } from "../../../provider/basics/topics";
-import { type SimEvent, type Simulation, startSimulation } from "../../world/sim";
+import type { SimEvent, Simulation } from "../../world/sim";
 import { registerProgram, type SharedInputs } from "../../world/engine/scene-program";
-import { type Outcome, Stack, type UpOptions } from "../../world/engine/stack";
+import type { Outcome, Stack, UpOptions } from "../../world/engine/stack";
 import { isRestart } from "../../world/support/upgrade";
 
 const MACHINES = ["c1", "c2", "c3", "c4", "w1", "w2", "w3"];
@@ -38,7 +38,7 @@ export interface RolloutCase {
     readonly play: (fleet: Fleet) => Promise<void>;
 }
 
-/** A simulated cluster and the stack that manages it. Requires `hurryTime`. */
+/** A simulated cluster and the stack that manages it. Requires `useVirtualTime`. */
 export class Fleet {
     /** What the provider logged in the latest run, if the runner captures it. */
     log = "";
@@ -49,22 +49,22 @@ export class Fleet {
         private readonly start: FleetProgram,
     ) {}
 
-    static async use(seed: number, { start, isUnbalanced, balancer, play }: RolloutCase): Promise<void> {
-        const sim = await startSimulation({ speed: 1, wobble: false, seed });
-        try {
-            MACHINES.forEach((name, at) => sim.host(name, { address: `10.92.${seed % 256}.${11 + at}` }));
-            const external = balancer && { spec: { api: { externalAddress: balancer(sim) } } };
-            const config = external ?? (isUnbalanced ? {} : BALANCED);
-            sim.bootstrapController("c1", config);
-            for (const name of start.controllers.slice(1)) sim.addSettled(name, "controller+worker", config);
-            for (const name of [...(start.workers ?? []), ...(start.others ?? [])]) sim.addSettled(name, "worker");
-            const fleet = new Fleet(sim, new Stack("stack", await sim.anotherBastion(), []), start);
-            await fleet.up();
-            await play(fleet);
-        } finally {
-            sim.onEvent(undefined);
-            await sim.close();
-        }
+    /** Builds the case's cluster in an empty simulation, and adopts it with a first `up`. */
+    static async adopt(
+        sim: Simulation,
+        stack: Stack,
+        { start, isUnbalanced, balancer }: Omit<RolloutCase, "title" | "play">,
+        seed: number,
+    ): Promise<Fleet> {
+        MACHINES.forEach((name, at) => sim.host(name, { address: `10.92.${seed % 256}.${11 + at}` }));
+        const external = balancer && { spec: { api: { externalAddress: balancer(sim) } } };
+        const config = external ?? (isUnbalanced ? {} : BALANCED);
+        sim.bootstrapController("c1", config);
+        for (const name of start.controllers.slice(1)) sim.addSettled(name, "controller+worker", config);
+        for (const name of [...(start.workers ?? []), ...(start.others ?? [])]) sim.addSettled(name, "worker");
+        const fleet = new Fleet(sim, stack, start);
+        await fleet.up();
+        return fleet;
     }
 
     /** `pulumi up`, with these changes to the case's first program. */

@@ -64,7 +64,6 @@ async function killAt(
     program: Partial<FleetProgram>,
 ): Promise<void> {
     fleet.once(moment, () => {
-        fleet.stack.suspend();
         fleet.stack.kill();
     });
     await fleet.tryUp(program);

@@ -1,7 +1,8 @@
-import type { Edit } from "../soak/planted-faults";
+/** One `pulumi up` or `pulumi refresh`. Each command has a new provider process, which remembers nothing of earlier commands. */
 import { ProviderProcess } from "./provider-process";
+import type { Patch } from "./simulated-process";
 
-/** What a command did with one node. A `check` or `diff` is listed only if it failed. */
+/** The result of one step. A `check` or `diff` is listed only if it failed. */
 export interface Outcome {
     readonly node: string;
     readonly what: "check" | "diff" | "create" | "read" | "update" | "delete";
@@ -11,9 +12,9 @@ export interface Outcome {
 }
 
 export interface UpOptions {
-    /** The resources that each one depends on, by name. They must precede it in the program. */
+    /** The dependencies of each resource, by name. A dependency must precede its dependents in the program. */
     readonly dependencies?: ReadonlyMap<string, readonly string[]>;
-    /** What the program threw after it had registered its resources. Their steps run, but no final delete does. */
+    /** The error that the program threw after registering its resources. Their steps run, but no final delete does. */
     readonly programError?: Error;
     /** As `--continue-on-error`: a failed step skips only the steps that depend on it. */
     readonly continueOnError?: boolean;
@@ -28,22 +29,26 @@ export interface UpOptions {
     readonly env?: NodeJS.ProcessEnv;
 }
 
-/** `pulumi up` or `pulumi refresh`, in a process of its own, which remembers nothing. */
 export class Command {
     readonly process: ProviderProcess;
     readonly outcomes: Outcome[] = [];
     readonly end: Promise<void>;
-    stop: () => void = () => undefined;
     isKilled = false;
     isCancelled = false;
+    private stop: () => void = () => undefined;
     private planning: Promise<unknown> = Promise.resolve();
 
     constructor(
-        edits: readonly Edit[],
+        patches: readonly Patch[],
         readonly options: UpOptions,
     ) {
-        this.process = new ProviderProcess(edits, options.env, options.onOutput);
+        this.process = new ProviderProcess(patches, options.env, options.onOutput);
         this.end = new Promise((resolve) => (this.stop = resolve));
+    }
+
+    kill(): void {
+        this.isKilled = true;
+        this.stop();
     }
 
     isTargeted(name: string): boolean {

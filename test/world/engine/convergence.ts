@@ -1,8 +1,10 @@
+/** Compares a simulated cluster with the cluster that a program declares. */
 import { RESOURCES, type Simulation } from "../sim";
 import { isReady } from "../sim/k0s/kubelet";
 import type { KubeObject } from "../sim/model/store";
+import { isCordoned } from "./queries";
 
-/** How the simulated cluster differs from one that consists of exactly these machines, all healthy. Controllers are named `c…`. */
+/** Lists how the cluster differs from one of exactly these machines, all healthy. Controller names start with `c`. */
 export function differences(sim: Simulation, machines: readonly string[]): string[] {
     const { etcd, store } = sim.cluster;
     const hosts = machines.map((name) => sim.find(name));
@@ -11,7 +13,7 @@ export function differences(sim: Simulation, machines: readonly string[]): strin
         (host) => !controllers.includes(host) || host.units.installed?.args.includes("--enable-worker=true") === true,
     );
     const nodes = store.list(RESOURCES.nodes);
-    const unusable = nodes.filter(({ spec, status }) => !isReady(status) || spec?.["unschedulable"] === true);
+    const unusable = nodes.filter((node) => !isReady(node.status) || isCordoned(node));
     return [
         ...compare(
             "etcd members",
@@ -40,6 +42,6 @@ function nameOf({ metadata }: KubeObject): string {
 }
 
 function compare(what: string, found: readonly string[], expected: readonly string[]): string[] {
-    const [is, should] = [[...found].sort().join(" "), [...expected].sort().join(" ")];
-    return is === should ? [] : [`${what} are [${is}], expected [${should}]`];
+    const [actual, wanted] = [found, expected].map((names) => names.toSorted().join(" "));
+    return actual === wanted ? [] : [`${what} are [${actual}], expected [${wanted}]`];
 }

@@ -1,4 +1,4 @@
-/** Fake timers need a process of their own. The test sends it a case's index, and receives the failure or "". */
+/** Runs test cases in a child process, because fake timers need a process of their own. */
 import { type ChildProcess, fork } from "node:child_process";
 import { inspect } from "node:util";
 import { hurryTime } from "./virtual-time";
@@ -6,7 +6,7 @@ import { hurryTime } from "./virtual-time";
 export class ForkedCases {
     private child: ChildProcess | undefined;
 
-    /** `runner`: a script that calls `serveCases`. */
+    /** `runner` is the path of a script that calls `serveCases`. */
     constructor(private readonly runner: string) {}
 
     async run(index: number): Promise<void> {
@@ -27,6 +27,7 @@ export class ForkedCases {
     }
 }
 
+/** Call this in the child process. It receives the index of a case, and responds with the failure or "". */
 export function serveCases(run: (index: number) => Promise<void>): void {
     hurryTime();
     // Each simulated provider process adds a listener.

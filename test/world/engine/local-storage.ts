@@ -1,10 +1,11 @@
+/** A replacement for `AsyncLocalStorage` in simulated provider processes. */
 import { AsyncLocalStorage } from "node:async_hooks";
 
 const shared = new AsyncLocalStorage<ReadonlyMap<object, unknown>>();
 
 /**
- * `AsyncLocalStorage` for simulated provider processes. Node.js 20 keeps each instance for ever and visits all of them for every
- * promise, so each run would slow down all later ones.
+ * Node.js 20 keeps each `AsyncLocalStorage` for ever and visits all instances for every promise, so each run would slow
+ * down all later runs. These instances share a single one.
  */
 export class LocalStorage<T> {
     getStore(): T | undefined {

@@ -1,50 +1,49 @@
+/** Simulates an administrator who opens the runbook section that an error links to, and runs its repair commands. */
 import { execFileSync } from "node:child_process";
 import { posix } from "node:path";
 import { replacementsForNode, replaceExamples, readSection } from "../../../cli/runbook";
 import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import { RESOURCES, type SimHost, type Simulation } from "../sim";
 import { isReady } from "../sim/k0s/kubelet";
-import { resetHost } from "../sim/programs/k0s";
 import { newSshKey } from "../support/ssh-key";
-import { PLANS } from "../soak/deeds";
-import type { Judge } from "../soak/judge";
-import { dataDirOf, memberAt, removeMember, serverOf } from "./manual-changes";
+import { AUTOPILOT_PLANS, removeMember, resetK0s } from "./manual-changes";
+import { dataDirOf, memberAt, runsK0s, serverOf } from "./queries";
 import type { Outcome } from "./stack";
 
 const TOPIC = /Runbook: \S+#(\S+)/;
-/** What these say ends with another node's trouble. */
-const ABOUT_OTHERS = ["unhealthy-bystander", "quorum"];
+/** These topics are caused by another node than the one that failed. */
+const BYSTANDER_TOPICS = ["unhealthy-bystander", "quorum"];
 const KINDS = {
     node: RESOURCES.nodes,
     etcdmember: RESOURCES.etcdMembers,
     controlnode: RESOURCES.controlNodes,
-    plan: PLANS,
+    plan: AUTOPILOT_PLANS,
 } as const;
 
-/** The machine that a section is about, as somebody sees it who has to choose among its commands. */
-interface Seen {
+/** The facts about a host that decide which commands of a runbook section apply. */
+interface HostFacts {
     readonly host: SimHost;
-    readonly lives: boolean;
+    readonly isAlive: boolean;
     readonly isListed: boolean;
     readonly hasK0s: boolean;
     readonly hasData: boolean;
-    /** Another machine has its machine id. */
+    /** Another machine has the same machine ID. */
     readonly isCopy: boolean;
-    /** The EtcdMember that has its address and another name. */
+    /** The name of an EtcdMember that has the host's address but another name. */
     readonly stale: string | undefined;
-    /** No program has it any more. */
-    readonly goes: boolean;
+    /** No program declares the node any more. */
+    readonly isRemoved: boolean;
 }
 
-/** Which commands are meant, by the comment above them: `# host, if it is alive`. What is not here is not for this person. */
-const CONDITIONS: readonly (readonly [RegExp, (seen: Seen) => boolean])[] = [
+/** Maps the comment above a command, such as `# host, if it is alive`, to its condition. Other commands are skipped. */
+const CONDITIONS: readonly (readonly [RegExp, (facts: HostFacts) => boolean])[] = [
     [/^(host|helper|the broken host|each worker|helper: tell this package)$/, () => true],
-    [/if it is alive$/, ({ lives }) => lives],
-    [/if the host is gone for good$/, ({ lives }) => !lives],
+    [/if it is alive$/, ({ isAlive }) => isAlive],
+    [/if the host is gone for good$/, ({ isAlive }) => !isAlive],
     [/if etcd lists (the member|it)$/, ({ isListed }) => isListed],
-    [/if etcd does not list it$/, ({ isListed }) => !isListed],
-    [/(if it stays|to keep it)$/, ({ goes }) => !goes],
-    [/(if it goes|to let it go)$/, ({ goes }) => goes],
+    [/if etcd effect not list it$/, ({ isListed }) => !isListed],
+    [/(if it stays|to keep it)$/, ({ isRemoved }) => !isRemoved],
+    [/(if it goes|to let it go)$/, ({ isRemoved }) => isRemoved],
     [/if its database is there$/, ({ hasData }) => hasData],
     [/if it only stopped or hangs$/, ({ hasData, isListed }) => hasData && isListed],
     [/if it cannot be mended and is a controller$/, ({ hasData, isListed }) => isListed && !hasData],
@@ -56,9 +55,9 @@ const CONDITIONS: readonly (readonly [RegExp, (seen: Seen) => boolean])[] = [
     [/the stale one of two objects/, ({ stale }) => stale !== undefined],
 ];
 
-type Does = (sim: Simulation, host: SimHost, argument: string) => void;
+type Effect = (sim: Simulation, host: SimHost, argument: string) => void;
 
-const COMMANDS: readonly (readonly [RegExp, Does])[] = [
+const COMMANDS: readonly (readonly [RegExp, Effect])[] = [
     [/^mv (\S+\.toml) \/root\/\S+$/, (_sim, { files }, path) => files.remove(path)],
     [
         /^mv (\S+)\.pulumi-mke-previous \1$/,
@@ -75,7 +74,7 @@ const COMMANDS: readonly (readonly [RegExp, Does])[] = [
             host.startService();
         },
     ],
-    [/^(?:k0s reset|reset_k0s)$/, (_sim, host) => resetHost(host, dataDirOf(host), `${dataDirOf(host)}/kubelet`)],
+    [/^(?:k0s reset|reset_k0s)$/, (_sim, host) => resetK0s(host)],
     [/^rm (?:-rf )?(.+)$/, (_sim, { files }, paths) => paths.split(" ").forEach((path) => files.removeTree(path))],
     [/^k0s etcd leave --peer-address (\S+)$/, (sim, _host, address) => removeMember({ address }, sim)],
     [
@@ -123,7 +122,7 @@ const COMMANDS: readonly (readonly [RegExp, Does])[] = [
     [
         /^k0s install controller (.+)$/,
         (_sim, { units }, flags) => {
-            // As k0s writes them into the unit.
+            // k0s writes the flags into the unit in this form.
             const args = flags
                 .split(/ (?=--)/)
                 .map((flag) => (flag.includes(" ") ? flag.replace(" ", "=") : `${flag}=true`));
@@ -143,44 +142,43 @@ const COMMANDS: readonly (readonly [RegExp, Does])[] = [
     [/^(?:ls|journalctl|k0s backup|systemctl status) /, () => undefined],
 ];
 
-interface Refused extends Pick<Seen, "host" | "goes"> {
-    /** Section of the runbook. */
+interface Refusal extends Pick<HostFacts, "host" | "isRemoved"> {
+    /** The anchor of the runbook section. */
     readonly topic: string;
-    /** Whose holder is in the way. */
+    /** The Lease that blocks the operation. */
     readonly lease?: string;
 }
 
-/** Somebody who reads the section that an error names, and types what stands there. */
-export class Reader {
+export class RunbookFollower {
     constructor(
         private readonly sim: Simulation,
-        private readonly judge: Judge,
-        private readonly tell: (what: string) => void,
+        /** Wraps each repair, for example to log it. */
+        private readonly perform = (repair: () => void, _description: string): void => sim.world.act(repair),
     ) {}
 
-    /** Answers which sections: none where no error names any. */
+    /** Follows the sections that these errors link to, and returns their topics. */
     follow(outcomes: readonly Outcome[]): string[] {
         const refused = outcomes.flatMap(({ node, what, error }) => {
             const [, topic] = TOPIC.exec(error?.message ?? "") ?? [];
             const [lease] = /pulumi-mke-\S+(?= is held)/.exec(error?.message ?? "") ?? [];
-            // Not the node itself is in the way, but somebody who was asked to go.
+            // The obstacle may be another controller that was asked to leave.
             const [, leaving] = /EtcdMember (\S+) is leaving/.exec(error?.message ?? "") ?? [];
             const other = this.sim.hosts.find(({ hostName }) => hostName === leaving);
-            const about = { host: other ?? this.sim.find(node), goes: other === undefined && what === "delete" };
+            const about = { host: other ?? this.sim.find(node), isRemoved: other === undefined && what === "delete" };
             return topic === undefined ? [] : [{ topic, ...about, ...omitUndefined({ lease }) }];
         });
-        const own = refused.filter(({ topic }) => !ABOUT_OTHERS.includes(topic));
-        for (const one of own) this.mend(one);
+        const own = refused.filter(({ topic }) => !BYSTANDER_TOPICS.includes(topic));
+        for (const one of own) this.repair(one);
         const [other] = own.length === 0 ? refused : [];
         if (other !== undefined) {
-            for (const host of this.broken())
-                this.mend({ topic: isRenamed(host) ? "renamed-machine" : other.topic, host, goes: false });
+            for (const host of this.brokenHosts())
+                this.repair({ topic: isRenamed(host) ? "renamed-machine" : other.topic, host, isRemoved: false });
         }
         return [...own, ...(other === undefined ? [] : [other])].map(({ topic }) => topic);
     }
 
-    /** Runs the section's repair commands. `choice` selects them by their comments; by default the machine's state does. */
-    mend({ topic, host, goes, lease }: Refused, choice?: RegExp): void {
+    /** Runs the section's repair commands. `choice` selects commands by their comments; by default the host's state does. */
+    repair({ topic, host, isRemoved, lease }: Refusal, choice?: RegExp): void {
         const member = memberAt(host, this.sim);
         const memberId = member?.id.toString(16);
         const objects = this.sim.cluster.store
@@ -189,47 +187,49 @@ export class Reader {
             .map(({ metadata }) => metadata.name);
         const stale = objects.length > 1 ? objects.find((name) => name !== host.hostName) : undefined;
         const names = replacementsForNode({ name: host.name, address: host.address, ...omitUndefined({ memberId }) });
-        const living = this.living(serverOf(host));
+        const helper = this.liveController(serverOf(host));
         const others = {
             ...omitUndefined({ LEASE: lease }),
             w1: host.name,
-            "10.0.0.1": living,
+            "10.0.0.1": helper,
             ...(topic === "stranded-workers" && {
-                "10.0.0.1": hostInUrl(living),
+                "10.0.0.1": hostInUrl(helper),
                 "10.0.0.3": serverOf(host).replace(/[[\]]/g, "\\$&"),
             }),
         };
-        const [, repair = ""] = replaceExamples(readSection(topic), { ...names, ...others }).split("**Repair.**");
-        const seen = {
+        const [, instructions = ""] = replaceExamples(readSection(topic), { ...names, ...others }).split("**Repair.**");
+        const facts = {
             host,
-            lives: host.powered && host.units.installed?.active === "active",
+            isAlive: runsK0s(host),
             isListed: member !== undefined,
             stale,
             hasK0s: host.units.installed !== undefined,
             isCopy: this.sim.hosts.some(({ name, machineId }) => name !== host.name && machineId === host.machineId),
             hasData: host.files.list(`${dataDirOf(host)}/etcd`).length > 0,
-            goes,
+            isRemoved,
         };
-        // The error names its object, which may have another name than the node.
-        const text = repair.replace(/(?<=delete etcdmember )\S+/, stale ?? objects[0] ?? host.name);
-        const commands = meant(
+        // The error names the EtcdMember, whose name may differ from the node's.
+        const text = instructions.replace(/(?<=delete etcdmember )\S+/, stale ?? objects[0] ?? host.name);
+        const commands = selectCommands(
             text,
             (comment) =>
-                choice?.test(comment) ?? CONDITIONS.some(([pattern, holds]) => pattern.test(comment) && holds(seen)),
+                choice?.test(comment) ?? CONDITIONS.some(([pattern, holds]) => pattern.test(comment) && holds(facts)),
         );
-        this.tell(`a person reads ${topic} for ${host.name}: ${commands.join("; ")}`);
-        this.judge.excuse(() => commands.forEach((command) => runCommand(command, this.sim, host)));
+        this.perform(
+            () => commands.forEach((command) => runCommand(command, this.sim, host)),
+            `an administrator follows ${topic} for ${host.name}: ${commands.join("; ")}`,
+        );
     }
 
-    /** A controller that somebody would take for the helper: if possible not `current`, a worker's present server. */
-    private living(current: string): string {
+    /** Returns the address of a live controller, if possible another than the worker's `current` server. */
+    private liveController(current: string): string {
         const { etcd } = this.sim.cluster;
         const alive = etcd.voters.filter(({ id }) => etcd.isAlive(id)).map(({ peerAddress }) => peerAddress);
         return alive.find((address) => hostInUrl(address) !== current) ?? alive[0] ?? "";
     }
 
-    /** Machines whose Node or member does not answer. */
-    private broken(): SimHost[] {
+    /** Returns the hosts whose Node is NotReady or whose etcd member is down. */
+    private brokenHosts(): SimHost[] {
         const { etcd, store } = this.sim.cluster;
         return this.sim.hosts.filter((host) => {
             const member = memberAt(host, this.sim);
@@ -247,28 +247,27 @@ function isRenamed({ name, hostName, units }: SimHost): boolean {
     return units.installed !== undefined && hostName !== name;
 }
 
-function meant(repair: string, applies: (comment: string) => boolean): string[] {
+function selectCommands(repair: string, applies: (comment: string) => boolean): string[] {
     const blocks = [...repair.matchAll(/```sh\n([^]*?)```/g)].flatMap(([, block = ""]) =>
         block
             .trim()
             .replace(/\\\n\s*/g, "")
             .split("\n"),
     );
-    let isMeant = false;
+    let isSelected = false;
     return blocks.filter((line) => {
         const [, comment] = /^# (.+)/.exec(line) ?? [];
-        if (comment === undefined) return isMeant;
-        isMeant = applies(comment);
+        if (comment === undefined) return isSelected;
+        isSelected = applies(comment);
         return false;
     });
 }
 
 /** Runs a shell command from the runbook or from an error in the simulation. Throws if the command is unknown. */
 export function runCommand(command: string, sim: Simulation, host: SimHost): void {
-    const [found] = COMMANDS.flatMap(([pattern, does]) => {
+    for (const [pattern, effect] of COMMANDS) {
         const match = pattern.exec(command);
-        return match === null ? [] : [{ does, argument: match[1] ?? "" }];
-    });
-    if (found === undefined) throw new Error(`the runbook has a command that nobody here knows: ${command}`);
-    found.does(sim, host, found.argument);
+        if (match !== null) return effect(sim, host, match[1] ?? "");
+    }
+    throw new Error(`the runbook has a command that the simulation does not implement: ${command}`);
 }

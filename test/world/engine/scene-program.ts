@@ -1,7 +1,9 @@
+/** A short notation for the Pulumi program of a scene, and its translation into the SDK's components. */
 import type { CustomResource } from "@pulumi/pulumi";
 import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
 import type { Simulation } from "../sim";
 import { register, type Registrations } from "./sdk-program";
+import { connectionVia } from "./setup";
 import type { Stack } from "./stack";
 
 export type SharedInputs = Partial<Omit<MkeControlPlaneArgs & MkeWorkerPoolArgs, "hosts" | "cluster">>;
@@ -39,8 +41,7 @@ export function registerProgram(sim: Simulation, stack: Stack, program: ScenePro
     const keyed = (hosts: string): Record<string, string | { host: string }> =>
         Object.fromEntries(namesIn(hosts).map((name) => [`n${hosts.split(" ").indexOf(name) + 1}`, entryOf(name)]));
     return register(stack.name, () => {
-        const connection = { ...sim.connectionArgs("c1"), proxy: { ...sim.bastion, port: stack.way.port } };
-        const shared = { connection, ...all };
+        const shared = { connection: connectionVia(sim, stack.bastion), ...all };
         const controlPlane = new MkeControlPlane("cp", { ...shared, hosts: keyed(cp), ...plane });
         const workerPools = Object.entries(pools).map(
             ([name, hosts]) =>

@@ -1,14 +1,17 @@
-/** An adopted cluster, its stack, and what an operator can do to both. Requires `hurryTime`. */
+/** A running cluster, the stack that has adopted it, and the commands that a test can run. README.md has an example. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { addSystemPods } from "../../scenes/rollout/harm";
-import { RESOURCES, type SimEvent, type Simulation, startSimulation } from "../sim";
+import { RESOURCES, type Simulation } from "../sim";
 import type { Applications } from "../sim/apps/applications";
 import { isReady } from "../sim/k0s/kubelet";
 import type { KubeObject } from "../sim/model/store";
-import type { Edit } from "../soak/planted-faults";
+import { atNth, isReset, type Listener, type Matcher, subscribe } from "./events";
+import { isCordoned } from "./queries";
 import { namesIn, registerProgram, type SceneProgram, workersOf } from "./scene-program";
-import { type Outcome, Stack, type UpOptions } from "./stack";
+import type { Outcome, Stack, UpOptions } from "./stack";
+
+export { isCordon, isEviction, isReset, ran } from "./events";
 
 export const ADDRESS = "192.0.2.200";
 export const CLOSE = "iptables -I INPUT -p tcp --dport 9443 -j REJECT";
@@ -33,10 +36,9 @@ export class Scene {
     log: string[] = [];
     /** The steps of the latest command. */
     outcomes: readonly Outcome[] = [];
-    /** As `retarget` last set them. */
+    /** The balancer's current targets. */
     targets = "";
     private address = ADDRESS;
-    private readonly listeners = new Set<(event: SimEvent) => void>();
 
     private constructor(
         readonly sim: Simulation,
@@ -44,23 +46,12 @@ export class Scene {
         private readonly start: SceneStart,
     ) {}
 
-    static async use(
-        seed: number,
-        start: SceneStart,
-        play: (scene: Scene) => Promise<void>,
-        edits: readonly Edit[] = [],
-    ): Promise<void> {
-        const sim = await startSimulation({ speed: 1, wobble: false, seed });
-        try {
-            const scene = new Scene(sim, new Stack("stack", await sim.anotherBastion(), edits), start);
-            scene.buildCluster();
-            sim.onEvent((event) => [...scene.listeners].forEach((listener) => listener(event)));
-            await scene.up();
-            await play(scene);
-        } finally {
-            sim.onEvent(undefined);
-            await sim.close();
-        }
+    /** Builds the cluster in an empty simulation, and adopts it with a first `up`. */
+    static async adopt(sim: Simulation, stack: Stack, start: SceneStart): Promise<Scene> {
+        const scene = new Scene(sim, stack, start);
+        scene.buildCluster();
+        await scene.up();
+        return scene;
     }
 
     get apps(): Applications {
@@ -76,7 +67,7 @@ export class Scene {
     get usable(): string[] {
         return this.sim.cluster.store
             .list(RESOURCES.nodes)
-            .filter(({ spec, status }) => isReady(status) && spec?.["unschedulable"] !== true)
+            .filter((node) => isReady(node.status) && !isCordoned(node))
             .map(({ metadata }) => metadata.name);
     }
 
@@ -95,7 +86,7 @@ export class Scene {
         return this.sim.cluster.store.get(RESOURCES.nodes, name);
     }
 
-    /** `pulumi up`, with these changes to the first program; `all` and `plane` are merged. Returns the errors, or "". */
+    /** Runs `pulumi up` with these changes to the first program; `all` and `plane` are merged. Returns the errors, or "". */
     async tryUp(changes: Partial<SceneProgram> = {}, options: UpOptions = {}): Promise<string> {
         const { sim, stack, start } = this;
         const { program, dependencies } = await registerProgram(sim, stack, {
@@ -122,12 +113,9 @@ export class Scene {
     }
 
     /** Kills the engine and the provider. The command returns the errors that it had until then. */
-    readonly kill = (): void => {
-        this.stack.suspend();
-        this.stack.kill();
-    };
+    readonly kill = (): void => void this.stack.kill();
 
-    /** Ctrl-C. */
+    /** Presses Ctrl-C. */
     readonly cancel = (): void => this.stack.cancel();
 
     wait(seconds = 150): Promise<void> {
@@ -135,18 +123,12 @@ export class Scene {
     }
 
     /** Returns a function that removes the listener. */
-    on(listener: (event: SimEvent) => void): () => void {
-        this.listeners.add(listener);
-        return () => void this.listeners.delete(listener);
+    on(listener: Listener): () => void {
+        return subscribe(this.sim, listener);
     }
 
-    once(matches: (event: SimEvent) => boolean, action: (event: SimEvent) => void): () => void {
-        const off = this.on((event) => {
-            if (!matches(event)) return;
-            off();
-            action(event);
-        });
-        return off;
+    once(matches: Matcher, action: Listener): () => void {
+        return this.on(atNth(1, matches, action));
     }
 
     addMachine(name: string): void {
@@ -199,22 +181,4 @@ export class Scene {
         this.outcomes = await run({ ...options, onOutput, env: { PULUMI_MKE_LOG: "normal", ...options.env } });
         return this.outcomes.flatMap(({ node, error }) => (error ? `${node}: ${error.message}` : [])).join("\n");
     }
-}
-
-/** Matches the start of a hook or a maintenance command. */
-export function ran(command: string, name?: string): (event: SimEvent) => boolean {
-    return ({ what, host, values }) =>
-        what === "run-command" && values?.["COMMAND"] === command && host === (name ?? host);
-}
-
-export function isCordon({ values }: SimEvent): boolean {
-    return values?.["body"]?.includes('"unschedulable":true') === true;
-}
-
-export function isEviction({ what }: SimEvent): boolean {
-    return what.endsWith("/eviction");
-}
-
-export function isReset({ kind, what }: SimEvent): boolean {
-    return kind === "program" && what === "reset";
 }

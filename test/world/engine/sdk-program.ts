@@ -1,3 +1,4 @@
+/** Runs a Pulumi program against the real SDK classes, and records what they register with the engine. */
 import * as pulumi from "@pulumi/pulumi";
 import { type RawObject, objectOrEmpty, isObject } from "../../../provider/model/raw-object";
 import { isMarkedSecret, known, listen } from "../support/mocks";
@@ -10,7 +11,7 @@ export interface Registrations extends Required<Pick<UpOptions, "dependencies">>
 /** The SDK's mocks are global, so programs run one at a time. */
 let queue: Promise<unknown> = Promise.resolve();
 
-/** Runs a program against the real SDK classes and returns what they tell the engine. `declare` returns the nodes. */
+/** Returns the resources that the program registers. `declare` creates the resources and returns the nodes. */
 export async function register(
     stack: string,
     declare: () => readonly pulumi.Resource[],
@@ -36,7 +37,7 @@ export function tryRegister(
             return { id: name, state: plain };
         };
         await pulumi.runtime.setMocks({ newResource, call: () => ({}) }, project, stack, false, "organization");
-        const told = listen();
+        const registered = listen();
         const nodes: pulumi.Resource[] = [];
         let programError: Error | undefined;
         try {
@@ -45,7 +46,7 @@ export function tryRegister(
             programError = error as Error;
         }
         await Promise.all(nodes.map(({ urn }) => known(urn)));
-        const dependencies = new Map([...told].map(([name, { waitsFor }]) => [name, waitsFor]));
+        const dependencies = new Map([...registered].map(([name, { waitsFor }]) => [name, waitsFor]));
         return { program, dependencies, ...(programError !== undefined && { programError }) };
     });
     queue = result;

@@ -1,3 +1,4 @@
+/** Loads this package as a separate process would: its modules share no state with another run's, and it can be suspended. */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, sep } from "node:path";
@@ -7,37 +8,43 @@ import { Script } from "node:vm";
 import type * as Ssh2 from "ssh2";
 import { root } from "../support/root";
 import { LocalStorage } from "./local-storage";
-import type { Edit } from "../soak/planted-faults";
 
 export const PROVIDER = join(root, "dist", "provider") + sep;
 const SDK = join(root, "dist", "sdk") + sep;
-/** What a module is given: what Node gives it, and the environment and timers of its process. */
-const GIVEN = "exports, require, module, __filename, __dirname, importOf, process, console, setTimeout, setInterval";
+/** The parameters of the module wrapper: those of Node.js, plus the environment and timers of the simulated process. */
+const WRAPPER_PARAMETERS =
+    "exports, require, module, __filename, __dirname, importOf, process, console, setTimeout, setInterval";
 
-type Loaded = (...given: readonly unknown[]) => void;
+type ModuleWrapper = (...parameters: readonly unknown[]) => void;
 type Callback = (...args: readonly unknown[]) => void;
 
-const compiled = new Map<string, Loaded>();
+const compiled = new Map<string, ModuleWrapper>();
 /** Every run loads the provider again, and resolving its imports would take longer than running its modules. */
 const resolved = new Map<string, string>();
 
+/** A text replacement in the compiled provider. `file` is relative to `provider/` and has no extension. */
+export interface Patch {
+    readonly file: string;
+    readonly from: string | RegExp;
+    readonly to: string;
+}
+
 interface Options {
-    /** Faults to plant. */
-    readonly edits?: readonly Edit[];
+    /** The bugs to plant. */
+    readonly patches?: readonly Patch[];
     /** Replaces properties of `process`. */
     readonly process: object;
     readonly console?: Console;
     /** Replaces modules, by the name in `require`. */
     readonly modules?: Readonly<Record<string, unknown>>;
-    /** Milliseconds. Shorter sleeps are extended to this. */
+    /** Shorter sleeps are extended to this many milliseconds. */
     readonly shortestSleep?: number;
 }
 
-/** Loads this package as a separate process would: its modules share no state with another run's, and it can be suspended. */
 export class SimulatedProcess {
     private readonly modules = new Map<string, { exports: unknown }>();
-    /** What waits for it to go on; undefined: it runs. */
-    private held: (() => void)[] | undefined;
+    /** The callbacks that are deferred until the process resumes. It is undefined while the process runs. */
+    private deferred: (() => void)[] | undefined;
     private readonly process: NodeJS.Process;
 
     constructor(private readonly options: Options) {
@@ -46,15 +53,15 @@ export class SimulatedProcess {
         });
     }
 
-    /** As SIGSTOP: none of its timers fires. Its connections are held by the bastion. */
+    /** Stops all timers, like SIGSTOP. The caller must also hold the connections at the bastion. */
     suspend(): void {
-        this.held ??= [];
+        this.deferred ??= [];
     }
 
     resume(): void {
-        const { held = [] } = this;
-        this.held = undefined;
-        for (const action of held) action();
+        const { deferred = [] } = this;
+        this.deferred = undefined;
+        for (const action of deferred) action();
     }
 
     moduleAt(path: string): unknown {
@@ -64,8 +71,8 @@ export class SimulatedProcess {
         this.modules.set(path, loading);
         const importOf = (id: string): Promise<unknown> =>
             import(id.startsWith(".") ? pathToFileURL(join(dirname(path), id)).href : id);
-        const timers = [this.later("setTimeout"), this.later("setInterval")];
-        codeOf(path, this.options.edits ?? [])(
+        const timers = [this.suspendableTimer("setTimeout"), this.suspendableTimer("setInterval")];
+        codeOf(path, this.options.patches ?? [])(
             loading.exports,
             this.requireFor(path),
             loading,
@@ -98,11 +105,11 @@ export class SimulatedProcess {
 
     /** ssh2's keepalive timers still fire during a suspension, so the provider reconnects. Such a connection must not pass the bastion. */
     private suspendable(ssh2: typeof Ssh2): typeof Ssh2 {
-        const whenAwake = this.whenAwake.bind(this);
+        const whenRunning = this.whenRunning.bind(this);
         class Client extends ssh2.Client {
             override emit(event: string | symbol, ...args: unknown[]): boolean {
                 if (event !== "ready") return super.emit(event, ...args);
-                whenAwake(() => super.emit(event, ...args));
+                whenRunning(() => super.emit(event, ...args));
                 return true;
             }
         }
@@ -114,47 +121,49 @@ export class SimulatedProcess {
             Math.max(milliseconds, this.options.shortestSleep ?? 0),
             ...rest,
         );
-        await new Promise<void>((resolve) => this.whenAwake(resolve));
+        await new Promise<void>((resolve) => this.whenRunning(resolve));
         return value;
     };
 
-    private later(named: "setTimeout" | "setInterval") {
+    private suspendableTimer(timer: "setTimeout" | "setInterval") {
         return (callback: Callback, milliseconds?: number, ...args: readonly unknown[]) =>
-            // Those of the moment: time is not always the real one.
-            globalThis[named](() => this.whenAwake(() => callback(...args)), milliseconds).unref();
+            // The global is read at each call, because fake timers may have replaced it.
+            globalThis[timer](() => this.whenRunning(() => callback(...args)), milliseconds).unref();
     }
 
-    private whenAwake(action: () => void): void {
-        if (this.held === undefined) action();
-        else this.held.push(action);
+    private whenRunning(action: () => void): void {
+        if (this.deferred === undefined) action();
+        else this.deferred.push(action);
     }
 }
 
-function codeOf(path: string, edits: readonly Edit[]): Loaded {
-    const key = JSON.stringify([path, ...editsOf(path, edits).map(({ from, to }) => [String(from), to])]);
+function codeOf(path: string, patches: readonly Patch[]): ModuleWrapper {
+    const key = JSON.stringify([path, ...patchesFor(path, patches).map(({ from, to }) => [String(from), to])]);
     const known = compiled.get(key);
     if (known !== undefined) return known;
-    const text = withEdits(path, edits).replace(/\bimport\(/g, "importOf(");
-    const code = new Script(`(function (${GIVEN}) {${text}\n})`, { filename: path }).runInThisContext() as Loaded;
+    const text = patchedCode(path, patches).replace(/\bimport\(/g, "importOf(");
+    const code = new Script(`(function (${WRAPPER_PARAMETERS}) {${text}\n})`, {
+        filename: path,
+    }).runInThisContext() as ModuleWrapper;
     compiled.set(key, code);
     return code;
 }
 
-/** The code of a compiled file, with the edits that concern it. */
-export function withEdits(path: string, edits: readonly Edit[]): string {
-    return editsOf(path, edits).reduce(edited, readFileSync(path, "utf8"));
+/** Returns the code of a compiled file, with the patches for that file applied. */
+export function patchedCode(path: string, patches: readonly Patch[]): string {
+    return patchesFor(path, patches).reduce(applyPatch, readFileSync(path, "utf8"));
 }
 
-function editsOf(path: string, edits: readonly Edit[]): Edit[] {
-    return edits.filter(({ file }) => path === join(PROVIDER, `${file}.js`));
+function patchesFor(path: string, patches: readonly Patch[]): Patch[] {
+    return patches.filter(({ file }) => path === join(PROVIDER, `${file}.js`));
 }
 
-/** Fails where the provider has no such text any more. */
-export function requireEdits(edits: readonly Edit[]): void {
-    for (const { file } of edits) codeOf(join(PROVIDER, `${file}.js`), edits);
+/** Throws if a patch no longer matches the provider's code. */
+export function requirePatches(patches: readonly Patch[]): void {
+    for (const { file } of patches) codeOf(join(PROVIDER, `${file}.js`), patches);
 }
 
-function edited(text: string, { file, from, to }: Edit): string {
+function applyPatch(text: string, { file, from, to }: Patch): string {
     const after = text.replace(from, to);
     if (after === text) throw new Error(`${file} has no ${String(from)}`);
     return after;

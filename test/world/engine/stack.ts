@@ -1,49 +1,49 @@
+/** Simulates the Pulumi engine: the same provider calls in the same order, and the state that the engine stores. */
 import { type RawObject, objectOrEmpty, stringify, UNKNOWN } from "../../../provider/model/raw-object";
 import { nodeKindOf } from "../../../provider/model/inputs";
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { Bastion } from "../sim/servers/bastion";
 import { withoutSecretMarks } from "../support/stored-failure";
 import { Command, type Outcome, type UpOptions } from "./command";
-import type { Edit } from "../soak/planted-faults";
+import type { Patch } from "./simulated-process";
 
 export type { Outcome, UpOptions };
 
-/** A node in the state of a stack. */
-interface Kept {
+/** A resource in the state of a stack. */
+interface StoredResource {
     readonly id: string;
     readonly inputs: RawObject;
     readonly outs: RawObject;
     readonly dependsOn: readonly string[];
-    /** Its last create or update came to an end with an error: the next `up` updates it without any difference. */
+    /** The last create or update failed, so the next `up` updates the resource even without a diff. */
     readonly isUnfinished: boolean;
-    /** A delete-first replacement has deleted it. The next `up` replaces it whatever `diff` returns, and a refresh skips it. */
+    /** A delete-first replacement has deleted the resource. The next `up` always replaces it, and a refresh skips it. */
     readonly isPendingReplacement?: boolean;
 }
 
-type Resource = [name: string, kept: Kept];
+type Resource = [name: string, stored: StoredResource];
 
-/** Of a program, by the names of the nodes. */
+/** The inputs of each resource that a Pulumi program declares, by resource name. */
 export type Program = ReadonlyMap<string, RawObject>;
 
 /** What the engine has decided for a registered resource. */
 interface Plan {
-    readonly goal: Pick<Kept, "inputs" | "dependsOn" | "isUnfinished">;
+    readonly goal: Pick<StoredResource, "inputs" | "dependsOn" | "isUnfinished">;
     readonly action: "none" | "update" | "create" | "delete and create";
 }
 
-/** What Pulumi's engine does around the provider: the same calls in the same order, and the state that it keeps. */
 export class Stack {
-    readonly state = new Map<string, Kept>();
+    readonly state = new Map<string, StoredResource>();
     /** Replaced resources whose delete is pending, with their names. They stay in the state across runs. */
-    readonly replaced = new Map<Kept, string>();
+    readonly replaced = new Map<StoredResource, string>();
     private command: Command | undefined;
 
     constructor(
         readonly name: string,
-        /** Through which it reaches all machines. */
-        readonly way: Bastion,
-        /** What is broken in its provider. */
-        private readonly edits: readonly Edit[],
+        /** The stack reaches all hosts through this bastion. */
+        readonly bastion: Bastion,
+        /** The bugs to plant in the stack's provider. */
+        private readonly patches: readonly Patch[],
     ) {}
 
     /** Creates and updates in dependency order, then deletes in reverse order. Independent steps run in parallel. */
@@ -62,71 +62,75 @@ export class Stack {
                 steps.set(name, step);
             }
             await Promise.all(steps.values());
-            // As the SDK does if every node that carries the manifest was skipped.
+            // The SDK records the manifest itself if every node that carries the manifest was skipped.
             for (const name of options.withoutMachine ?? [])
                 command.process.run.program.recordManifest(objectOrEmpty(program.get(name)?.["intent"]));
             if (options.programError === undefined) await this.removeAll(command, program, snapshot);
         }, options);
     }
 
-    /** The start of an `up` that deletes this node's machine first. The program has not declared the node yet. */
+    /** Simulates the start of an `up` that deletes this node's machine first, before the program declares the node. */
     cascade(name: string): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
-            const kept = this.state.get(name);
-            if (kept === undefined) throw new Error(`the stack has no resource ${name}`);
-            await providerOf(command, name, kept.outs).diff(kept.id, kept.outs, { ...kept.inputs, host: UNKNOWN });
-            if (await this.remove(command, name, kept)) this.state.set(name, { ...kept, isPendingReplacement: true });
+            const stored = this.state.get(name);
+            if (stored === undefined) throw new Error(`the stack has no resource ${name}`);
+            await providerOf(command, name, stored.outs).diff(stored.id, stored.outs, {
+                ...stored.inputs,
+                host: UNKNOWN,
+            });
+            if (await this.remove(command, name, stored))
+                this.state.set(name, { ...stored, isPendingReplacement: true });
         });
     }
 
     refresh(options?: UpOptions): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
-            const readOne = ([node, kept]: Resource): Promise<boolean> =>
-                this.step(command, { node, what: "read", before: kept }, async () => {
-                    const { id, props } = await providerOf(command, node, kept.outs).read(kept.id, kept.outs);
-                    return id === undefined || props === undefined ? undefined : { ...kept, id, outs: props };
+            const readOne = ([node, stored]: Resource): Promise<boolean> =>
+                this.step(command, { node, what: "read", before: stored }, async () => {
+                    const { id, props } = await providerOf(command, node, stored.outs).read(stored.id, stored.outs);
+                    return id === undefined || props === undefined ? undefined : { ...stored, id, outs: props };
                 });
-            const existing = this.resources().filter(([, kept]) => kept.isPendingReplacement !== true);
+            const existing = this.resources().filter(([, stored]) => stored.isPendingReplacement !== true);
             await Promise.all(existing.map(readOne));
         }, options);
     }
 
-    /** Nothing of it runs any more. Answers how it goes on, if it was only suspended. */
+    /** Freezes the provider process and its connections, like SIGSTOP. Returns a function that resumes both. */
     suspend(): () => void {
         const process = this.command?.process;
         process?.suspend();
-        const letGo = this.way.hold();
+        const release = this.bastion.hold();
         return () => {
             process?.resume();
-            letGo();
+            release();
         };
     }
 
-    /** As Ctrl-C: the engine tells the provider, starts no further step, and waits for the running ones. */
+    /** Simulates Ctrl-C: the engine notifies the provider, starts no further step, and waits for the running steps. */
     cancel(): void {
         if (this.command === undefined) return;
         this.command.isCancelled = this.command.process.run.isCancelled = true;
     }
 
-    /** The engine ends, and what the provider still does is never heard of. */
-    kill(): void {
-        if (this.command === undefined) return;
-        this.command.isKilled = true;
-        this.command.stop();
+    /** Kills the engine and freezes the provider. Returns a function that resumes the orphaned provider. */
+    kill(): () => void {
+        const resume = this.suspend();
+        this.command?.kill();
+        return resume;
     }
 
     private async run(
         action: (command: Command) => Promise<void>,
         options: UpOptions = {},
     ): Promise<readonly Outcome[]> {
-        const command = new Command(this.edits, options);
+        const command = new Command(this.patches, options);
         this.command = command;
         await Promise.race([action(command), command.end]);
         return command.outcomes;
     }
 
     private resources(): Resource[] {
-        return [...this.state, ...[...this.replaced].map(([kept, name]): Resource => [name, kept])];
+        return [...this.state, ...[...this.replaced].map(([stored, name]): Resource => [name, stored])];
     }
 
     /** The program ran against mocks, which use the name of the bootstrap resource as its ID. */
@@ -146,7 +150,7 @@ export class Stack {
         dependsOn: readonly string[],
     ): Promise<Plan | undefined> {
         const provider = providerOf(command, node, args);
-        const kept = this.state.get(node);
+        const stored = this.state.get(node);
         let what: Outcome["what"] = "check";
         const check = async (olds: RawObject): Promise<Plan["goal"]> => {
             what = "check";
@@ -155,12 +159,12 @@ export class Stack {
             throw new Error(failures.map(({ property, reason }) => `${property}: ${reason}`).join("\n"));
         };
         try {
-            const goal = await check(kept?.inputs ?? {});
-            if (kept === undefined) return { goal, action: "create" };
+            const goal = await check(stored?.inputs ?? {});
+            if (stored === undefined) return { goal, action: "create" };
             what = "diff";
-            const { changes, replaces, deleteBeforeReplace } = await provider.diff(kept.id, kept.outs, goal.inputs);
-            if (replaces.length === 0 && kept.isPendingReplacement !== true)
-                return { goal, action: changes || kept.isUnfinished ? "update" : "none" };
+            const { changes, replaces, deleteBeforeReplace } = await provider.diff(stored.id, stored.outs, goal.inputs);
+            if (replaces.length === 0 && stored.isPendingReplacement !== true)
+                return { goal, action: changes || stored.isUnfinished ? "update" : "none" };
             // The engine checks a replacement again, without the old inputs.
             return { goal: await check({}), action: deleteBeforeReplace ? "delete and create" : "create" };
         } catch (error) {
@@ -171,51 +175,51 @@ export class Stack {
 
     private async apply(command: Command, node: string, { goal, action }: Plan): Promise<boolean> {
         const provider = providerOf(command, node, goal.inputs);
-        const kept = this.state.get(node);
-        const create = async (): Promise<Kept> => ({ ...goal, ...(await provider.create(goal.inputs)) });
-        if (kept === undefined || action === "create")
+        const stored = this.state.get(node);
+        const create = async (): Promise<StoredResource> => ({ ...goal, ...(await provider.create(goal.inputs)) });
+        if (stored === undefined || action === "create")
             return this.step(command, { node, what: "create", goal }, create);
         if (action === "delete and create") {
-            if (kept.isPendingReplacement !== true && !(await this.remove(command, node, kept))) return false;
-            const before = { ...kept, isPendingReplacement: true };
+            if (stored.isPendingReplacement !== true && !(await this.remove(command, node, stored))) return false;
+            const before = { ...stored, isPendingReplacement: true };
             this.state.set(node, before);
             return !command.isAborted && this.step(command, { node, what: "create", before, goal }, create);
         }
         if (action === "none") {
-            this.state.set(node, { ...kept, ...goal });
+            this.state.set(node, { ...stored, ...goal });
             return true;
         }
-        return this.step(command, { node, what: "update", before: kept, goal }, async () => {
-            const { outs } = await provider.update(kept.id, kept.outs, goal.inputs);
-            return { ...goal, id: kept.id, outs: withoutSecretMarks(outs) };
+        return this.step(command, { node, what: "update", before: stored, goal }, async () => {
+            const { outs } = await provider.update(stored.id, stored.outs, goal.inputs);
+            return { ...goal, id: stored.id, outs: withoutSecretMarks(outs) };
         });
     }
 
-    /** In batches: a resource is deleted once no other deleted resource depends on it. `snapshot`: the state before the run. */
+    /** Deletes in batches, each resource after its dependents. `snapshot` is the state before the run. */
     private async removeAll(command: Command, program: Program, snapshot: readonly Resource[]): Promise<void> {
         const failed = new Set(command.failures.map(({ node }) => node));
-        const skipped = new Set<Kept>();
-        const skipDependencies = ({ dependsOn }: Kept): void => {
-            for (const [name, kept] of snapshot) {
-                if (!dependsOn.includes(name) || skipped.has(kept)) continue;
-                skipped.add(kept);
-                skipDependencies(kept);
+        const skipped = new Set<StoredResource>();
+        const skipDependencies = ({ dependsOn }: StoredResource): void => {
+            for (const [name, stored] of snapshot) {
+                if (!dependsOn.includes(name) || skipped.has(stored)) continue;
+                skipped.add(stored);
+                skipDependencies(stored);
             }
         };
-        for (const [name, kept] of snapshot) if (failed.has(name)) skipDependencies(kept);
+        for (const [name, stored] of snapshot) if (failed.has(name)) skipDependencies(stored);
         while (!command.isAborted) {
-            const left = this.resources().filter(([name, kept]) => !program.has(name) || this.replaced.has(kept));
+            const left = this.resources().filter(([name, stored]) => !program.has(name) || this.replaced.has(stored));
             const needed = new Set(left.flatMap(([, { dependsOn }]) => dependsOn));
             const batch = left.filter(
-                ([name, kept]) => command.isTargeted(name) && !needed.has(name) && !skipped.has(kept),
+                ([name, stored]) => command.isTargeted(name) && !needed.has(name) && !skipped.has(stored),
             );
             if (batch.length === 0) return;
-            for (const [, kept] of batch) skipped.add(kept);
-            await Promise.all(batch.map(([name, kept]) => this.remove(command, name, kept)));
+            for (const [, stored] of batch) skipped.add(stored);
+            await Promise.all(batch.map(([name, stored]) => this.remove(command, name, stored)));
         }
     }
 
-    private async remove(command: Command, node: string, before: Kept): Promise<boolean> {
+    private async remove(command: Command, node: string, before: StoredResource): Promise<boolean> {
         if (before.isPendingReplacement === true && !this.replaced.has(before)) return this.state.delete(node);
         return this.step(command, { node, what: "delete", before }, async () => {
             await providerOf(command, node, before.outs).delete(before.id, before.outs);
@@ -224,7 +228,11 @@ export class Stack {
     }
 
     /** Returns whether the action succeeded. Stores its result, or the partial state that its error carries. */
-    private async step(command: Command, step: Step, action: () => Promise<Kept | undefined>): Promise<boolean> {
+    private async step(
+        command: Command,
+        step: Step,
+        action: () => Promise<StoredResource | undefined>,
+    ): Promise<boolean> {
         const { node, what, before, goal } = step;
         let error: Error | undefined;
         let after = before;
@@ -236,7 +244,7 @@ export class Stack {
             if (goal !== undefined && id !== undefined && properties !== undefined)
                 after = { ...goal, id, outs: withoutSecretMarks(properties), isUnfinished: true };
         }
-        // Whoever wakes up after its engine was killed tells nobody, and begins nothing new.
+        // A provider that outlives its engine cannot store a result, and receives no further call.
         if (command.isKilled) return new Promise<boolean>(() => undefined);
         if (after !== before) this.store(step, after);
         const isStoredOnly = what === "update" && this.state.get(node)?.outs["status"] === "unreachable";
@@ -245,7 +253,7 @@ export class Stack {
         return error === undefined;
     }
 
-    private store({ node, what, before }: Step, after: Kept | undefined): void {
+    private store({ node, what, before }: Step, after: StoredResource | undefined): void {
         if (before !== undefined && this.replaced.delete(before)) {
             if (after !== undefined) this.replaced.set(after, node);
             return;
@@ -258,10 +266,10 @@ export class Stack {
 }
 
 interface Step extends Omit<Outcome, "error"> {
-    readonly before?: Kept;
+    readonly before?: StoredResource;
     readonly goal?: Plan["goal"];
 }
 
 function providerOf({ process }: Command, name: string, { role }: RawObject): NodeProvider {
-    return name.endsWith("-bootstrap") ? process.bootstrap : process.provider(nodeKindOf(role));
+    return name.endsWith("-bootstrap") ? process.bootstrap : process.providers[nodeKindOf(role)];
 }

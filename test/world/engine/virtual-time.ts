@@ -1,3 +1,4 @@
+/** Replaces the clock and the timers of this process with virtual time. */
 import { webcrypto } from "node:crypto";
 import { subscribe } from "node:diagnostics_channel";
 import type { Socket } from "node:net";
@@ -6,60 +7,67 @@ import { install } from "@sinonjs/fake-timers";
 import { useTransport } from "../sim/servers/in-memory";
 import { Link } from "../sim/servers/in-memory/link";
 
-/** What this process has open while it waits for nothing but time. Anything else, such as a thread that reads a file, will answer. */
-const WAITING = /^(TCP|Pipe|TTY|Timeout|Tick|Process|Signal|HTTP2)/i;
-/** Turns of the event loop in which no socket had anything to say: what one end writes the other can read in the next one. */
-const SILENT_TURNS = 10;
-/** Days: what is signed in the time of a run must be valid for OpenSSL, which knows only the real one. */
+/** The resources that stay open while the process only waits for a timer. Any other resource has pending work. */
+const IDLE_RESOURCE = /^(TCP|Pipe|TTY|Timeout|Tick|Process|Signal|HTTP2)/i;
+/** The process is idle after this many event loop turns without I/O. A write is readable in the next turn. */
+const IDLE_TURNS = 10;
+/** Virtual time starts in the past, because OpenSSL validates new certificates against the real clock. */
 const DAYS_AGO = 30;
 
 /**
- * From now on time passes at once whenever this process has nothing else to do: a wait of minutes takes no time, and a busy machine
- * makes nothing late. Everything that takes part must run in this process, so its connections need no wire either.
+ * From now on, the clock jumps to the next timer whenever the process is idle. Long waits take no real time, and a busy
+ * machine causes no timeouts. All participants must run in this process, so their connections are in memory too.
  */
 export function hurryTime(): void {
     useTransport("memory");
     const { nodeTiming } = realPerformance;
-    // grpc-js does not ask for it, and an answer in two parts waits 40 ms for the other end's kernel.
+    // grpc-js does not set TCP_NODELAY, so a response in two segments would wait 40 ms for a delayed ACK.
     subscribe("net.server.socket", (message) => void (message as { readonly socket: Socket }).socket.setNoDelay(true));
-    const signing = countCalls(webcrypto.subtle, ["sign", "verify", "digest", "generateKey", "importKey", "exportKey"]);
+    const pendingCrypto = countCalls(webcrypto.subtle, [
+        "sign",
+        "verify",
+        "digest",
+        "generateKey",
+        "importKey",
+        "exportKey",
+    ]);
     const clock = install({
         now: Date.now() - DAYS_AGO * 24 * 3600 * 1000,
         toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "Date", "performance"],
     });
-    let heard = 0;
-    let silentTurns = 0;
-    const look = (): void => {
+    let lastEvents = 0;
+    let idleTurns = 0;
+    const poll = (): void => {
         const events = nodeTiming.uvMetricsInfo.events + Link.deliveries;
-        silentTurns = events === heard ? silentTurns + 1 : 0;
-        heard = events;
+        idleTurns = events === lastEvents ? idleTurns + 1 : 0;
+        lastEvents = events;
         if (
-            silentTurns >= SILENT_TURNS &&
-            signing() === 0 &&
-            process.getActiveResourcesInfo().every((one) => WAITING.test(one))
+            idleTurns >= IDLE_TURNS &&
+            pendingCrypto() === 0 &&
+            process.getActiveResourcesInfo().every((resource) => IDLE_RESOURCE.test(resource))
         ) {
-            silentTurns = 0;
+            idleTurns = 0;
             clock.next();
         }
-        setImmediate(look);
+        setImmediate(poll);
     };
-    setImmediate(look);
+    setImmediate(poll);
 }
 
-/** How many of these calls have no answer yet. Node lists threads that read files among what a process has open, not those that sign. */
-function countCalls<T extends object>(of: T, names: readonly (keyof T)[]): () => number {
+/** Returns a function that counts the pending calls of these methods. Node.js does not list them as active resources. */
+function countCalls<T extends object>(target: T, names: readonly (keyof T)[]): () => number {
     let open = 0;
     for (const name of names) {
-        const method = of[name] as (...args: readonly unknown[]) => Promise<unknown>;
+        const method = target[name] as (...args: readonly unknown[]) => Promise<unknown>;
         const counted = async (...args: readonly unknown[]): Promise<unknown> => {
             open += 1;
             try {
-                return await method.apply(of, [...args]);
+                return await method.apply(target, [...args]);
             } finally {
                 open -= 1;
             }
         };
-        Object.defineProperty(of, name, { value: counted });
+        Object.defineProperty(target, name, { value: counted });
     }
     return () => open;
 }

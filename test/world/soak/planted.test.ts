@@ -1,17 +1,18 @@
+/** Checks that the planted faults stay in step with the provider. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { describe, it } from "mocha";
 import { root } from "../support/root";
-import { PLANTED } from "./planted-faults";
-import { requireEdits } from "../engine/simulated-process";
+import { PLANTED_FAULTS } from "./planted-faults";
+import { requirePatches } from "../engine/simulated-process";
 
-describe("the faults that the soak plants", () => {
-    for (const { what, edits, caughtBy } of PLANTED) {
-        it(`fit the provider as it is: ${what}`, () => requireEdits(edits));
+describe("the soak's planted faults", () => {
+    for (const { title, patches, caughtBy } of PLANTED_FAULTS) {
+        it(`the patch applies to the compiled provider: ${title}`, () => requirePatches(patches));
         if (caughtBy === undefined) continue;
 
-        it(`fail a named test if the soak misses them: ${what}`, () => {
+        it(`a unit test catches a bug that the soak misses: ${title}`, () => {
             const args = [require.resolve("mocha/bin/mocha.js"), "--no-config", "--reporter=json", "--timeout=60s"];
             args.push(
                 "--require",
@@ -20,7 +21,7 @@ describe("the faults that the soak plants", () => {
                 caughtBy.title,
                 `dist/test/${caughtBy.file}.test.js`,
             );
-            const env = { ...process.env, PLANTED_FAULT: what };
+            const env = { ...process.env, PLANTED_FAULT: title };
             const { stdout, stderr } = spawnSync(process.execPath, args, { cwd: root, env, encoding: "utf8" });
             assert.match(stdout, /"failures": [1-9]/, stderr);
             assert.match(stdout, /ERR_ASSERTION/);

@@ -1,18 +1,16 @@
+/** Shifts the clock of the provider's process while it runs. */
 import { execFile } from "node:child_process";
 import { writeFile } from "node:fs/promises";
 import { promisify } from "node:util";
 
-/** Debian's `libfaketime`; the loader knows where libraries are. */
+/** Debian's `libfaketime`. The dynamic loader expands `$LIB`. */
 const LIBRARY = "/usr/$LIB/faketime/libfaketime.so.1";
 
-/**
- * The clock of the process that runs the provider, which can be changed while it runs. Those of the lab's machines cannot: they are the
- * kernel's, and so everybody's here.
- */
+/** Only the provider's clock can be shifted, because the lab's machines share the kernel's clock. */
 export class Clock {
     constructor(private readonly file: string) {}
 
-    /** Fails where it cannot be changed. */
+    /** Throws if the clock cannot be shifted. */
     async start(): Promise<void> {
         await this.set(3600);
         const env = { ...process.env, ...this.environment };
@@ -21,7 +19,7 @@ export class Clock {
         await this.set(0);
     }
 
-    /** Of whoever is to go by it. */
+    /** The environment of a process that must use this clock. */
     get environment(): Record<string, string> {
         return {
             LD_PRELOAD: LIBRARY,
@@ -31,7 +29,7 @@ export class Clock {
         };
     }
 
-    /** Seconds ahead of the true one. */
+    /** Shifts the clock by this many seconds from the real time. */
     async set(offset: number): Promise<void> {
         await writeFile(this.file, `${offset < 0 ? "" : "+"}${offset}\n`);
     }

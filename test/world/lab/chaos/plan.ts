@@ -1,20 +1,21 @@
-import { Random } from "../../sim/model/random";
+/** Generates the random operations and faults of the chaos lab. */
+import { TrialRandom } from "../../soak/random";
 
 export type Operation = "create" | "update" | "refresh" | "delete" | "replace" | "rebuild";
 
-/** What a program says of one node, besides what it says of all. */
+/** The inputs that differ between nodes. */
 export interface Settings {
     readonly zone: string;
-    /** Another flag of k0s, which has to be restarted for it. */
+    /** Adds a k0s flag, which requires a restart. */
     readonly debug: boolean;
-    /** Another one replaces the node. */
+    /** Changing the generation replaces the node. */
     readonly generation: number;
 }
 
-/** By the names of the nodes, which are those of their machines. */
+/** The settings of each node. A node has the name of its machine. */
 export type Program = ReadonlyMap<string, Settings>;
 
-export const TROUBLES = [
+export const FAULTS = [
     "the CLI is killed",
     "CLI and provider are killed",
     "the clock is an hour ahead",
@@ -26,95 +27,90 @@ export const TROUBLES = [
     "loses etcd's port",
 ] as const;
 
-/** Something that goes wrong meanwhile. */
-export interface Trouble {
-    readonly what: (typeof TROUBLES)[number];
+/** A fault that occurs during a command. */
+export interface Fault {
+    readonly what: (typeof FAULTS)[number];
     readonly machine: string;
-    /** It strikes once the command has told of so many stages, and so many seconds later. */
+    /** The fault occurs `seconds` after the command has logged this many stages. */
     readonly stages: number;
     readonly seconds: number;
-    /** Seconds until it is over by itself; undefined: it outlasts the command. */
+    /** The fault's duration in seconds. If undefined, the fault outlasts the command. */
     readonly lasts: number | undefined;
 }
 
-/** One command of Pulumi. */
+/** One Pulumi command. */
 export interface Step {
     readonly operation: Operation;
     readonly node: string;
-    /** From now on. */
+    /** The program of this step and of later steps. */
     readonly program: Program;
-    readonly trouble: Trouble | undefined;
+    readonly fault: Fault | undefined;
 }
 
 export const CONTROLLERS = ["c1", "c2", "c3", "c4"];
 export const WORKERS = ["w1"];
-/** Two cores carry no more. */
-const MOST_CONTROLLERS = 3;
+/** Two CPU cores cannot run more controllers. */
+const MAX_CONTROLLERS = 3;
 const FRESH: Settings = { zone: "a", debug: false, generation: 0 };
 
-/** Every life begins with these. */
-export const BEGINNING: Program = new Map(["c1", "c2", "c3", "w1"].map((name) => [name, FRESH]));
+export const INITIAL_PROGRAM: Program = new Map(["c1", "c2", "c3", "w1"].map((name) => [name, FRESH]));
 
-/** The same seed gives the same plan, whatever comes of it. */
+/** The plan depends only on the seed, not on the results of its steps. */
 export function planOf(seed: number, count: number): Step[] {
-    const random = new Random(seed);
+    const random = new TrialRandom({ seed });
     const steps: Step[] = [];
-    let program = BEGINNING;
+    let program = INITIAL_PROGRAM;
     while (steps.length < count) {
         const next = nextStep(random, program);
         program = next.program;
-        steps.push({ ...next, trouble: troubleIn(random) });
+        steps.push({ ...next, fault: drawFault(random) });
     }
     return steps;
 }
 
-function nextStep(random: Random, before: Program): Omit<Step, "trouble"> {
+function nextStep(random: TrialRandom, before: Program): Omit<Step, "fault"> {
     const controllers = CONTROLLERS.filter((name) => before.has(name));
     const blank = [
-        ...CONTROLLERS.filter((name) => !before.has(name) && controllers.length < MOST_CONTROLLERS),
+        ...CONTROLLERS.filter((name) => !before.has(name) && controllers.length < MAX_CONTROLLERS),
         ...WORKERS.filter((name) => !before.has(name)),
     ];
     const program = new Map(before);
-    const node = pick(random, [...before.keys()]);
+    const node = random.pick([...before.keys()]);
     const settings = before.get(node) ?? FRESH;
-    const dice = random.next();
-    if (dice < 0.3 && blank.length > 0) {
-        const added = pick(random, blank);
+    const choice = random.next();
+    if (choice < 0.3 && blank.length > 0) {
+        const added = random.pick(blank);
         return { operation: "create", node: added, program: program.set(added, FRESH) };
     }
-    if (dice < 0.5 && (WORKERS.includes(node) || controllers.length > 1)) {
+    if (choice < 0.5 && (WORKERS.includes(node) || controllers.length > 1)) {
         program.delete(node);
         return { operation: "delete", node, program };
     }
-    if (dice < 0.65) return { operation: "replace", node, program: replaced(random, program, node) };
-    if (dice < 0.8) return { operation: "rebuild", node, program };
-    if (dice < 0.9) return { operation: "refresh", node, program };
-    const other = random.next() < 0.5 ? { debug: !settings.debug } : { zone: random.word(2) };
+    if (choice < 0.65) return { operation: "replace", node, program: replaced(random, program, node) };
+    if (choice < 0.8) return { operation: "rebuild", node, program };
+    if (choice < 0.9) return { operation: "refresh", node, program };
+    const other = random.chance(0.5) ? { debug: !settings.debug } : { zone: random.word(2) };
     return { operation: "update", node, program: program.set(node, { ...settings, ...other }) };
 }
 
-/** On its machine, or on another one. */
-function replaced(random: Random, program: Map<string, Settings>, node: string): Program {
+/** Replaces the node on its own machine or on another machine. */
+function replaced(random: TrialRandom, program: Map<string, Settings>, node: string): Program {
     const other = CONTROLLERS.find((name) => !program.has(name));
     const settings = program.get(node) ?? FRESH;
-    if (other === undefined || WORKERS.includes(node) || random.next() < 0.5) {
+    if (other === undefined || WORKERS.includes(node) || random.chance(0.5)) {
         return program.set(node, { ...settings, generation: settings.generation + 1 });
     }
     program.delete(node);
     return program.set(other, settings);
 }
 
-function troubleIn(random: Random): Trouble | undefined {
-    const trouble = {
-        what: pick(random, TROUBLES),
-        machine: pick(random, [...CONTROLLERS, ...WORKERS]),
-        stages: Math.floor(random.next() * 16),
-        seconds: Math.floor(random.next() * 6),
-        lasts: random.next() < 0.8 ? 5 + Math.floor(random.next() * 60) : undefined,
+function drawFault(random: TrialRandom): Fault | undefined {
+    const fault = {
+        what: random.pick(FAULTS),
+        machine: random.pick([...CONTROLLERS, ...WORKERS]),
+        stages: random.below(16),
+        seconds: random.below(6),
+        lasts: random.chance(0.8) ? 5 + random.below(60) : undefined,
     };
-    return random.next() < 0.6 ? trouble : undefined;
-}
-
-function pick<T>(random: Random, from: readonly T[]): T {
-    return from[Math.floor(random.next() * from.length)] as T;
+    return random.chance(0.6) ? fault : undefined;
 }

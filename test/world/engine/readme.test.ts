@@ -1,0 +1,14 @@
+/** Keeps the example in README.md identical to a scene that the test suite runs. */
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "mocha";
+import { root } from "../support/root";
+
+describe("the README of the simulated engine", () => {
+    it("shows the code of example.test.ts, apart from its indentation", () => {
+        const read = (path: string): string => readFileSync(join(root, "test", path), "utf8").replace(/^ +/gm, "");
+        const [, shown] = /```ts\n(.*?)```/s.exec(read("world/engine/README.md")) ?? [];
+        assert.equal(shown, read("scenes/operator/example.test.ts"));
+    });
+});

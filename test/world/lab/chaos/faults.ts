@@ -1,0 +1,82 @@
+/** Injects faults into lab machines and Pulumi's processes, and repairs them. */
+import type { Engine } from "../../support/engine";
+import { endNow, type EngineProcess } from "../../support/engine-processes";
+import { bootMachine, cutOff, killMachine, type Machine, on, reconnect } from "../machines";
+import type { Clock } from "./clock";
+import type { Fault } from "./plan";
+
+/** What a fault can affect besides a machine. */
+export interface FaultTargets {
+    readonly engine: Engine;
+    readonly clock: Clock;
+}
+
+type Repair = () => Promise<void>;
+/** Returns the repair, or undefined if the fault ends by itself. */
+type Injection = (machine: Machine, targets: FaultTargets) => Promise<Repair | undefined>;
+
+const INJECTIONS: Readonly<Record<Fault["what"], Injection>> = {
+    "the CLI is killed": kill(({ kind }) => kind === "cli"),
+    "CLI and provider are killed": kill(() => true),
+    "the clock is an hour ahead": setClock(3600),
+    "the clock is an hour behind": setClock(-3600),
+    "loses its power": async (machine) => {
+        await killMachine(machine);
+        return () => bootMachine(machine);
+    },
+    "has its k0s killed": async (machine) => {
+        await on(machine, "systemctl kill -s KILL 'k0s*.service'; true");
+        return undefined;
+    },
+    "loses its network": cut(),
+    "loses its SSH": cut(22),
+    "loses etcd's port": cut(2380),
+};
+
+export class FaultInjector {
+    private readonly repairs = new Map<string, Repair>();
+
+    constructor(private readonly targets: FaultTargets) {}
+
+    /** The targets of the active faults: names of machines, or "the clock". */
+    get lasting(): readonly string[] {
+        return [...this.repairs.keys()];
+    }
+
+    /** Returns false if the target already has a fault. */
+    async inject({ what }: Fault, machine: Machine): Promise<boolean> {
+        const target = what.startsWith("the clock") ? "the clock" : machine.name;
+        if (this.repairs.has(target)) return false;
+        const repair = await INJECTIONS[what](machine, this.targets);
+        if (repair !== undefined) this.repairs.set(target, repair);
+        return true;
+    }
+
+    async end(): Promise<void> {
+        for (const [target, repair] of this.repairs) {
+            await repair();
+            this.repairs.delete(target);
+        }
+    }
+}
+
+function kill(matches: (process: EngineProcess) => boolean): Injection {
+    return async (_machine, { engine }) => {
+        engine.processes().filter(matches).forEach(endNow);
+        return undefined;
+    };
+}
+
+function setClock(offset: number): Injection {
+    return async (_machine, { clock }) => {
+        await clock.set(offset);
+        return () => clock.set(0);
+    };
+}
+
+function cut(port?: number): Injection {
+    return async (machine) => {
+        await cutOff(machine, port);
+        return () => reconnect(machine);
+    };
+}

@@ -1,0 +1,64 @@
+/** The invariant checker. It passes what happens in a trial to the invariants, and collects their violations. */
+import type { Outcome } from "../engine/stack";
+import type { SimEvent, Simulation } from "../sim";
+import { FaultLog } from "./faults/fault";
+
+/** A rule from `invariants/`. It inspects the simulation, and trusts nothing from the provider but its errors and warnings. */
+export interface Invariant {
+    onEvent?(event: SimEvent): void;
+    beforeCommand?(): void;
+    /** `isUndisturbed` means that no fault or interruption occurred during the command. */
+    afterCommand?(outcomes: readonly Outcome[], isUndisturbed: boolean): void;
+    /** Called when the cluster has had time to settle after a command. */
+    afterSettling?(): void;
+    /** Called at the end of a trial that has no violation so far. */
+    atEnd?(): void;
+}
+
+export class Checker {
+    /** What the injected faults have done, so that the invariants do not blame the provider for it. */
+    readonly faults: FaultLog;
+    private readonly invariants = new Set<Invariant>();
+    /** The simulated second at which each violation was first reported. */
+    private readonly reported = new Map<string, number>();
+
+    constructor(readonly sim: Simulation) {
+        this.faults = new FaultLog(sim);
+    }
+
+    get violations(): string[] {
+        return [...this.reported].map(([violation, at]) => `${violation} (at ${at.toFixed(1)} s)`);
+    }
+
+    get isClean(): boolean {
+        return this.reported.size === 0;
+    }
+
+    /** Enforces the invariants from now on. Returns a function that removes them. */
+    add(...invariants: readonly Invariant[]): () => void {
+        for (const invariant of invariants) this.invariants.add(invariant);
+        return () => invariants.forEach((invariant) => this.invariants.delete(invariant));
+    }
+
+    notify(call: (invariant: Invariant) => void): void {
+        for (const invariant of this.invariants) call(invariant);
+    }
+
+    report(...violations: readonly string[]): void {
+        for (const violation of violations) this.reported.set(violation, this.reported.get(violation) ?? this.sim.now);
+    }
+
+    require(holds: boolean, violation: string): void {
+        if (!holds) this.report(violation);
+    }
+
+    requireSuccess(outcomes: readonly Outcome[]): void {
+        for (const { what, node, error } of outcomes)
+            if (error !== undefined) this.report(`${what} of ${node} must succeed, but failed: ${error.message}`);
+    }
+
+    /** `outcomes` are those of an `up` whose program the cluster has already reached. */
+    requireNoWork(outcomes: readonly Outcome[]): void {
+        this.report(...outcomes.map(({ what, node }) => `a repeated up still had to ${what} ${node}`));
+    }
+}

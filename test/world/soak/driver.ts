@@ -1,0 +1,143 @@
+/** The driver of every soak mode. A trial is one simulated cluster and the commands and faults that one seed selects. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { messageOf } from "../../../provider/basics/errors";
+import { atNth, type Matcher, subscribe } from "../engine/events";
+import { withSimulation } from "../engine/setup";
+import type { Outcome, Stack } from "../engine/stack";
+import type { SimEvent, Simulation } from "../sim";
+import type { SimulationOptions } from "../sim/simulation";
+import { Checker } from "./checker";
+import type { PlantedFault } from "./planted-faults";
+import { TrialRandom } from "./random";
+import type { Protection } from "./workloads/intent";
+
+/** The longest lock of a killed run expires in this time. */
+export const LOCK_EXPIRY_SECONDS = 960;
+/** Every command must finish in this time, whatever it waits for. */
+const COMMAND_LIMIT_SECONDS = 4 * 3600;
+
+export interface TrialOptions {
+    readonly seed: number;
+    /** Selects the simulated subnet. Concurrent trials must have different subnets. */
+    readonly subnet: number;
+    /** Counts the provider operations of all trials in a soak. */
+    readonly totals: { operations: number };
+    /** The numbers of the random steps to skip. */
+    readonly skipped?: ReadonlySet<number>;
+    /** Limits the k0s versions to these eras: A, B or C. */
+    readonly eras?: readonly string[];
+    /** Fixes `drain.protection` in `--mode operator`. */
+    readonly protection?: Protection | undefined;
+    readonly planted?: PlantedFault;
+}
+
+export interface Report extends Pick<Trial, "trace" | "covered" | "advice"> {
+    readonly violations: readonly string[];
+    /** The number of random steps. */
+    readonly steps: number;
+}
+
+export type Mode = (options: TrialOptions) => Promise<Report>;
+
+/** Plays a scenario in a new simulation. A scenario that makes choices before the simulation starts passes its `random`. */
+export function runTrial(
+    options: TrialOptions,
+    play: (trial: Trial) => Promise<void>,
+    random = new TrialRandom(options),
+    simulation: SimulationOptions = {},
+): Promise<Report> {
+    const { seed, planted } = options;
+    return withSimulation({ ...simulation, seed, patches: planted?.patches }, async (sim, stack) => {
+        const trial = new Trial(sim, stack, random, options);
+        const { checker, trace, covered, advice } = trial;
+        try {
+            await play(trial);
+            if (checker.isClean) checker.notify((invariant) => invariant.atEnd?.());
+        } catch (error) {
+            // A crash of the harness must not count as the detection of a planted fault.
+            if (planted !== undefined) throw error;
+            checker.report(messageOf(error));
+        }
+        return { violations: checker.violations, trace, covered, advice, steps: random.steps };
+    });
+}
+
+export class Trial {
+    readonly checker: Checker;
+    /** The history that is printed with a violation. */
+    readonly trace: string[] = [];
+    /** The titles of the edits and faults that occurred. */
+    readonly covered: string[] = [];
+    /** The runbook sections and overrides that the simulated user needed. */
+    readonly advice: string[] = [];
+
+    constructor(
+        readonly sim: Simulation,
+        readonly stack: Stack,
+        readonly random: TrialRandom,
+        readonly options: TrialOptions,
+    ) {
+        this.checker = new Checker(sim);
+        subscribe(sim, (event) => this.checker.notify((invariant) => invariant.onEvent?.(event)));
+    }
+
+    note(text: string): void {
+        this.trace.push(`${this.sim.now.toFixed(0)} s: ${text.replace(/\s*\n\s*/g, " | ")}`);
+    }
+
+    /** Notes an edit or a fault, and counts its title in the soak's summary. */
+    cover(title: string, detail = ""): void {
+        this.covered.push(title);
+        this.note(title + detail);
+    }
+
+    /** Starts a random step that covers this title with this probability. Returns whether the step is performed. */
+    maybe(probability: number, title: string): boolean {
+        const isChosen = this.random.step(probability);
+        if (isChosen) this.cover(title);
+        return isChosen;
+    }
+
+    /** Runs a command under the time limit, records its outcomes, and checks the invariants. */
+    async command(title: string, run: () => Promise<readonly Outcome[]>): Promise<readonly Outcome[]> {
+        const { checker } = this;
+        const { disturbances } = checker.faults;
+        this.note(title);
+        checker.notify((invariant) => invariant.beforeCommand?.());
+        const outcomes = await Promise.race([run(), sleep(COMMAND_LIMIT_SECONDS * 1000, undefined, { ref: false })]);
+        checker.require(outcomes !== undefined, `a command has not finished after ${COMMAND_LIMIT_SECONDS} s`);
+        if (outcomes === undefined) return [];
+        this.options.totals.operations += outcomes.length;
+        for (const { node, what, error } of outcomes) this.note(`  ${what} ${node}: ${error?.message ?? "done"}`);
+        checker.notify((invariant) => invariant.afterCommand?.(outcomes, disturbances === checker.faults.disturbances));
+        return outcomes;
+    }
+
+    wait(seconds: number): Promise<void> {
+        return sleep(seconds * 1000);
+    }
+
+    /** Waits, and then checks the invariants that hold only in a settled cluster. */
+    async settle(seconds: number): Promise<void> {
+        if (seconds > 0) await this.wait(seconds);
+        this.checker.notify((invariant) => invariant.afterSettling?.());
+    }
+
+    /** Runs the action at the nth matching event from now. Returns a function that cancels the action. */
+    at(count: number, matches: Matcher, action: (event: SimEvent) => void): () => void {
+        return subscribe(this.sim, atNth(count, matches, action));
+    }
+
+    /** Kills the running command. Returns a function that resumes the orphaned provider. */
+    kill(stack = this.stack): () => void {
+        this.note(`${stack.name} is killed`);
+        this.checker.faults.kills += 1;
+        this.checker.faults.interruptions += 1;
+        return stack.kill();
+    }
+}
+
+/** Runs this many copies of a loop concurrently. */
+export async function inLanes(lanes: number, loop: () => Promise<void>): Promise<void> {
+    await Promise.all(Array.from({ length: lanes }, loop));
+}

@@ -1,0 +1,43 @@
+/** The catalogue of valid edits whose run an incident disrupts, for `--mode incidents`. */
+import { INCIDENTS } from "../faults/incidents";
+import { type AttemptContext, reinstall, type RiskyEdit } from "./mistakes";
+import { edit, machinesOf, type ProgramSpec, replaceHosts, withInputs } from "./program";
+
+function replaceWorkers(program: ProgramSpec, { spare }: AttemptContext): ProgramSpec {
+    return replaceHosts(program, "pool", machinesOf(program), spare);
+}
+
+/** Returns undefined for a list of one controller, because the provider could not find the cluster after the edit. */
+function replaceController(program: ProgramSpec, { random, spare }: AttemptContext): ProgramSpec | undefined {
+    const machines = machinesOf(program, "plane");
+    if (!program.plane.isKeyed && machines.length <= 1) return undefined;
+    return replaceHosts(program, "plane", [random.pick(machines)], spare);
+}
+
+const EDITS = Object.entries<(program: ProgramSpec, context: AttemptContext) => ProgramSpec | undefined>({
+    "a new pool replaces the old one": (program, context) =>
+        edit(replaceWorkers(program, context), "pool", { name: `pool${context.random.word(3)}` }),
+    "a controller and all workers are replaced": (program, context) => {
+        const next = replaceController(program, context);
+        return next && replaceWorkers(next, context);
+    },
+    "the pool is reinstalled": (program, context) => reinstall(program, context, "pool"),
+    "a controller is replaced and the workers get a flag": (program, context) => {
+        const installFlags = [`--kubelet-extra-args=--max-pods=${100 + context.random.below(99)}`];
+        return withInputs(replaceController(program, context) ?? program, "pool", { installFlags });
+    },
+    "the pool shrinks to one new worker": (program, { spare }) =>
+        edit(program, "pool", { hosts: [["only", spare("pool")]] }),
+});
+
+/** Every edit with every incident. The two counts are coprime, so that consecutive entries differ in both. */
+export const DISRUPTED_EDITS: readonly RiskyEdit[] = INCIDENTS.flatMap(() => EDITS).map(([title, change], at) => {
+    const incident = INCIDENTS[at % INCIDENTS.length] ?? "Ctrl-C";
+    return {
+        title: `${title}, but ${incident}`,
+        make: (before, context) => {
+            const program = change(before, context);
+            return program && { program, incident, correction: program };
+        },
+    };
+});

@@ -1,0 +1,68 @@
+/** Runs successive versions of a program on one cluster, and checks that a valid version converges in one `up`. */
+import assert from "node:assert/strict";
+import { differences } from "../../engine/convergence";
+import { tryRegister } from "../../engine/sdk-program";
+import type { Outcome, Stack, UpOptions } from "../../engine/stack";
+import type { Cluster } from "../cluster";
+import type { Trial } from "../driver";
+import { declare, describeProgram, type Kind, machinesOf, type ProgramSpec } from "./program";
+
+/** After this time, new Nodes are stable and the cluster has noticed a removal. */
+const SETTLE_SECONDS = 90;
+
+export class Editor {
+    /** The blank machines that no program has listed yet. */
+    readonly unused: Readonly<Record<Kind, string[]>>;
+
+    /** `program` is the version that the next `up` runs. */
+    constructor(
+        readonly trial: Trial,
+        readonly cluster: Cluster,
+        public program: ProgramSpec,
+    ) {
+        const isBlank = (name: string): boolean => !cluster.running.includes(name);
+        this.unused = { plane: cluster.controllers.filter(isBlank), pool: cluster.workers.filter(isBlank) };
+    }
+
+    readonly spare = (kind: Kind): string => this.unused[kind].shift() ?? assert.fail(`no spare machine for ${kind}`);
+
+    /** Runs `up` and lets the cluster settle. An error that the program throws is returned as a failed `check`. */
+    async up(title: string, options: UpOptions = {}): Promise<readonly Outcome[]> {
+        const { trial, cluster, program } = this;
+        const { stack } = trial;
+        const { program: resources, ...registered } = await tryRegister(stack.name, () => declare(program, cluster));
+        followAliases(stack, program.aliasPrefix ?? "", [...resources.keys()]);
+        const outcomes = await trial.command(
+            `${title}: up ${JSON.stringify(options)} of ${describeProgram(program)}`,
+            () => stack.up(resources, { ...registered, ...options }),
+        );
+        await trial.settle(outcomes.length > 0 ? SETTLE_SECONDS : 0);
+        const error = registered.programError;
+        if (error === undefined) return outcomes;
+        trial.note(`  the program threw: ${error.message}`);
+        return [...outcomes, { node: "the program", what: "check", error }];
+    }
+
+    /** Requires that one `up` succeeds and reaches the program. */
+    async converge(title: string, options?: UpOptions): Promise<void> {
+        this.trial.checker.requireSuccess(await this.up(title, options));
+        await this.requireReached();
+    }
+
+    /** Requires that the cluster consists of the program's machines, and that another `up` has nothing to do. */
+    async requireReached(): Promise<void> {
+        const { checker, sim } = this.trial;
+        if (!checker.isClean) return;
+        checker.report(...differences(sim, machinesOf(this.program)).map((what) => `after one up, ${what}`));
+        checker.requireNoWork(await this.up("again"));
+    }
+}
+
+/** As with an alias on a component, only the children that the program still declares are renamed. */
+function followAliases({ state }: Stack, prefix: string, declared: readonly string[]): void {
+    const renamed = (name: string): string => (declared.includes(prefix + name) ? prefix + name : name);
+    const entries = [...state];
+    state.clear();
+    for (const [name, stored] of entries)
+        state.set(renamed(name), { ...stored, dependsOn: stored.dependsOn.map(renamed) });
+}

@@ -1,0 +1,156 @@
+/** A Pulumi program as plain data, so that the soak can edit it and the invariants can read it without the SDK. */
+import type { Resource } from "@pulumi/pulumi";
+import { MkeControllerNode, MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
+import type { RawObject } from "../../../../provider/model/raw-object";
+import type { Cluster } from "../cluster";
+
+export const KINDS = ["plane", "pool"] as const;
+export type Kind = (typeof KINDS)[number];
+
+export interface ComponentSpec {
+    readonly name: string;
+    /** Whether `hosts` is a record. A list ignores the keys. */
+    readonly isKeyed: boolean;
+    readonly hosts: readonly (readonly [key: string, machine: string])[];
+    /** Changing one of these inputs replaces every node on its own machine, delete-first. `namePrefix` sets each `nodeName`. */
+    readonly installation: { readonly triggers?: string[]; readonly dataDir?: string; readonly namePrefix?: string };
+    /** Any other inputs of the component. */
+    readonly inputs?: RawObject;
+    readonly strategy?: "in-place";
+    /** Requires more disk than any machine has, so that no host can join. */
+    readonly failsPreflight?: boolean;
+    /** JavaScript mistakes: `hosts` is a Promise, or each entry has `host: undefined`. */
+    readonly mistake?: "promise" | "undefined host";
+}
+
+export interface ProgramSpec {
+    readonly plane: ComponentSpec;
+    readonly pool: ComponentSpec;
+    /** The inputs that both components have. */
+    readonly shared: RawObject;
+    readonly onDestroy?: "fail" | "reset";
+    readonly minControllers?: number | undefined;
+    readonly maxUnavailable?: number | undefined;
+    /** Declares each node as a resource of its own, without the components. */
+    readonly isPlain?: boolean;
+    /** Precedes the names of the components, which have aliases for their former names. */
+    readonly aliasPrefix?: string;
+    /** Both components are deleted from the program. The provider cannot distinguish this from `pulumi destroy`. */
+    readonly isDeleted?: boolean;
+}
+
+/** A host that the program lists. */
+export interface Entry {
+    readonly kind: Kind;
+    readonly component: ComponentSpec;
+    /** Identifies the node's resource across programs. */
+    readonly resource: string;
+    readonly machine: string;
+}
+
+export function entriesOf(program: ProgramSpec): Entry[] {
+    if (program.isDeleted === true) return [];
+    return KINDS.flatMap((kind) => {
+        const component = program[kind];
+        return component.hosts.map(([key, machine]) => {
+            const resource = `${component.name}-${component.isKeyed ? key : machine}`;
+            return { kind, component, resource, machine };
+        });
+    });
+}
+
+/** Returns the machines of one component, or of both. */
+export function machinesOf(program: ProgramSpec, kind?: Kind): string[] {
+    return entriesOf(program).flatMap((entry) => (entry.kind === (kind ?? entry.kind) ? entry.machine : []));
+}
+
+/** Returns a component that lists the cluster's running nodes of this kind. */
+export function initialComponent(cluster: Cluster, kind: Kind, isKeyed: boolean): ComponentSpec {
+    const machines = cluster.running.filter((name) => name.startsWith(kind === "plane" ? "c" : "w"));
+    return { name: kind, isKeyed, hosts: machines.map((machine, at) => [`n${at + 1}`, machine]), installation: {} };
+}
+
+export function edit(program: ProgramSpec, kind: Kind, change: Partial<ComponentSpec>): ProgramSpec {
+    return { ...program, [kind]: { ...program[kind], ...change } };
+}
+
+export function withInputs(program: ProgramSpec, kind: Kind, inputs: RawObject): ProgramSpec {
+    return edit(program, kind, { inputs: { ...program[kind].inputs, ...inputs } });
+}
+
+/** Gives the key of each of these machines to a new machine. Without `spare`, the entries are deleted instead. */
+export function replaceHosts(
+    program: ProgramSpec,
+    kind: Kind,
+    machines: readonly string[],
+    spare?: (kind: Kind) => string,
+): ProgramSpec {
+    const hosts = program[kind].hosts.flatMap(([key, machine]): ComponentSpec["hosts"] => {
+        if (!machines.includes(machine)) return [[key, machine]];
+        return spare === undefined ? [] : [[key, spare(kind)]];
+    });
+    return edit(program, kind, { hosts });
+}
+
+export function describeProgram(program: ProgramSpec): string {
+    if (program.isDeleted === true) return "no components";
+    const { plane, pool, shared, ...settings } = program;
+    const components = [plane, pool].map(({ name, isKeyed, hosts, installation, ...rest }) => {
+        const listed = hosts.map(([key, machine]) => (isKeyed ? `${key}:${machine}` : machine));
+        return `${name} [${listed.join(" ")}] ${JSON.stringify({ ...installation, ...rest })}`;
+    });
+    return [...components, JSON.stringify({ ...shared, ...settings })].join(", ");
+}
+
+/** Runs the program through the SDK classes and yields its nodes. */
+export function* declare(program: ProgramSpec, cluster: Cluster): Generator<Resource> {
+    if (program.isDeleted === true) return;
+    const { onDestroy, minControllers, maxUnavailable, aliasPrefix = "" } = program;
+    const connection = cluster.sim.connectionArgs("c1");
+    const shared = { connection, ...cluster.nodeInputs, ...program.shared };
+    if (program.isPlain === true) {
+        const controllers = machinesOf(program, "plane").map(cluster.hostOf);
+        for (const { kind, resource, machine } of entriesOf(program)) {
+            const args = { ...shared, cluster: { controllers, connection }, host: cluster.hostOf(machine) };
+            yield kind === "pool"
+                ? new MkeWorkerNode(resource, args)
+                : new MkeControllerNode(resource, { ...args, ...cluster.controllerInputs });
+        }
+        return;
+    }
+    const plane = new MkeControlPlane(aliasPrefix + program.plane.name, {
+        ...shared,
+        ...cluster.controllerInputs,
+        ...argsOf(program.plane, cluster),
+        ...(onDestroy !== undefined && { onDestroy }),
+        ...(minControllers !== undefined && { cluster: { minControllers } }),
+    });
+    yield* Object.values(plane.nodes);
+    const pool = new MkeWorkerPool(aliasPrefix + program.pool.name, {
+        ...shared,
+        ...argsOf(program.pool, cluster),
+        cluster: plane.cluster,
+        ...(maxUnavailable !== undefined && { maxUnavailable }),
+    });
+    yield* Object.values(pool.nodes);
+}
+
+function argsOf(component: ComponentSpec, { hostOf }: Cluster) {
+    const { isKeyed, installation, strategy, failsPreflight, mistake, inputs } = component;
+    const { namePrefix, ...installationInputs } = installation;
+    const entries = component.hosts.map(([key, machine]) => {
+        const host = mistake === "undefined host" ? (undefined as never) : hostOf(machine);
+        const nodeName = namePrefix !== undefined && { nodeName: `${namePrefix}-${key}` };
+        return [isKeyed ? key : hostOf(machine), { host, ...nodeName }] as const;
+    });
+    // A record whose keys are the addresses names its resources as a list does, and can carry per-host inputs.
+    const isRecord = isKeyed || namePrefix !== undefined;
+    const hosts = isRecord ? Object.fromEntries(entries) : entries.map(([, { host }]) => host);
+    return {
+        ...installationInputs,
+        ...inputs,
+        ...(strategy !== undefined && { strategy }),
+        ...(failsPreflight === true && { preflight: { minDiskMiB: 10 ** 7 } }),
+        hosts: mistake === "promise" ? (Promise.resolve(hosts) as never) : hosts,
+    };
+}

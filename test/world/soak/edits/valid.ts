@@ -1,0 +1,89 @@
+/** The catalogue of valid edits that `--mode pairs` combines in one program change. */
+import { K0S_VERSION, type SimHost, type Simulation } from "../../sim";
+import { NEXT_PATCH, runningVersion, upgradeTo } from "../../support/upgrade";
+import { edit, type Kind, machinesOf, type ProgramSpec, replaceHosts, withInputs } from "./program";
+
+export interface EditContext {
+    readonly sim: Simulation;
+    /** Returns a listed machine that no other edit has chosen, after powering it off or wiping it if requested. */
+    readonly choose: (kind: Kind, damage?: "powerOff" | "wipe") => string;
+    readonly spare: (kind: Kind) => string;
+}
+
+export interface ValidEdit {
+    readonly title: string;
+    /** The edit breaks a controller, so two such edits need five controllers. */
+    readonly costsVoter?: true;
+    /** The edit is applied after the refresh, which still needs the stored settings. */
+    readonly isAfterRefresh?: true;
+    /** Returns the edited program, or undefined if only the machines change. */
+    readonly apply: (program: ProgramSpec, context: EditContext) => ProgramSpec | undefined;
+    /** Returns whether the edit has taken effect on this host. Membership is checked separately. */
+    readonly isDone?: (host: SimHost, program: ProgramSpec) => boolean;
+}
+
+const WORKER_FLAG = "--debug";
+const API_FLAG = "max-requests-inflight";
+
+function replaceDead(kind: Kind): ValidEdit["apply"] {
+    return (program, { choose, spare }) => replaceHosts(program, kind, [choose(kind, "powerOff")], spare);
+}
+
+function drop(kind: Kind, damage?: "powerOff"): ValidEdit["apply"] {
+    return (program, { choose }) => replaceHosts(program, kind, [choose(kind, damage)]);
+}
+
+function add(kind: Kind): ValidEdit["apply"] {
+    return (program, { spare }) => edit(program, kind, { hosts: [...program[kind].hosts, ["new", spare(kind)]] });
+}
+
+/** Any edits can be combined. They are applied in this order. */
+export const VALID_EDITS: readonly ValidEdit[] = [
+    { title: "replace a dead controller", costsVoter: true, apply: replaceDead("plane") },
+    { title: "drop a dead controller", costsVoter: true, apply: drop("plane", "powerOff") },
+    { title: "rebuild a wiped controller", costsVoter: true, apply: (_, { choose }) => void choose("plane", "wipe") },
+    { title: "drop a controller", apply: drop("plane") },
+    {
+        title: "replace all controllers",
+        apply: (program, { spare }) => replaceHosts(program, "plane", machinesOf(program), spare),
+    },
+    { title: "add a controller", apply: add("plane") },
+    { title: "replace a dead worker", apply: replaceDead("pool") },
+    { title: "drop a worker", apply: drop("pool") },
+    { title: "add a worker", apply: add("pool") },
+    { title: "reinstall the workers", apply: (program) => withInputs(program, "pool", { triggers: ["again"] }) },
+    {
+        title: "upgrade k0s",
+        apply: (program, { sim }) => {
+            const isNewest = sim.hosts.some((host) => runningVersion(host) === K0S_VERSION);
+            return {
+                ...program,
+                shared: { ...program.shared, ...upgradeTo(sim, isNewest ? NEXT_PATCH : K0S_VERSION) },
+            };
+        },
+        isDone: (host, { shared }) => runningVersion(host) === (shared["k0s"] as { version: string }).version,
+    },
+    {
+        title: "change k0sConfig",
+        apply: (program) =>
+            withInputs(program, "plane", { k0sConfig: { spec: { api: { extraArgs: { [API_FLAG]: "500" } } } } }),
+        isDone: ({ name, files }) => name.startsWith("w") || (files.text("/etc/k0s/k0s.yaml") ?? "").includes(API_FLAG),
+    },
+    {
+        title: "change the workers' flags",
+        apply: (program) => withInputs(program, "pool", { installFlags: [WORKER_FLAG] }),
+        isDone: ({ name, units }) =>
+            name.startsWith("c") || units.installed?.args.some((flag) => flag.startsWith(WORKER_FLAG)) === true,
+    },
+    { title: "rename the components", apply: (program) => ({ ...program, aliasPrefix: "new" }) },
+    {
+        title: "change the SSH user",
+        isAfterRefresh: true,
+        apply: (program, { sim }) => {
+            sim.renameUser("ops");
+            return program;
+        },
+    },
+];
+
+export const PAIRS = VALID_EDITS.flatMap((first, at) => VALID_EDITS.slice(at + 1).map((second) => [first, second]));

@@ -1,0 +1,94 @@
+/** The type of the faults that `--mode faults` injects, their shared preconditions, and the log of their effects. */
+import type { ForeignNode } from "../../engine/manual-changes";
+import { runsK0s } from "../../engine/queries";
+import { RESOURCES, type SimHost, type Simulation } from "../../sim";
+import type { KubeObject } from "../../sim/model/store";
+
+/** A drain and the steps around it take less than this, so the provider must then have seen a fault's effects. */
+const CALM_SECONDS = 400;
+/** The longest time between the provider's last check and the action that depends on the check. */
+const RECENT_SECONDS = 15;
+
+/** A failure or a manual change that affects one host. */
+export interface Fault {
+    /** Follows the host's name in the trace. */
+    readonly title: string;
+    /** Only an administrator can repair the damage, so the provider may keep refusing. */
+    readonly needsRunbook?: true;
+    /** The host's etcd member becomes unavailable. */
+    readonly stopsMember?: true;
+    /** `isManaged` means that the host is in the state of a stack. */
+    readonly appliesTo: (host: SimHost, sim: Simulation, isManaged: boolean) => boolean;
+    readonly inject: (host: SimHost, sim: Simulation, log: FaultLog) => void;
+}
+
+/** A cordon, label or taint that must stay for as long as the Node exists. */
+interface ManualChange {
+    readonly node: { readonly name: string; readonly uid: string | undefined };
+    readonly title: string;
+    readonly isPresent: (node: KubeObject) => boolean;
+}
+
+export class FaultLog {
+    /** The machines that no stack owns, and that the provider must not change. */
+    readonly foreign = new Map<SimHost, ForeignNode>();
+    /** The controllers that were started as a second cluster. */
+    readonly standalone = new Set<SimHost>();
+    readonly lostData = new Set<SimHost>();
+    /** The Nodes of renamed hosts keep the old name, and report Ready for 40 s after their kubelets stop (observed.md 5). */
+    readonly renamed = new Set<SimHost>();
+    readonly manualChanges: ManualChange[] = [];
+    /** The hosts whose addresses are swapped, with their ownership tokens at the time of the swap. */
+    swapped: ReadonlyMap<SimHost, string | undefined> = new Map();
+    /** A fault occurred while a member was asked to leave. k0s may act on that request much later. */
+    hitLeavingMember = false;
+    injected = 0;
+    kills = 0;
+    /** Counts kills, suspensions and Ctrl-C. */
+    interruptions = 0;
+    private injectedAt = -Infinity;
+
+    constructor(private readonly sim: Simulation) {}
+
+    get disturbances(): number {
+        return this.injected + this.interruptions;
+    }
+
+    /** The latest fault may have come after the provider's last check. */
+    get isRecent(): boolean {
+        return this.sim.now - this.injectedAt < RECENT_SECONDS;
+    }
+
+    /** The provider has had enough time to notice the latest fault. */
+    get isCalm(): boolean {
+        return this.sim.now - this.injectedAt > CALM_SECONDS;
+    }
+
+    /** Changes the simulation, and attributes the immediate consequences to a fault instead of the provider. */
+    inject(action: () => void): void {
+        this.sim.world.act(() => {
+            this.injected += 1;
+            this.injectedAt = this.sim.now;
+            action();
+            const members = this.sim.cluster.store.list(RESOURCES.etcdMembers);
+            this.hitLeavingMember ||= members.some(({ spec }) => spec?.["leave"] === true);
+        });
+    }
+
+    mustKeep(name: string, title: string, isPresent: ManualChange["isPresent"]): void {
+        const uid = this.sim.cluster.store.get(RESOURCES.nodes, name)?.metadata.uid;
+        this.manualChanges.push({ node: { name, uid }, title, isPresent });
+    }
+}
+
+export function runsController(host: SimHost): boolean {
+    return runsK0s(host) && host.name.startsWith("c");
+}
+
+/** Returns whether a majority of the voters keep their data without this host. Otherwise only a backup can help. */
+export function canLose({ address }: SimHost, { cluster }: Simulation): boolean {
+    const { voters } = cluster.etcd;
+    const others = voters.filter(({ peerAddress }) => peerAddress !== address);
+    const intact = others.filter(({ id }) => cluster.daemonOf(id) !== undefined);
+    return others.length === voters.length || intact.length > voters.length / 2;
+}

@@ -1,0 +1,113 @@
+/** The catalogue of changes that administrators and other tools make while the provider manages the cluster. */
+import { AUTOPILOT_PLANS, createPlan, joinManually, removeMember, resetK0s } from "../../engine/manual-changes";
+import { isCordoned, nodeOf, runsK0s } from "../../engine/queries";
+import { RESOURCES, type Simulation } from "../../sim";
+import { isReady } from "../../sim/k0s/kubelet";
+import { canLose, type Fault, runsController } from "./fault";
+
+const K0SCTL_SECONDS = 90;
+const AUTOPILOT_SECONDS = 200;
+
+export const MANUAL_FAULTS: readonly Fault[] = [
+    {
+        title: "is asked to leave etcd",
+        needsRunbook: true,
+        appliesTo: runsController,
+        inject: ({ hostName }, sim) => {
+            if (sim.cluster.store.get(RESOURCES.etcdMembers, hostName) !== undefined) sim.requestLeave(hostName);
+        },
+    },
+    {
+        title: "is removed from etcd manually",
+        needsRunbook: true,
+        appliesTo: (host, sim) => runsController(host) && sim.members().length > 1,
+        inject: removeMember,
+    },
+    {
+        title: "has its Node deleted",
+        appliesTo: (host, sim) => nodeOf(host, sim) !== undefined,
+        inject: ({ hostName }, sim) => sim.cluster.store.delete(RESOURCES.nodes, hostName),
+    },
+    {
+        // As in MKE 4, a join uncordons a Node that is not Ready yet.
+        title: "is cordoned manually",
+        appliesTo: (host, sim) => isReady(nodeOf(host, sim)?.status) && !isCordoned(nodeOf(host, sim)),
+        inject: ({ hostName }, sim, log) => {
+            sim.cluster.store.update(RESOURCES.nodes, hostName, (node) => {
+                node.spec = { ...node.spec, unschedulable: true };
+            });
+            log.mustKeep(hostName, "cordon", isCordoned);
+        },
+    },
+    {
+        title: "is labelled and tainted manually",
+        appliesTo: (host, sim) => isReady(nodeOf(host, sim)?.status),
+        inject: ({ hostName }, sim, log) => {
+            sim.cluster.store.update(RESOURCES.nodes, hostName, (node) => {
+                const taints = (node.spec?.["taints"] ?? []) as object[];
+                node.spec = { ...node.spec, taints: [...taints, { key: "by-hand", effect: "PreferNoSchedule" }] };
+                node.metadata.labels = { ...node.metadata.labels, "by-hand": "yes" };
+            });
+            log.mustKeep(hostName, "label", ({ metadata }) => metadata.labels?.["by-hand"] === "yes");
+            log.mustKeep(hostName, "taint", ({ spec }) => JSON.stringify(spec).includes('"by-hand"'));
+        },
+    },
+    {
+        title: "runsK0s a pod that a disruption budget protects",
+        appliesTo: (host, sim) => nodeOf(host, sim) !== undefined,
+        inject: ({ hostName }, sim) => {
+            const name = `kept-${hostName}`;
+            if (sim.cluster.store.get(RESOURCES.pods, name, "default") === undefined)
+                sim.addPod(hostName, { name, blocked: true });
+        },
+    },
+    {
+        title: "is restored from a backup, with all other controllers",
+        appliesTo: (host, sim) => runsController(host) && sim.members().every(({ id }) => sim.cluster.etcd.isAlive(id)),
+        inject: (_host, sim) => sim.restoreBackup(),
+    },
+    {
+        title: "is reset manually",
+        needsRunbook: true,
+        appliesTo: (host, sim) => runsK0s(host) && canLose(host, sim),
+        inject: (host, _sim, log) => {
+            host.stopService();
+            resetK0s(host);
+            log.lostData.add(host);
+        },
+    },
+    {
+        title: "is joined manually",
+        needsRunbook: true,
+        appliesTo: ({ powered, units }, sim, isManaged) =>
+            !isManaged && powered && units.installed === undefined && sim.cluster.etcd.works,
+        inject: (host, sim, log) => log.foreign.set(host, joinManually(host, sim)),
+    },
+    {
+        title: "is locked by k0sctl",
+        appliesTo: runsK0s,
+        inject: ({ files }, { world }) => {
+            const lock = "/run/lock/k0sctl";
+            files.write(lock, "0 k0sctl-other-client");
+            world.clock.after(K0SCTL_SECONDS, () => files.remove(lock));
+        },
+    },
+    {
+        title: "is restarted by an autopilot plan",
+        appliesTo: runsController,
+        inject: (host, sim) => {
+            startPlan(sim);
+            host.killK0s();
+        },
+    },
+];
+
+function startPlan(sim: Simulation): void {
+    const { store } = sim.cluster;
+    const plan = createPlan(sim);
+    const { name } = plan.metadata;
+    sim.world.clock.after(AUTOPILOT_SECONDS, () => {
+        if (store.get(AUTOPILOT_PLANS, name)?.metadata.uid !== plan.metadata.uid) return;
+        store.update(AUTOPILOT_PLANS, name, (ended) => (ended.status = { state: "Completed" }));
+    });
+}

@@ -1,0 +1,158 @@
+/** The catalogue of faults in API servers, etcd and disks that end by themselves. */
+import { nodeOf, runsK0s } from "../../engine/queries";
+import { RESOURCES, type Simulation } from "../../sim";
+import { K0sDaemon } from "../../sim/k0s/daemon";
+import { joinedCondition, readyCondition } from "../../sim/k0s/objects";
+import type { Resource } from "../../sim/model/store";
+import { StatusError } from "../../sim/servers/api-request";
+import { type Fault, runsController } from "./fault";
+
+const API_ERROR_SECONDS = 20;
+const STALE_SECONDS = 10;
+const ELECTION_SECONDS = 3;
+const SLOW_SECONDS = 120;
+const NO_SPACE_SECONDS = 240;
+/** Each request to a slow etcd takes this long. */
+const LATENCY_SECONDS = 2;
+
+/** The remote scripts that write to the disk. */
+const WRITING = ["write-file", "upload-begin", "upload-finish", "install-service", "make-directories", "backup"];
+
+export const TRANSIENT_FAULTS: readonly Fault[] = [
+    apiError(isWrite, 500, "InternalError", "etcdserver: leader changed"),
+    apiError(() => true, 429, "TooManyRequests", "Too many requests, please try again later."),
+    apiError(
+        (method) => isWrite(method) && method !== "POST",
+        409,
+        "Conflict",
+        "the object has been modified; please apply your changes to the latest version and try again",
+    ),
+    {
+        title: "has an API server that returns stale lists",
+        appliesTo: runsController,
+        inject: (_host, { cluster, world }) => {
+            const past = cluster.store.copy();
+            cluster.past = past;
+            world.clock.after(STALE_SECONDS, () => {
+                if (cluster.past === past) cluster.past = undefined;
+            });
+        },
+    },
+    {
+        title: "loses etcd's leadership",
+        appliesTo: (host, { cluster: { etcd } }) =>
+            runsController(host) &&
+            etcd.voters.some(({ id, peerAddress }) => id === etcd.leaderId && peerAddress === host.address),
+        inject: (host, { world }) => {
+            host.hangEtcd();
+            world.clock.after(ELECTION_SECONDS, () => host.hangEtcd(false));
+        },
+    },
+    {
+        title: "slows etcd down",
+        appliesTo: runsController,
+        inject: (_host, { cluster: { etcd }, world }) => {
+            etcd.slowness = LATENCY_SECONDS;
+            world.clock.after(SLOW_SECONDS, () => (etcd.slowness = 0));
+        },
+    },
+    {
+        title: "raises etcd's NOSPACE alarm",
+        appliesTo: runsController,
+        inject: ({ address }, sim) => {
+            const { etcd } = sim.cluster;
+            const member = etcd.voters.find(({ peerAddress }) => peerAddress === address);
+            if (member === undefined) return;
+            etcd.alarms = [{ memberId: member.id, alarm: "NOSPACE" }];
+            const full = new StatusError(500, "InternalError", "etcdserver: mvcc: database space exceeded");
+            rejectRequests(sim, isWrite, full, NO_SPACE_SECONDS);
+            sim.world.clock.after(NO_SPACE_SECONDS, () => (etcd.alarms = []));
+        },
+    },
+    {
+        title: "has a full disk",
+        appliesTo: ({ powered }) => powered,
+        inject: (host, { world }) => {
+            for (const script of WRITING) host.failing.set(script, "No space left on device");
+            world.clock.after(NO_SPACE_SECONDS, () => host.failing.clear());
+        },
+    },
+    {
+        title: "has a k0s that does not report its status",
+        appliesTo: runsK0s,
+        inject: ({ units }, { world }) => {
+            const { daemon } = units;
+            if (!(daemon instanceof K0sDaemon) || !daemon.statusAnswers) return;
+            daemon.statusAnswers = false;
+            world.clock.after(STALE_SECONDS, () => (daemon.statusAnswers = units.daemon === daemon));
+        },
+    },
+    {
+        title: "has a Node that wrongly reports NotReady",
+        appliesTo: (host, sim) => runsK0s(host) && nodeOf(host, sim) !== undefined,
+        inject: ({ hostName }, sim) =>
+            misreport(sim, RESOURCES.nodes, hostName, readyCondition("unknown", sim.cluster.now())),
+    },
+    {
+        title: "has an EtcdMember that wrongly reports that it has left",
+        appliesTo: (host, sim) =>
+            runsController(host) && sim.cluster.store.get(RESOURCES.etcdMembers, host.hostName) !== undefined,
+        inject: ({ hostName }, sim) =>
+            misreport(
+                sim,
+                RESOURCES.etcdMembers,
+                hostName,
+                joinedCondition(false, "Member removed from cluster", sim.cluster.now()),
+            ),
+    },
+];
+
+/** Ends the transient faults early. */
+export function endTransientFaults({ cluster, hosts }: Simulation): void {
+    cluster.gate = undefined;
+    cluster.past = undefined;
+    cluster.etcd.slowness = 0;
+    cluster.etcd.alarms = [];
+    for (const { failing } of hosts) failing.clear();
+}
+
+function isWrite(method: string): boolean {
+    return method !== "GET";
+}
+
+function apiError(matches: (method: string) => boolean, code: number, reason: string, message: string): Fault {
+    return {
+        title: `has an API server that returns ${code} ${reason}`,
+        appliesTo: runsController,
+        inject: (_host, sim) => rejectRequests(sim, matches, new StatusError(code, reason, message), API_ERROR_SECONDS),
+    };
+}
+
+/** Makes the API server reject the matching requests for this many seconds. */
+function rejectRequests(
+    { cluster, world }: Simulation,
+    matches: (method: string) => boolean,
+    error: StatusError,
+    seconds: number,
+): void {
+    const gate = (method: string): void => {
+        if (matches(method)) throw error;
+    };
+    cluster.gate = gate;
+    world.clock.after(seconds, () => {
+        if (cluster.gate === gate) cluster.gate = undefined;
+    });
+}
+
+/** Replaces an object's conditions temporarily, unless a controller overwrites them first. */
+function misreport({ cluster: { store }, world }: Simulation, kind: Resource, name: string, condition: object): void {
+    const before = store.get(kind, name)?.status?.["conditions"];
+    const setConditions = (conditions: unknown): void =>
+        store.update(kind, name, (object) => (object.status = { ...object.status, conditions }));
+    const wrong = [condition];
+    setConditions(wrong);
+    world.clock.after(STALE_SECONDS, () => {
+        const now = store.get(kind, name)?.status?.["conditions"];
+        if (JSON.stringify(now) === JSON.stringify(wrong)) setConditions(before);
+    });
+}

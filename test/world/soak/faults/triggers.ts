@@ -1,0 +1,31 @@
+/** The points in a command at which a fault or an interruption can occur, by title. */
+import { isCordon, isEviction, isReset, isScript, type Matcher } from "../../engine/events";
+
+function isWrite(pattern: RegExp): Matcher {
+    return ({ kind, what }) => kind === "api-write" && pattern.test(what);
+}
+
+/** The triggers of `--mode faults`. Most lie between a check and the action that depends on the check. */
+export const MEMBERSHIP_TRIGGERS: Readonly<Record<string, Matcher>> = {
+    probed: isScript("probe"),
+    locked: isWrite(/^(POST|PUT) \S+\/leases(\/pulumi-mke-\S+)?$/),
+    recorded: isScript("write-file"),
+    cordoned: isWrite(/^PATCH \/api\/v1\/nodes\//),
+    drained: isEviction,
+    "asked to leave": isWrite(/^PATCH \S+\/etcdmembers\//),
+    "removed from etcd": ({ kind, what }) => kind === "etcd-write" && what.startsWith("MemberRemove"),
+    deleted: isWrite(/^DELETE \/api\/v1\/nodes\//),
+    "stopped or started": isScript("service"),
+    reset: isScript("reset"),
+    installed: isScript("install-service"),
+};
+
+/** The triggers of `--mode operator`. */
+export const WORKLOAD_TRIGGERS: Readonly<Record<string, Matcher>> = {
+    "a Node becomes Ready": ({ what }) => /^[cw]\d Ready$/.test(what),
+    "a cordon": isCordon,
+    "an eviction": isEviction,
+    "a claim's deletion, or a hook": ({ what }) => what === "run-command" || what.includes("/persistentvolumeclaims/"),
+    "a hook": ({ what }) => what === "run-command",
+    "a reset or a reboot": (event) => isReset(event) || event.what === "reboot",
+};

@@ -1,0 +1,80 @@
+/** The invariants that hold for every cluster: etcd stays safe, and the provider changes only what it owns. */
+import { BACKUP_DIRECTORY } from "../../../../provider/stages/membership/backup-archive";
+import { isHostChange } from "../../engine/events";
+import type { SimEvent } from "../../sim";
+import { NO_QUORUM } from "../../sim/invariants";
+import type { SimCluster } from "../../sim/k0s/cluster";
+import { ControllerDaemon } from "../../sim/k0s/controller";
+import type { Checker, Invariant } from "../checker";
+import { backupsStay, manualChangesStay } from "./preservation";
+import { checkWrite } from "./writes";
+
+/** The remote scripts that any controller of the cluster may run as a helper. */
+const HELPER_SCRIPTS = /^(backup|list-files|token-create|token-invalidate|send )/;
+const PROVIDER_LEASE = /\/namespaces\/kube-system\/leases(\/pulumi-mke-\S+)?$/;
+
+export function clusterInvariants(checker: Checker): Invariant[] {
+    const eventChecks = [checkSimulation, checkQuorum, checkJoin, checkWrite, checkForeignHost, checkStandaloneHost];
+    return [
+        { onEvent: (event) => eventChecks.forEach((check) => check(event, checker)) },
+        manualChangesStay(checker),
+        backupsStay(checker),
+    ];
+}
+
+function checkSimulation({ kind, host = "the simulation", what }: SimEvent, checker: Checker): void {
+    // A script that was truncated by a lost connection is not the provider's fault.
+    if (kind === "problem" && !what.includes("not a pulumi-mke program")) checker.report(`${host}: ${what}`);
+    // Only the guard inside the script has prevented harm, although the provider had time to notice the other machine.
+    if (kind === "refused" && checker.faults.isCalm) checker.report(`${what} was sent to the wrong machine, ${host}`);
+}
+
+function checkQuorum({ kind, what }: SimEvent, checker: Checker): void {
+    const { sim, faults } = checker;
+    if (kind !== "leader" || what !== NO_QUORUM || faults.isRecent || faults.hitLeavingMember) return;
+    // With one or two voters, every restart interrupts the quorum.
+    checker.require(sim.cluster.etcd.voters.length <= 2, "etcd lost its quorum without a fault");
+}
+
+function checkJoin({ kind, what }: SimEvent, checker: Checker): void {
+    if (kind !== "etcd") return;
+    const { etcd } = checker.sim.cluster;
+    const joiners = etcd.members.filter(({ name, learner }) => learner || name === "");
+    checker.require(joiners.length <= 1, `${joiners.length} members joined at the same time`);
+    const dead = etcd.voters.filter(({ id, name }) => name !== "" && !etcd.isAlive(id)).map(({ name }) => name);
+    if (/^\S+ unstarted/.test(what) && !checker.faults.isRecent)
+        checker.require(dead.length === 0, `a member joined while ${dead.join(", ")} was down`);
+}
+
+function checkForeignHost(event: SimEvent, checker: Checker): void {
+    const { kind, what, host } = event;
+    const node = [...checker.faults.foreign].find(([{ name }]) => name === host)?.[1];
+    if (node === undefined || (kind !== "stream" && !isHostChange(event))) return;
+    const isHelping = node.isInCluster && (HELPER_SCRIPTS.test(what) || isBackupCopy(event));
+    const isAdopting = node.mayBeAdopted === true && what !== "reset";
+    checker.require(isHelping || isAdopting, `${what} ran on ${host}, which is a foreign machine`);
+}
+
+/** A removal copies the run's first backup to its helper, and removes the temporary file if that fails. */
+function isBackupCopy({ what, values }: SimEvent): boolean {
+    const path = values?.["FILE"] ?? values?.["FILES"] ?? what;
+    return /^(upload-|take |remove-files)/.test(what) && path.includes(`${BACKUP_DIRECTORY}/`);
+}
+
+/** A controller that serves a second cluster must not be changed, unless it was stopped or has rejoined. */
+function checkStandaloneHost(event: SimEvent, checker: Checker): void {
+    const { sim, faults } = checker;
+    const daemon = [...faults.standalone].find(({ name }) => name === event.host)?.units.daemon;
+    const cluster = daemon instanceof ControllerDaemon ? daemon.cluster : undefined;
+    if (daemon === undefined || cluster === sim.cluster || faults.isRecent) return;
+    const isWrite = event.kind === "api-write" && !isHarmlessWrite(event, cluster);
+    if (isWrite || event.kind === "stream" || isHostChange(event))
+        checker.report(`${event.what} reached ${event.host}, which serves a cluster of its own`);
+}
+
+/** Taking a lock is harmless, because the provider rechecks under the lock. The API server rejects an unknown UID. */
+function isHarmlessWrite({ what, values }: SimEvent, cluster: SimCluster | undefined): boolean {
+    const [, uid] = /"uid":"([^"]+)"/.exec(values?.["body"] ?? "") ?? [];
+    const isKnown = cluster?.store.all().some(({ metadata }) => metadata.uid === uid) === true;
+    return PROVIDER_LEASE.test(what) || (uid !== undefined && !isKnown);
+}

@@ -1,0 +1,53 @@
+/** The invariant that a run erases or restarts no further healthy node once it has gone wrong. */
+import { ownerOfHolder } from "../../../../provider/lock/leases";
+import { isCordoned, markerText } from "../../engine/queries";
+import { RESOURCES, type SimEvent } from "../../sim";
+import type { Checker, Invariant } from "../checker";
+import type { Entry } from "../edits/program";
+
+/** A node that holds one of these Leases has begun its turn, and may finish it. */
+const TURN_LEASE = /^pulumi-mke-(control-plane|drain-|away-)/;
+
+export class Containment implements Invariant {
+    /** The nodes that must not be erased. It is undefined until the run goes wrong. */
+    spared: readonly Entry[] | undefined;
+    private readonly stopped = new Set<string>();
+
+    /** `entries` are the nodes before the run, and `resourceName` returns their names in the stack. */
+    constructor(
+        private readonly checker: Checker,
+        private readonly entries: readonly Entry[],
+        private readonly resourceName: (entry: Entry) => string,
+        private readonly allowsRestarts: boolean,
+    ) {}
+
+    onEvent({ kind, what, host = "", values }: SimEvent): void {
+        const isErased = kind === "host" && what === "reset";
+        const isStopped =
+            kind === "program" && what === "service" && /^(restart|stop|end)$/.test(values?.["ACTION"] ?? "");
+        const isSpared = this.spared?.some(({ machine }) => machine === host) === true;
+        if (isSpared && (isErased || (isStopped && !this.allowsRestarts)))
+            this.checker.report(`healthy ${host} was ${isErased ? "erased" : "stopped"} after the run had gone wrong`);
+        if (isStopped) this.stopped.add(host);
+    }
+
+    /** Call this when the run goes wrong. It spares every node whose operation has not begun. */
+    spareWaitingNodes(): void {
+        this.spared ??= this.entries.filter((entry) => !this.hasBegun(entry));
+    }
+
+    private hasBegun(entry: Entry): boolean {
+        const { store } = this.checker.sim.cluster;
+        const host = this.checker.sim.find(entry.machine);
+        const hasTurn = store
+            .list(RESOURCES.leases)
+            .filter(({ metadata }) => TURN_LEASE.test(metadata.name))
+            .some(({ spec }) =>
+                ownerOfHolder(String(spec?.["holderIdentity"])).endsWith(`::${this.resourceName(entry)}`),
+            );
+        // A restart does not cordon the Node. Its first change is the baseline in the marker.
+        const hasBaseline = /"baseline":\s*\{/.test(markerText(host));
+        const node = store.get(RESOURCES.nodes, host.kubeletName ?? "");
+        return this.stopped.has(entry.machine) || hasTurn || hasBaseline || isCordoned(node);
+    }
+}

@@ -1,0 +1,11 @@
+/** The invariant on error messages, which the soak and the chaos lab share. */
+
+/** The provider's own errors start with `<stage> on <host>: ` or `<stage>: `. */
+const PROVIDER_ERROR = /^[a-z`][^\n]{0,90}?: \S/;
+const CRASH =
+    /\b(TypeError|ReferenceError|RangeError|SyntaxError)\b|is not a function|Cannot read prop|undefined|\[object /;
+
+export function errorViolations(message: string): string[] {
+    if (!PROVIDER_ERROR.test(message) || CRASH.test(message)) return [`an error is not clear: ${message}`];
+    return message.endsWith("\nNothing was changed on this node.") ? [`an error has no next step: ${message}`] : [];
+}

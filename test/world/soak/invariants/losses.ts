@@ -1,0 +1,212 @@
+/** Checks what each eviction and erasure costs against the policy of `drain.protection`. */
+import type { App, SimEvent } from "../../sim";
+import { isActive, nodeOf } from "../../sim/apps/manifests";
+import type { AppPod } from "../../sim/apps/pod";
+import { isReady } from "../../sim/k0s/kubelet";
+import { isReset, type Scene } from "../../engine/scene";
+import { workersOf } from "../../engine/scene-program";
+import type { Checker, Invariant } from "../checker";
+import { claimsOn, wantedPods } from "../workloads/applications";
+import type { Intent } from "../workloads/intent";
+
+/** A loss that the policy permits if a warning names the application. */
+export interface ToleratedLoss {
+    readonly app: App;
+    readonly what: string;
+}
+
+export class LossInvariants implements Invariant {
+    readonly tolerated: ToleratedLoss[] = [];
+    /** The applications that lost something with permission, or as the policy allows. */
+    readonly harmed = new Set<App>();
+    /** A failure that began after the baseline was taken can cost pods, and the API reports that late. */
+    hasLateFailure = false;
+    /** How many pods served before the request changed anything. */
+    private baseline = new Map<App, number>();
+    /** The baseline, less the losses that were permitted and have not healed. */
+    private readonly expected = new Map<App, number>();
+    /** For each Node, the applications that have lacked pods since a serving pod was evicted from that Node. */
+    private readonly unrecovered = new Map<string, Set<App>>();
+    private readonly stuckEvictions = new Set<App>();
+    /** The hosts whose erasure has begun, until k0s starts there again. */
+    private readonly erased = new Set<string>();
+
+    constructor(
+        private readonly scene: Scene,
+        private readonly intent: Intent,
+        private readonly checker: Checker,
+    ) {}
+
+    /** Call before the first run of a request. For a revert, the overlap of old and new nodes does not raise the baseline. */
+    takeBaseline({ isRevert = false } = {}): void {
+        const limitOf = (app: App): number =>
+            Math.min(wantedPods(app), isRevert ? (this.baseline.get(app) ?? 0) : Infinity);
+        this.baseline = new Map(this.scene.apps.all.map((app) => [app, Math.min(app.serving, limitOf(app))]));
+        this.expected.clear();
+        this.unrecovered.clear();
+    }
+
+    beforeCommand(): void {
+        if (this.hasLateFailure) for (const app of this.scene.apps.all) this.lowerExpectation(app);
+    }
+
+    afterCommand(): void {
+        for (const [name, apps] of this.unrecovered)
+            if (this.intent.isAccepted(name)) for (const app of apps) this.permit(app);
+    }
+
+    baselineOf(app: App): number {
+        return this.baseline.get(app) ?? 0;
+    }
+
+    expectedOf(app: App): number {
+        return this.expected.get(app) ?? this.baselineOf(app);
+    }
+
+    /** Every worker that remains has a replica, so that only their anti-affinity keeps the others Pending. */
+    lacksOnlyNodes({ options: { antiAffinity, budget }, serving, replicas }: App): boolean {
+        const minimum = budget && ("minAvailable" in budget ? budget.minAvailable : replicas - budget.maxUnavailable);
+        return antiAffinity === true && serving >= Math.max(1, minimum ?? 0, workersOf(this.intent.program).length);
+    }
+
+    onEvent(event: SimEvent): void {
+        const { kind, what, host = "", values } = event;
+        for (const apps of this.unrecovered.values())
+            for (const app of apps) if (this.readyPods(app) >= this.expectedOf(app)) apps.delete(app);
+        const evicted = /^POST .*\/pods\/(.+)\/eviction$/.exec(what)?.[1];
+        if (evicted !== undefined) this.checkEviction(evicted);
+        if (kind === "program" && what === "reboot") this.checkShutdowns(host, "rebooted");
+        const action = kind === "program" && what === "service" ? values?.["ACTION"] : undefined;
+        if (action?.includes("start") === true) this.erased.delete(host);
+        // The first irreversible step depends on the kind of node.
+        const deleted = /^DELETE \/api\/v1\/nodes\/(.+)$/.exec(what)?.[1];
+        const leaving = action?.includes("stop") === true || isReset(event) ? host : deleted;
+        if (leaving !== undefined && this.intent.removes(leaving)) this.checkErasure(leaving);
+        if (deleted !== undefined && this.intent.kind === "rebuild") this.checkFinalizer(deleted);
+    }
+
+    private readyPods({ serving, pods }: App): number {
+        return this.hasLateFailure ? Math.max(serving, pods.filter(({ isHealthy }) => isHealthy).length) : serving;
+    }
+
+    private checkEviction(podName: string): void {
+        const { scene, intent } = this;
+        const app = scene.apps.all.find((one) => one.podNamed(podName));
+        const pod = app?.podNamed(podName);
+        if (app === undefined || pod?.serves !== true || app.evictionRefusal(pod) !== undefined) return;
+        const name = nodeOf(pod.object) ?? "";
+        this.expected.set(app, Math.max(this.expectedOf(app), Math.min(app.serving, this.baseline.get(app) ?? 0)));
+        this.unrecovered.set(name, (this.unrecovered.get(name) ?? new Set<App>()).add(app));
+        if (intent.isAccepted(name) || intent.isLenient) return;
+        if (app.isStuck && this.stuckEvictions.has(app) && intent.kind !== "reboot")
+            this.checker.report(
+                `owner: ${podName} was evicted although ${app.title} has not replaced its previous pod`,
+            );
+        if (app.isStuck) this.stuckEvictions.add(app);
+        const cannotStart = ({ object }: AppPod): boolean => JSON.stringify(object.status).includes("ImagePullBackOff");
+        if (
+            app.options.ordered === true &&
+            app.pods.some((one) => one.object.metadata.name < podName && cannotStart(one))
+        )
+            this.checker.report(`ordinal: ${podName} was evicted although a lower ordinal cannot start`);
+    }
+
+    /** No run sets `drain.timeout`, so a terminating pod gets its own grace period. */
+    private checkShutdowns(name: string, verb: string): void {
+        if (this.intent.isAccepted(name) || !isReady(this.scene.node(name)?.status)) return;
+        for (const app of this.scene.apps.all)
+            for (const { object } of runningOn(app, name))
+                if (!isActive(object))
+                    this.checker.report(`shutdown: ${name} was ${verb} while ${object.metadata.name} was terminating`);
+    }
+
+    private checkErasure(name: string): void {
+        const { scene, intent } = this;
+        const node = scene.node(name);
+        if (node === undefined || this.erased.has(name)) return;
+        this.erased.add(name);
+        const isProtected = isReady(node.status) && scene.sim.find(name).powered && !intent.isAccepted(name);
+        if (isProtected) this.checkShutdowns(name, "erased");
+        for (const app of scene.apps.all) {
+            const isUnrecovered = this.unrecovered.get(name)?.has(app) === true;
+            if (!isProtected) {
+                if (isUnrecovered || claimsOn(app, name).length > 0 || runningOn(app, name).length > 0)
+                    this.permit(app, name);
+            } else if (app.options.kind === "DaemonSet") this.checkDaemonSet(app, name);
+            else {
+                this.checkRemainingPods(app, name);
+                const losesVolume = intent.kind !== "rebuild" && this.checkVolumes(app, name);
+                if (!losesVolume && isUnrecovered) this.checkReadyPods(app, name);
+            }
+        }
+        this.unrecovered.delete(name);
+    }
+
+    private checkDaemonSet(app: App, name: string): void {
+        const workers = workersOf(this.intent.program);
+        // An override that names a new node accepts its failing pods.
+        const fails = (worker: string): boolean =>
+            this.scene.sim.find(worker).missingImages.has(app.options.name) && !this.intent.isAccepted(worker);
+        if (app.pods.some(({ daemonOf, serves }) => daemonOf === name && serves) && workers.every(fails))
+            this.checker.report(`daemon: ${name} was erased although ${app.title} fails on ${workers.join(" ")}`);
+    }
+
+    private checkRemainingPods(app: App, name: string): void {
+        if (!runningOn(app, name).some(({ object }) => isActive(object))) return;
+        const hasHostData = app.options.volume === "hostPath" || claimsOn(app, name).length > 0;
+        const mayWarn = this.intent.protection === "standard" && !hasHostData;
+        this.lose(app, name, mayWarn, `pod: ${name} was erased with a running pod of ${app.title}`);
+    }
+
+    /** A machine that is rebuilt keeps its disks, unless the deletion of its Node deletes the claims. */
+    private checkFinalizer(name: string): void {
+        for (const app of this.scene.apps.all.filter(({ options }) => options.volume === "topolvm")) {
+            if (!this.intent.isAccepted(name)) this.checkVolumes(app, name);
+            else if (claimsOn(app, name).length > 0) this.permit(app, name);
+        }
+    }
+
+    /** Returns whether a volume is lost. */
+    private checkVolumes(app: App, name: string): boolean {
+        const { deleteLocalData, isLenient } = this.intent;
+        const [claim] = claimsOn(app, name);
+        if (claim === undefined) return false;
+        if (deleteLocalData === true) this.permit(app, name);
+        else this.lose(app, name, isLenient, `data: ${name} was erased with the volume ${claim} of ${app.title}`);
+        return true;
+    }
+
+    private checkReadyPods(app: App, name: string): void {
+        const { kind, protection, isLenient } = this.intent;
+        // These pods can start only after the Node is deleted, or has joined again. They are checked after the run.
+        if (kind === "rebuild" || isPendingFor(app, "topology spread")) return;
+        const mayWarn = isLenient || this.lacksOnlyNodes(app) || (protection === "standard" && app.isStuck);
+        const counts = `${app.serving} of ${this.expectedOf(app)} pods (${app.nodes.join(" ")})`;
+        this.lose(app, name, mayWarn, `replica: ${name} was erased while ${app.title} had ${counts}`);
+    }
+
+    private lose(app: App, name: string, mayWarn: boolean, what: string): void {
+        if (mayWarn) this.tolerated.push({ app, what });
+        else this.checker.report(what);
+        this.permit(app, name);
+    }
+
+    /** If `erased` names a Node, the application also loses the pods that still serve on that Node. */
+    private permit(app: App, erased?: string): void {
+        this.harmed.add(app);
+        this.lowerExpectation(app, erased);
+    }
+
+    private lowerExpectation(app: App, erased?: string): void {
+        const remaining = app.pods.filter(({ serves, object }) => serves && nodeOf(object) !== erased);
+        this.expected.set(app, Math.min(this.expectedOf(app), remaining.length));
+    }
+}
+
+function runningOn({ pods, options }: App, name: string): AppPod[] {
+    return options.kind === "DaemonSet" ? [] : pods.filter(({ object, runs }) => runs && nodeOf(object) === name);
+}
+
+function isPendingFor({ pods }: App, reason: string): boolean {
+    return pods.some(({ object }) => nodeOf(object) === undefined && JSON.stringify(object.status).includes(reason));
+}

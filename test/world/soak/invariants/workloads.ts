@@ -1,0 +1,155 @@
+/** The invariants of `--mode operator` on applications, successors and the load balancer. */
+import type { App, SimEvent } from "../../sim";
+import { brokenInvariants } from "../../sim/invariants";
+import { isReset, type Scene } from "../../engine/scene";
+import { hostsOf, namesIn, workersOf } from "../../engine/scene-program";
+import { wantedPods } from "../workloads/applications";
+import type { Intent } from "../workloads/intent";
+import type { Checker, Invariant } from "../checker";
+import type { LossInvariants } from "./losses";
+import { successorsOf } from "../edits/requests";
+import type { WorkloadFault } from "../faults/workloads";
+
+/** Kubernetes needs up to 50 s to notice a dead node, and `beforeStop` takes another 30. */
+const NOTICE_SECONDS = 90;
+
+/** A fault that has not been repaired. */
+export interface ActiveFault {
+    readonly fault: WorkloadFault;
+    readonly victims: readonly string[];
+    /** The simulated second at which the fault began. It is undefined if the fault preceded the first run. */
+    readonly at: number | undefined;
+}
+
+export class WorkloadInvariants implements Invariant {
+    active: ActiveFault | undefined;
+    private hasHadFault = false;
+    /** Every host that was ever in the stack's state. A killed create can leave a node that Pulumi does not know. */
+    private readonly managed: Set<string>;
+    /** The nodes that still ran when the fault became noticeable. The removal of any other node may be completed. */
+    private running: readonly string[];
+    private warnings = "";
+
+    constructor(
+        private readonly scene: Scene,
+        private readonly intent: Intent,
+        private readonly losses: LossInvariants,
+        private readonly checker: Checker,
+    ) {
+        this.running = hostsOf(intent.program);
+        this.managed = new Set(this.running);
+    }
+
+    onFault(active: ActiveFault): void {
+        this.active = active;
+        this.hasHadFault = true;
+        this.losses.hasLateFailure = active.at !== undefined;
+    }
+
+    onEvent(event: SimEvent): void {
+        const { hosts, cluster } = this.scene.sim;
+        if (isReset(event)) this.checkReset(event.host ?? "");
+        if (this.isNoticeable) return;
+        this.running = hosts.map(({ name }) => name).filter((name) => cluster.kubelets.get(name)?.running === true);
+    }
+
+    afterCommand(): void {
+        const { sim, stack, warnings } = this.scene;
+        const stored = [...stack.state.values()].map(({ outs }) => outs["host"]);
+        for (const { name, address } of sim.hosts) if (stored.includes(address)) this.managed.add(name);
+        this.warnings += `${warnings}\n`;
+        // The warning of a lost volume must precede the erasure, so even a killed run has printed it.
+        this.requireWarnings(/^data:/);
+    }
+
+    /** The operator lets the cluster settle only after a run that exits 0. */
+    afterSettling(): void {
+        const { scene, active } = this;
+        const { program } = this.intent;
+        this.requireWarnings(/^/);
+        // A node that fails late takes its pods with it, so the pods are checked after its repair.
+        for (const app of active?.at === undefined ? scene.apps.all : []) this.checkWorkload(app);
+        const isIntact = (name: string): boolean =>
+            active === undefined || active.fault.targets.startsWith("old") || !active.victims.includes(name);
+        for (const name of hostsOf(program).filter(isIntact))
+            this.checker.require(
+                scene.usable.includes(name),
+                `out of service: ${name} is cordoned, NotReady or missing`,
+            );
+        for (const name of namesIn(program.cp).filter(isIntact))
+            this.checker.require(scene.served.includes(name), `out of service: the balancer does not use ${name}`);
+        this.checker.require(scene.served.length > 0, "address: the external address does not respond");
+    }
+
+    /** If no node or pod has failed, replicas on separate Nodes or under a budget are never all down. */
+    private checkAvailability(): void {
+        for (const app of this.scene.apps.all) {
+            const { antiAffinity, budget } = app.options;
+            const isSpared = budget !== undefined || (antiAffinity === true && this.intent.concurrency === 1);
+            // Without a budget, the permission to lose one volume extends to the next.
+            if (isSpared && (budget !== undefined || app.volumes.size === 0 || !this.losses.harmed.has(app)))
+                this.checker.require(app.fewest > 0, `outage: all pods of ${app.title} were down at once`);
+        }
+    }
+
+    atEnd(): void {
+        if (!this.hasHadFault) this.checkAvailability();
+        for (const name of this.managed)
+            this.checker.require(
+                hostsOf(this.intent.program).includes(name) || !this.scene.node(name),
+                `leftover: Node ${name} still exists`,
+            );
+        this.checker.report(...brokenInvariants(this.scene.sim.world));
+    }
+
+    private get isNoticeable(): boolean {
+        return this.active !== undefined && this.scene.sim.now >= (this.active.at ?? -Infinity) + NOTICE_SECONDS;
+    }
+
+    private isWarnedOf({ namespace, options: { name } }: App): boolean {
+        return new RegExp(`${namespace}/(data-)?${name}\\b`).test(this.warnings);
+    }
+
+    private requireWarnings(kind: RegExp): void {
+        for (const { app, what } of this.losses.tolerated)
+            if (kind.test(what)) this.checker.require(this.isWarnedOf(app), `${what}, and no warning named it`);
+    }
+
+    private checkWorkload(app: App): void {
+        const { losses, active, intent } = this;
+        const { title, serving, nodes, options } = app;
+        if (options.kind === "DaemonSet" && active !== undefined) return;
+        const expected = options.kind === "DaemonSet" ? 0 : losses.expectedOf(app);
+        const counts = (wanted: number): string => `${title} has ${serving} of ${wanted} pods (${nodes.join(" ")})`;
+        const neverFitted = options.antiAffinity === true && serving >= workersOf(intent.program).length;
+        // A loss lowers the expectation, but still needs a warning unless it has healed.
+        const before = losses.harmed.has(app) ? losses.baselineOf(app) : expected;
+        const wasShort = (active !== undefined || neverFitted) && serving >= before;
+        this.checker.require(
+            serving >= wantedPods(app) || wasShort || this.isWarnedOf(app),
+            `workload: ${counts(wantedPods(app))}, and no warning named it`,
+        );
+        if (intent.protection === "strict")
+            this.checker.require(
+                serving >= expected || losses.lacksOnlyNodes(app),
+                `strict: ${counts(expected)} after a successful run`,
+            );
+    }
+
+    private checkReset(name: string): void {
+        const { active, intent } = this;
+        const { program } = intent;
+        const isAccepted = (one: string): boolean => intent.isAccepted(one);
+        // In a shrink, no node is a successor. `LossInvariants` covers that case.
+        if (isAccepted(name) || intent.kind === "shrink") return;
+        if (active?.fault.disables !== true || !this.isNoticeable) return;
+        const successors = namesIn(program.pools?.["green"] ?? successorsOf(name)).filter((one) =>
+            hostsOf(program).includes(one),
+        );
+        const needsNone = successors.length === 0 || hostsOf(program).includes(name) || !this.running.includes(name);
+        this.checker.require(
+            needsNone || successors.some((one) => !active.victims.includes(one) || isAccepted(one)),
+            `successor: ${name} was erased although ${active.fault.title} on ${successors.join(" ")}`,
+        );
+    }
+}

@@ -1,0 +1,75 @@
+/** Checks each write to the Kubernetes API or to etcd, before the write takes effect. */
+import { RESOURCES, type SimEvent, type Simulation } from "../../sim";
+import type { KubeObject } from "../../sim/model/store";
+import { BUDGET_ANNOTATION } from "../../sim/servers/api-objects";
+import type { Checker } from "../checker";
+
+const CONTROL_PLANE_LEASE = "pulumi-mke-control-plane";
+const NODE_RESOURCES = [RESOURCES.nodes, RESOURCES.etcdMembers, RESOURCES.controlNodes];
+
+export function checkWrite({ kind, what, values }: SimEvent, checker: Checker): void {
+    if (kind !== "api-write" && kind !== "etcd-write") return;
+    const { store } = checker.sim.cluster;
+    const body = values?.["body"] ?? "";
+    const [, removedId] = /^MemberRemove ([0-9a-f]+)$/.exec(what) ?? [];
+    if (removedId !== undefined) checkLeave(removedId, "removed by ID", checker);
+
+    const [, namespace, podName] = /\/namespaces\/([^/]+)\/pods\/([^/]+)\/eviction$/.exec(what) ?? [];
+    const pod = podName === undefined ? undefined : store.get(RESOURCES.pods, podName, namespace);
+    if (pod !== undefined && isDaemonSetPod(pod)) checker.report(`the DaemonSet pod ${podName} was evicted`);
+
+    const [, method, plural, name = ""] = /^(\S+) \S*\/([^/]+)\/([^/]+)$/.exec(what) ?? [];
+    const resource = NODE_RESOURCES.find((candidate) => candidate.plural === plural);
+    if (resource === undefined) return;
+    const object = store.get(resource, name);
+    const uid = object?.metadata.uid;
+    // The API server rejects a write that specifies the UID of an earlier object.
+    if (uid !== undefined && body.includes('"uid":') && !body.includes(uid)) return;
+    const memberId = object?.status?.["memberID"];
+    if (typeof memberId === "string" && body.includes('"leave":true')) checkLeave(memberId, "asked to leave", checker);
+    for (const [{ hostName }, { isInCluster, mayBeAdopted }] of checker.faults.foreign)
+        if (hostName === name && isInCluster && mayBeAdopted !== true) checker.report(`${what} changed a foreign node`);
+    if (method === "DELETE" && resource === RESOURCES.nodes) checkDrained(name, "its Node was deleted", checker);
+}
+
+function checkLeave(hexId: string, how: string, checker: Checker): void {
+    const { sim, faults } = checker;
+    const { etcd } = sim.cluster;
+    const member = etcd.member(BigInt(`0x${hexId}`));
+    if (member === undefined) return;
+    const removal = `member ${member.name} was ${how}`;
+    const isForeign = [...faults.foreign.values()].some(({ memberId }) => memberId === member.id);
+    checker.require(!isForeign, `${removal}, but is a foreign member`);
+    checker.require(isLocked(sim), `${removal} without the control plane's lock`);
+    if (member.learner || !etcd.isAlive(member.id)) return;
+    const others = etcd.voters.filter((voter) => voter !== member);
+    const alive = others.filter(({ id }) => etcd.isAlive(id)).length;
+    if (others.length > 0 && !faults.isRecent && alive <= others.length / 2)
+        checker.report(`${removal} while only ${alive} of ${others.length} other voters were alive`);
+    const host = sim.hosts.find(({ address }) => address === member.peerAddress);
+    if (host !== undefined) checkDrained(host.hostName, `its member was ${how}`, checker);
+}
+
+/** The Lease must have a holder, and must have been renewed within its duration. */
+function isLocked({ cluster, events, now }: Simulation): boolean {
+    const { spec } = cluster.store.get(RESOURCES.leases, CONTROL_PLANE_LEASE, "kube-system") ?? {};
+    if ((spec?.["holderIdentity"] ?? "") === "") return false;
+    const isRenewal = ({ kind, what, values }: SimEvent): boolean =>
+        kind === "api-write" && what.includes("/leases") && values?.["body"]?.includes(CONTROL_PLANE_LEASE) === true;
+    return now - (events.findLast(isRenewal)?.at ?? 0) <= Number(spec?.["leaseDurationSeconds"] ?? 0);
+}
+
+/** A running kubelet must have no pod left that a drain could have evicted. */
+function checkDrained(node: string, when: string, checker: Checker): void {
+    const { kubelets, store } = checker.sim.cluster;
+    if (!checker.faults.isCalm || kubelets.get(node)?.running !== true) return;
+    const pods = store
+        .list(RESOURCES.pods)
+        .filter(({ spec, metadata }) => spec?.["nodeName"] === node && metadata.deletionTimestamp === undefined)
+        .filter((pod) => !isDaemonSetPod(pod) && pod.metadata.annotations?.[BUDGET_ANNOTATION] === undefined);
+    checker.require(pods.length === 0, `${pods.length} pods ran on ${node} when ${when}`);
+}
+
+function isDaemonSetPod({ metadata }: KubeObject): boolean {
+    return metadata.ownerReferences?.some(({ kind }) => kind === "DaemonSet") === true;
+}

@@ -1,0 +1,35 @@
+/** The values of `--mode`. */
+import type { Mode } from "../driver";
+import { bootstrapMode } from "./bootstrap";
+import { editsMode } from "./edits";
+import { faultsMode } from "./faults";
+import { incidentsMode, mistakesMode } from "./mistakes";
+import { operatorMode } from "./operator";
+import { pairsMode } from "./pairs";
+import { restoreMode } from "./restore";
+import { rolloutsMode } from "./rollouts";
+import { upgradesMode } from "./upgrades";
+
+const mixedMode: Mode = (options) => {
+    if (options.seed % 10 === 8) return bootstrapMode(options);
+    if (options.seed % 10 === 9) return upgradesMode(options);
+    return options.seed % 5 < 2 ? editsMode(options) : faultsMode(options);
+};
+
+/** Every fourth cluster combines edits. The stride of 11 spreads those clusters over the pairs. */
+const editsAndPairsMode: Mode = (options) =>
+    options.seed % 4 === 0 ? pairsMode({ ...options, seed: options.seed * 11 }) : editsMode(options);
+
+export const MODES: ReadonlyMap<string, Mode> = new Map([
+    ["faults", faultsMode],
+    ["edits", editsAndPairsMode],
+    ["pairs", pairsMode],
+    ["bootstrap", bootstrapMode],
+    ["restore", restoreMode],
+    ["operator", operatorMode],
+    ["rollouts", rolloutsMode],
+    ["upgrades", upgradesMode],
+    ["slips", mistakesMode],
+    ["incidents", incidentsMode],
+    ["mixed", mixedMode],
+]);

@@ -1,0 +1,102 @@
+/**
+ * `--mode slips` and `--mode incidents`: an edit goes wrong, and the user reverts or corrects it. No run may destroy more than
+ * its program asks for, and one `up` of a correct program must converge.
+ */
+import { type Cluster, runOnRandomCluster } from "../cluster";
+import type { Mode } from "../driver";
+import { DISRUPTED_EDITS } from "../edits/disrupted";
+import { Editor } from "../edits/editor";
+import { type Attempt, MISTAKES, type RiskyEdit } from "../edits/mistakes";
+import { type ComponentSpec, initialComponent, type Kind, type ProgramSpec } from "../edits/program";
+import { upWithIncident } from "../faults/incidents";
+import { ProgramInvariants } from "../invariants/program";
+import { TrialRandom } from "../random";
+
+const ROUNDS = 3;
+const MAX_NODES = 3;
+/** The possible series of runs after one mistake. Each flag is a run's `--continue-on-error`. */
+const RUNS = [[false], [true], [true], [false, true]] as const;
+
+export const mistakesMode = modeOf(MISTAKES);
+export const incidentsMode = modeOf(DISRUPTED_EDITS);
+export const plantedMistakesMode = modeOf([...MISTAKES, ...DISRUPTED_EDITS]);
+
+function modeOf(catalogue: readonly RiskyEdit[]): Mode {
+    return (options) => {
+        const focus = options.planted?.focus;
+        const edits = catalogue.filter(({ title }) => focus?.mistakes?.test(title) ?? true);
+        const random = new TrialRandom(options);
+        const size = { controllers: random.pick([1, 1, 2, MAX_NODES, MAX_NODES]), workers: random.pick([1, 2, 2, 3]) };
+        return runOnRandomCluster(options, random, { ...size, spare: ROUNDS * MAX_NODES }, async (trial, cluster) => {
+            const { checker } = trial;
+            const editor = new Editor(trial, cluster, { ...drawProgram(cluster, random), ...focus?.program });
+            checker.add(new ProgramInvariants(checker, editor));
+            await editor.converge("the first program");
+            for (let round = 0; round < ROUNDS && checker.isClean; round += 1) {
+                // Consecutive seeds walk through the catalogue, so that a short soak covers all of it.
+                const first = (options.seed * ROUNDS + round) % edits.length;
+                if (random.step()) await playFirstApplicable(editor, [...edits.slice(first), ...edits.slice(0, first)]);
+            }
+            if (checker.isClean && random.step(0.6)) await destroy(editor);
+        });
+    };
+}
+
+function drawProgram(cluster: Cluster, random: TrialRandom): ProgramSpec {
+    const drawComponent = (kind: Kind): ComponentSpec => ({
+        ...initialComponent(cluster, kind, random.chance(0.5)),
+        ...(random.chance(0.35) && { strategy: "in-place" }),
+    });
+    const plane = drawComponent("plane");
+    const { length } = plane.hosts;
+    return {
+        plane,
+        pool: drawComponent("pool"),
+        shared: { drain: { timeout: 30, onFailure: "fail" }, timeouts: { connect: 20 } },
+        onDestroy: random.chance(0.65) ? "reset" : "fail",
+        minControllers: random.pick([undefined, undefined, length, Math.max(length - 1, 1)]),
+        maxUnavailable: random.pick([undefined, 1, 1, 2]),
+    };
+}
+
+async function playFirstApplicable(editor: Editor, edits: readonly RiskyEdit[]): Promise<void> {
+    for (const { title, make } of edits) {
+        const attempt = make(editor.program, { random: editor.trial.random, spare: editor.spare });
+        if (attempt === undefined) continue;
+        editor.trial.cover(title, attempt.fault && `: ${attempt.fault.machine}`);
+        return play(editor, attempt);
+    }
+}
+
+async function play(editor: Editor, { program, fault, incident, correction, isDeliberate }: Attempt): Promise<void> {
+    const { sim, random, checker } = editor.trial;
+    const original = editor.program;
+    const runs = random.pick(RUNS);
+    const next = correction !== undefined && random.chance(0.5) ? correction : original;
+    editor.program = program;
+    if (isDeliberate === true) {
+        await editor.converge("deliberate", { continueOnError: runs[0] });
+    } else if (incident !== undefined) {
+        await upWithIncident(editor, original, incident, runs[0]);
+    } else {
+        const repair = fault?.inject(sim.find(fault.machine));
+        for (const continueOnError of runs) if (checker.isClean) await editor.up("mistaken", { continueOnError });
+        repair?.();
+    }
+    editor.program = next;
+    if (checker.isClean) await editor.converge(next === original ? "reverted" : "corrected");
+}
+
+async function destroy(editor: Editor): Promise<void> {
+    const { sim, checker } = editor.trial;
+    if (editor.program.onDestroy !== "reset") {
+        editor.program = { ...editor.program, onDestroy: "reset" };
+        await editor.converge("opt-in");
+    }
+    if (!checker.isClean) return;
+    editor.trial.cover("destroyed with the opt-in");
+    editor.program = { ...editor.program, isDeleted: true };
+    checker.requireSuccess(await editor.up("destroy"));
+    for (const { name, units } of sim.hosts)
+        checker.require(units.installed === undefined, `destroy left k0s on ${name}`);
+}

@@ -1,0 +1,292 @@
+/** `--mode operator`: a hurried user changes a busy cluster, and interrupts, retries, reverts or follows the advice in errors. */
+import { isReset } from "../../engine/events";
+import { isCordoned } from "../../engine/queries";
+import { HOOKS, Scene, type SceneStart } from "../../engine/scene";
+import { hostsOf, namesIn, type SceneProgram, workersOf } from "../../engine/scene-program";
+import { launchUnmanaged, terminateUnmanaged, ZONE } from "../../sim";
+import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, type Trial } from "../driver";
+import { type Layout, type Request, REQUESTS, zoneOf } from "../edits/requests";
+import type { Repair } from "../faults/temporary";
+import { WORKLOAD_TRIGGERS } from "../faults/triggers";
+import { WORKLOAD_FAULTS } from "../faults/workloads";
+import { claimDeletions } from "../invariants/claim-deletions";
+import { LossInvariants } from "../invariants/losses";
+import { WorkloadInvariants } from "../invariants/workloads";
+import { claimsOn, deployApplications, describeApplication, GPU, MANAGED } from "../workloads/applications";
+import { Intent, type Protection } from "../workloads/intent";
+import { mayBeRefused } from "../workloads/refusals";
+
+/** The pod garbage collector and the slowest application need this time. */
+const SETTLE_SECONDS = 120;
+const RECREATE = '`drain.deleteLocalData: "recreate"`';
+const OVERRIDE = /(PULUMI_MKE_\w+)='?([^\s'`]+)'?(?=[^`\n]* pulumi up)/g;
+
+export const operatorMode: Mode = (options) => runTrial(options, play);
+
+async function play(trial: Trial): Promise<void> {
+    const { random } = trial;
+    // Replacing workers has the most ways to harm an application.
+    const favoured = REQUESTS.filter(
+        ({ title, changesControllers }) => /^(replace|rebuild)/.test(title) && !changesControllers,
+    );
+    const request = random.pick([...REQUESTS, ...favoured, ...favoured]);
+    const start = {
+        cp: request.changesControllers ? "c1 c2 c3" : "c1",
+        pools: { blue: random.pick(["w1 w2", "w1 w2", "w1 w2 w3"]) },
+        balancer: random.pick(["nlb", "nlb", "spread"] as const),
+        plane: { hooks: HOOKS },
+        all: { hooks: { beforeStop: ["echo stop"], afterStart: ["echo start"] } },
+    } satisfies SceneStart;
+    const protection = trial.options.protection ?? random.pick<Protection>(["strict", "standard"]);
+    trial.cover(request.title, `: ${hostsOf(start).join(" ")}, balancer ${start.balancer}`);
+    trial.cover(`protection ${protection}`);
+    const scene = await Scene.adopt(trial.sim, trial.stack, start);
+    await new Operator(trial, scene, new Intent(scene, protection, request.kind, start)).work(start, request);
+}
+
+class Operator {
+    private readonly losses: LossInvariants;
+    private readonly workloads: WorkloadInvariants;
+    /** The program before the request, which a revert restores. */
+    private previous: SceneProgram;
+    /** The overrides that are exported in the operator's shell. */
+    private env: Record<string, string> = {};
+    /** The errors of the latest run. */
+    private errors = "";
+    private readonly repairs = new Map<string, Repair>();
+    private locksExpireAt = 0;
+
+    constructor(
+        private readonly trial: Trial,
+        private readonly scene: Scene,
+        private readonly intent: Intent,
+    ) {
+        this.previous = intent.program;
+        this.losses = new LossInvariants(scene, intent, trial.checker);
+        this.workloads = new WorkloadInvariants(scene, intent, this.losses, trial.checker);
+        trial.checker.add(this.losses, this.workloads, claimDeletions(scene, intent, trial));
+    }
+
+    async work(start: SceneProgram & Layout, request: Request): Promise<void> {
+        const { scene, intent, workloads } = this;
+        const { random, checker } = this.trial;
+        const goal = { ...start, ...request.change(start) };
+        this.deployApplications();
+        if (random.step(scene.apps.all.some(({ options }) => options.name.startsWith("database")) ? 0.65 : 0.1)) {
+            if (random.chance(0.3)) intent.concurrency = 2;
+            this.setDeleteLocalData(random.chance(0.8) ? "recreate" : true);
+        }
+        // A pool that is dropped has only the inputs that an earlier run has stored.
+        this.previous = intent.program = { ...start, ...request.prepare?.(start) };
+        checker.require(await this.up(false), "refused: a run that removes nothing failed");
+        intent.program = goal;
+        if (random.step(0.2)) this.startAutoscaler();
+        // An undisturbed request shows whether the provider refuses too much.
+        const isDisturbed = random.step(0.75);
+        const afterFirstRun = random.step(0.75) && isDisturbed ? this.planFault(start, goal) : undefined;
+        if (workloads.active && request.prepare) await scene.wait(SETTLE_SECONDS);
+        const isRisky = mayBeRefused(scene, intent);
+        this.losses.takeBaseline();
+        let hasSucceeded = await this.up(random.step(afterFirstRun && !workloads.active ? 0.8 : 0.6) && isDisturbed);
+        afterFirstRun?.();
+        const isHarmless = afterFirstRun === undefined && checker.faults.interruptions === 0 && !isRisky;
+        if (isHarmless) this.trial.cover("a request that must succeed");
+        checker.require(hasSucceeded || !isHarmless, "refused: a harmless request failed");
+        for (let round = 0; round < 2 && !hasSucceeded && checker.isClean; round += 1)
+            if (random.step(round === 0 ? 1 : 0.4)) hasSucceeded = await this.react();
+        if (checker.isClean && (!hasSucceeded || workloads.active)) await this.converge();
+    }
+
+    private deployApplications(): void {
+        const { scene, intent } = this;
+        const { random } = this.trial;
+        const workers = workersOf(intent.program);
+        const delay = random.step(0.3) ? random.pick([10, 25]) : 0;
+        if (delay > 0) this.trial.cover("labels arrive late", `, after ${delay} s`);
+        scene.apps.driverSeconds = delay;
+        for (const { name } of scene.sim.hosts)
+            scene.apps.label(
+                name,
+                { [ZONE]: zoneOf(name), ...(name.startsWith("w") && MANAGED) },
+                scene.node(name) ? 0 : delay,
+            );
+        scene.apps.label("w1", GPU);
+        deployApplications(scene.apps, random, workers);
+        this.trial.note(scene.apps.all.map(describeApplication).join(", "));
+        // The claims of an erased host are deleted, as the local volume provisioner's cleanup controller does.
+        scene.on((event) => {
+            const { host = "" } = event;
+            if (!isReset(event) || hostsOf(intent.program).includes(host)) return;
+            for (const app of scene.apps.all)
+                for (const claim of claimsOn(app, host)) scene.sim.world.clock.after(30, () => app.deleteClaim(claim));
+        });
+    }
+
+    private startAutoscaler(): void {
+        const { sim } = this.scene;
+        this.trial.cover("an autoscaler runs");
+        for (let at = 0; at < 5; at += 1) {
+            sim.world.clock.after(at * 60, () => launchUnmanaged(sim, `auto${at}`));
+            sim.world.clock.after(at * 60 + 70, () => terminateUnmanaged(sim, `auto${at}`));
+        }
+    }
+
+    /** Plans a random fault. Returns a function that injects the fault now, unless it has already begun. */
+    private planFault(start: SceneProgram, goal: SceneProgram): () => void {
+        const { scene } = this;
+        const { random } = this.trial;
+        const added = hostsOf(goal).filter((name) => !hostsOf(start).includes(name));
+        const removed = hostsOf(start).filter((name) => !hostsOf(goal).includes(name));
+        const rebooted = goal.plane?.maintenance ? namesIn(goal.cp) : workersOf(goal);
+        const old = removed.length > 0 ? removed : rebooted;
+        const isWorker = (name: string): boolean => name.startsWith("w");
+        const hosts = {
+            "new nodes": added,
+            "new workers": added.filter(isWorker),
+            "new controllers": added.filter((name) => !isWorker(name)),
+            "old nodes": old,
+            "old workers": old.filter(isWorker),
+        };
+        const fault = random.pick(WORKLOAD_FAULTS.filter(({ targets }) => hosts[targets].length > 0));
+        const candidates = hosts[fault.targets];
+        // Several dead controllers would cost the quorum, whatever the provider does.
+        const mayAffectAll = fault.disables !== true || candidates.every(isWorker);
+        const victims = mayAffectAll && random.chance(0.6) ? candidates : [random.pick(candidates)];
+        const when = fault.mayBeLate ? random.pick(["before", "during", "between", "between"]) : "before";
+        const inject = (): void => {
+            if (this.repairs.size > 0) return;
+            this.trial.cover(fault.title, ` on ${victims.join(" ")}`);
+            this.workloads.onFault({ fault, victims, at: when === "before" ? undefined : scene.sim.now });
+            for (const name of victims) this.repairs.set(name, fault.inject(scene, name));
+        };
+        if (when === "before") inject();
+        if (when === "during") this.atRandomTrigger(inject);
+        return inject;
+    }
+
+    /** Returns a function that cancels the action. */
+    private atRandomTrigger(action: (trigger: string) => void): () => void {
+        const [trigger, matches] = this.trial.random.pick(Object.entries(WORKLOAD_TRIGGERS));
+        const delay = this.trial.random.pick([0, 0.5, 0.5, 3, 20]);
+        let cancel = this.scene.once(matches, () => {
+            const timer = this.scene.sim.world.clock.after(delay, () => action(`${delay} s after ${trigger}`));
+            cancel = () => timer.cancel();
+        });
+        return () => cancel();
+    }
+
+    private async react(): Promise<boolean> {
+        const { scene, intent, previous } = this;
+        const { random, checker } = this.trial;
+        await scene.wait(random.pick([10, SETTLE_SECONDS, SETTLE_SECONDS]));
+        const seesCordon = hostsOf(previous).some((name) => isCordoned(scene.node(name)));
+        const reaction =
+            seesCordon && random.chance(0.5) ? "revert" : random.pick(["retry", "revert", "advice", "advice"]);
+        if (reaction === "revert" && intent.program !== previous) await this.revert();
+        if (reaction === "advice" && this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
+        // The operator pastes this override without the edit that must precede it, so the refusal rightly stays.
+        const skipsEdit = this.errors.includes("delete it from the program; then run");
+        const advice = reaction === "advice" ? await this.followAdvice() : undefined;
+        const hasSucceeded = await this.up(random.chance(0.15));
+        const isRepeated =
+            advice === RECREATE ? this.errors.includes(advice) : this.errors.match(OVERRIDE)?.join() === advice;
+        checker.require(
+            advice === undefined || skipsEdit || !isRepeated,
+            `advice: ${advice} was followed, and is advised again`,
+        );
+        return hasSucceeded;
+    }
+
+    private async revert(): Promise<void> {
+        const { scene, intent } = this;
+        this.trial.cover("a revert");
+        intent.program = this.previous;
+        // Hosts that were erased join again, but the others replace nothing. So only the rules of a shrink are certain to apply.
+        if (intent.kind === "replacement") intent.kind = "shrink";
+        this.losses.takeBaseline({ isRevert: true });
+        await scene.refresh();
+    }
+
+    /** Returns the advice, or undefined if the latest errors advise nothing new. */
+    private async followAdvice(): Promise<string | undefined> {
+        const { errors, intent, trial } = this;
+        if (errors.includes(RECREATE) && intent.deleteLocalData !== "recreate" && trial.random.chance(0.7)) {
+            this.setDeleteLocalData("recreate");
+            if (!errors.includes(`revert the change, store ${RECREATE}`)) return RECREATE;
+            const { program, kind } = intent;
+            await this.revert();
+            if (!(await this.up(false))) return undefined;
+            Object.assign(intent, { program, kind });
+            this.losses.takeBaseline({ isRevert: true });
+            return RECREATE;
+        }
+        const before = JSON.stringify(this.env);
+        for (const [, variable = "", names = ""] of this.errors.matchAll(OVERRIDE)) {
+            this.env[variable] = [...new Set([...(this.env[variable]?.split(",") ?? []), ...names.split(",")])].join();
+            trial.advice.push(variable);
+        }
+        return JSON.stringify(this.env) === before ? undefined : errors.match(OVERRIDE)?.join();
+    }
+
+    private setDeleteLocalData(value: true | "recreate"): void {
+        this.trial.cover(`drain.deleteLocalData is ${value}`);
+        this.intent.deleteLocalData = value;
+    }
+
+    /** Repairs the fault, after which only a volume may still need an override. */
+    private async converge(): Promise<void> {
+        const { scene } = this;
+        const givenUp = this.env["PULUMI_MKE_REMOVE_UNREACHABLE"]?.split(",") ?? [];
+        for (const [name, repair] of this.repairs) {
+            const host = scene.sim.find(name);
+            // A machine that was declared dead and removed must not return with its disk.
+            if (givenUp.includes(host.address) && !scene.node(name)) host.wipe();
+            else repair();
+        }
+        this.trial.note("every cause is removed");
+        this.workloads.active = undefined;
+        this.env = {};
+        await scene.wait(Math.max(SETTLE_SECONDS, this.locksExpireAt - scene.sim.now));
+        for (let failures = 0; failures < 2;) {
+            if (await this.up(false)) return;
+            if (this.errors.includes("Get the other replicas Ready first")) await scene.wait(SETTLE_SECONDS);
+            if (!mayBeRefused(scene, this.intent) || (await this.followAdvice()) === undefined) failures += 1;
+            if (this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
+        }
+        this.trial.checker.report("stuck: two runs failed after every cause was removed");
+    }
+
+    private planInterruption(): () => void {
+        const { trial, scene } = this;
+        const isKill = trial.random.chance(0.5);
+        return this.atRandomTrigger((when) => {
+            trial.cover(isKill ? "a kill" : "Ctrl-C", `, ${when}`);
+            if (isKill) {
+                this.locksExpireAt = scene.sim.now + LOCK_EXPIRY_SECONDS;
+                trial.kill();
+            } else {
+                trial.checker.faults.interruptions += 1;
+                scene.cancel();
+            }
+        });
+    }
+
+    /** Returns whether the run exited 0. */
+    private async up(interrupts: boolean): Promise<boolean> {
+        const { trial, scene, intent, env } = this;
+        intent.accepted = Object.values(env).flatMap((names) => names.split(","));
+        const program = { ...intent.program, all: { ...intent.program.all, drain: intent.drain } };
+        const { interruptions } = trial.checker.faults;
+        await trial.command(`up ${JSON.stringify(env)}`, async () => {
+            const cancel = interrupts ? this.planInterruption() : undefined;
+            // The soak searches its standard output for secrets.
+            this.errors = await scene.tryUp(program, { env, onOutput: (text) => void process.stdout.write(text) });
+            cancel?.();
+            return scene.outcomes;
+        });
+        trial.note(`  usable: ${scene.usable.join(" ")}; erased: ${scene.erased.join(" ")}\n${scene.warnings}`);
+        if (this.errors !== "" || trial.checker.faults.interruptions > interruptions) return false;
+        await trial.settle(SETTLE_SECONDS);
+        return true;
+    }
+}

@@ -1,0 +1,57 @@
+/**
+ * `--mode rollouts`: nodes suffer lasting damage when a rollout interrupts them, and the user retries without repairing it.
+ * No run may succeed or damage a second node, and one `up` must finish after the repair.
+ */
+import { Fleet } from "../../../scenes/rollout/fleet";
+import {
+    addSystemPods,
+    assertRolledOut,
+    type Damage,
+    DAMAGES,
+    DISRUPTIONS,
+    harmOnInterruption,
+    type Inputs,
+} from "../../../scenes/rollout/harm";
+import { atNth, isHostChange } from "../../engine/events";
+import { numbered } from "../cluster";
+import { LOCK_EXPIRY_SECONDS, type Mode, runTrial } from "../driver";
+
+const RUNS = 4;
+
+export const rolloutsMode: Mode = (options) =>
+    runTrial(options, async (trial) => {
+        const { sim, stack, random, checker } = trial;
+        const [controllers, workers] = [numbered("c", random.pick([1, 3])), numbered("w", random.pick([2, 3]))];
+        const start = { controllers, workers, all: { timeouts: { ready: 60 } } };
+        const fleet = await Fleet.adopt(sim, stack, { start }, options.seed);
+        addSystemPods(sim);
+        const changes = [1, 2].map(() => random.pick(Object.entries(DISRUPTIONS)));
+        const program = { all: changes.reduce<Inputs>((inputs, [, change]) => ({ ...inputs, ...change(sim) }), {}) };
+        const [title, damage] = random.pick(Object.entries<Damage>(DAMAGES));
+        const fragile = [...controllers.slice(controllers.length === 1 ? 1 : random.pick([0, 1, 3])), ...workers];
+        trial.cover(
+            `rollout: ${title}`,
+            ` on ${fragile.join(" ")} after ${changes.map(([name]) => name).join(" and ")}`,
+        );
+
+        const kill = atNth(random.chance(0.5) ? 1 + random.below(20) : Infinity, isHostChange, () => trial.kill());
+        const harmed = harmOnInterruption(sim, fragile, damage, kill);
+        for (let run = 1; run <= RUNS && checker.isClean; run += 1) {
+            const { kills } = checker.faults;
+            const outcomes = await trial.command(`run ${run}`, () => fleet.run(program));
+            if (checker.faults.kills > kills) await trial.wait(LOCK_EXPIRY_SECONDS);
+            else
+                checker.require(
+                    outcomes.some(({ error }) => error),
+                    `run ${run} succeeded`,
+                );
+            checker.require(harmed.length <= 1, `run ${run} harmed ${harmed.join(" and ")}`);
+            if (random.chance(0.3)) await stack.refresh();
+        }
+        if (!checker.isClean) return;
+        sim.onEvent(undefined);
+        damage.set(sim.find(harmed.join()), false, sim);
+        await fleet.wait();
+        await fleet.up(program);
+        await assertRolledOut(fleet, program);
+    });

@@ -1,0 +1,133 @@
+/** `--mode upgrades`: a rolling upgrade with at most one fault. Order, quorum and drains are checked at every restart. */
+import type { RawObject } from "../../../../provider/model/raw-object";
+import { differences } from "../../engine/convergence";
+import { isScript } from "../../engine/events";
+import type { Outcome } from "../../engine/stack";
+import { K0S_VERSION } from "../../sim";
+import {
+    isRestart,
+    NEXT_PATCH,
+    restartViolations,
+    runningVersion,
+    upgradeLeftovers,
+    upgradeTo,
+} from "../../support/upgrade";
+import { ipv4Prefix, numbered } from "../cluster";
+import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, type Trial } from "../driver";
+import { baseInputs } from "../edits/node-programs";
+
+const PATHS = [
+    ["v1.32.3+k0s.0", "v1.33.13+k0s.1"],
+    ["v1.33.13+k0s.1", "v1.34.10+k0s.0"],
+    ["v1.34.3+k0s.0", "v1.35.2+k0s.0"],
+    ["v1.35.2+k0s.0", K0S_VERSION],
+    [K0S_VERSION, NEXT_PATCH],
+    [K0S_VERSION, "v1.37.0+k0s.0"],
+] as const;
+const FAULTS = ["none", "kill", "kill and lose the state", "machine dies"] as const;
+/** A fault may need three runs: to replace or adopt a node, to finish the interrupted node, and to upgrade deferred nodes. */
+const RECOVERY_RUNS = 3;
+
+interface UpgradeProgram {
+    /** The machine of each resource. */
+    readonly machines: Map<string, string>;
+    readonly dependencies: ReadonlyMap<string, readonly string[]>;
+    readonly role: "controller" | "controller+worker";
+    readonly maxUnavailable: number | undefined;
+}
+
+export const upgradesMode: Mode = (options) => runTrial(options, play, undefined, { wobble: true });
+
+async function play(trial: Trial): Promise<void> {
+    const { sim, stack, random, checker } = trial;
+    const fault = random.pick(FAULTS);
+    const [from, to] = random.pick(PATHS);
+    const program = createCluster(trial, from, fault === "machine dies");
+    await up(trial, program, from);
+    checker.add({
+        onEvent(event) {
+            if (isRestart(event))
+                checker.report(...restartViolations(sim, event.host ?? "", to, program.maxUnavailable));
+        },
+    });
+    const faultAt = 1 + random.below(5 * program.machines.size);
+    const isStep = isScript("write-file", "swap-binary", "service", "remove-files");
+    trial.at(fault === "none" ? Infinity : faultAt, isStep, ({ what, host = "" }) => {
+        trial.cover(`upgrade: ${fault}`, ` at ${what} on ${host}`);
+        if (fault !== "machine dies") return void trial.kill();
+        checker.faults.inject(() => sim.world.clock.after(0, () => sim.find(host).powerOff()));
+        program.machines.set(host, `${host.charAt(0)}9`);
+    });
+    const outcomes = await up(trial, program, to);
+    if (checker.faults.disturbances === 0) {
+        checker.requireSuccess(outcomes);
+    } else {
+        if (fault === "kill and lose the state") stack.state.clear();
+        await trial.wait(LOCK_EXPIRY_SECONDS);
+        if (random.chance(0.5)) await stack.refresh();
+        for (let run = 0; run < RECOVERY_RUNS; run += 1) checker.requireSuccess(await up(trial, program, to));
+    }
+    await trial.wait(LOCK_EXPIRY_SECONDS);
+    await stack.refresh();
+    const machines = [...program.machines.values()];
+    for (const name of machines) checker.require(runningVersion(sim.find(name)) === to, `${name} does not run ${to}`);
+    checker.report(...differences(sim, machines), ...upgradeLeftovers(sim).map((what) => `${what} is left over`));
+    checker.requireNoWork(await up(trial, program, to));
+}
+
+/** The machines c9 and w9 are blank spares. */
+function createCluster(trial: Trial, version: string, needsThreeControllers: boolean): UpgradeProgram {
+    const { sim, random } = trial;
+    const role = random.chance(0.3) ? "controller" : "controller+worker";
+    const maxUnavailable = random.pick([undefined, 1, 2]);
+    const controllers = numbered("c", needsThreeControllers ? 3 : random.pick([1, 2, 3, 3]));
+    const workers = numbered("w", random.pick([1, 2, 3]));
+    const names = [...controllers, ...workers];
+    const prefix = ipv4Prefix(trial.options.subnet);
+    for (const [at, name] of [...names, "c9", "w9"].entries())
+        sim.host(name, { address: `${prefix}${11 + at}`, ...(names.includes(name) && { k0s: version }) });
+    sim.balancer(`${prefix}9`, [...controllers, "c9"]);
+    const config = { spec: { api: { externalAddress: `${prefix}9` } } };
+    sim.bootstrapController("c1", config, { role });
+    for (const name of controllers.slice(1)) sim.addSettled(name, role, config);
+    for (const name of workers) {
+        sim.addSettled(name, "worker");
+        sim.addPod(name, { name: `app-${name}`, terminationSeconds: 10 });
+    }
+    // The resources have either the dependencies that the components set, or no dependencies and the workers first.
+    const isOrdered = random.chance(0.5);
+    const order = isOrdered ? names : names.toReversed();
+    const dependents = isOrdered ? names.slice(1) : [];
+    trial.note(`${order.join(" ")}, ${role}, maxUnavailable ${maxUnavailable ?? "unset"}`);
+    return {
+        machines: new Map(order.map((name) => [name, name])),
+        dependencies: new Map(dependents.map((name) => [name, workers.includes(name) ? controllers : ["c1"]])),
+        role,
+        maxUnavailable,
+    };
+}
+
+function up(trial: Trial, program: UpgradeProgram, version: string): Promise<readonly Outcome[]> {
+    const { sim, stack } = trial;
+    const { machines, dependencies, role, maxUnavailable } = program;
+    const addressOf = (machine: string): string => sim.find(machine).address;
+    const controllers = [...machines.values()].filter((name) => name.startsWith("c")).map(addressOf);
+    const worker = { role: "worker", ...(maxUnavailable !== undefined && { pool: { name: "pool", maxUnavailable } }) };
+    const inputsOf = (name: string, machine: string): RawObject => ({
+        ...baseInputs(sim, stack, name, controllers),
+        host: addressOf(machine),
+        onUnreachable: "remove-from-cluster",
+        ...upgradeTo(sim, version),
+        ...(name.startsWith("w") ? worker : { role }),
+    });
+    const resources = new Map([...machines].map(([name, machine]) => [name, inputsOf(name, machine)]));
+    const dependents = [...dependencies.keys()].map((name) => {
+        const { owner, ...inputs } = resources.get(name) ?? {};
+        return { kind: name.startsWith("w") ? "worker" : "controller", owner, inputs };
+    });
+    if (dependents.length > 0) {
+        const lifecycle = { component: `organization/project/${stack.name}/c` };
+        resources.set("c1", { ...resources.get("c1"), lifecycle, intent: { dependents } });
+    }
+    return trial.command(`up with ${version}`, () => stack.up(resources, { dependencies }));
+}

@@ -1,0 +1,46 @@
+/** What the simulated operator has asked for and permitted. The invariants know only this and the simulation. */
+import type { Scene } from "../../engine/scene";
+import { hostsOf, type SceneProgram } from "../../engine/scene-program";
+
+export type Protection = "strict" | "standard";
+
+/** `rebuild` is a delete-first replacement on the same machine. The second run of a two-run replacement is a `shrink`. */
+export type ChangeKind = "replacement" | "rebuild" | "shrink" | "reboot";
+
+export class Intent {
+    /** The names and addresses in the current run's overrides. */
+    accepted: readonly string[] = [];
+    deleteLocalData: true | "recreate" | undefined;
+    concurrency = 1;
+
+    /** `program` is the program of the current run, without its `drain` input. */
+    constructor(
+        private readonly scene: Scene,
+        readonly protection: Protection,
+        public kind: ChangeKind,
+        public program: SceneProgram,
+    ) {}
+
+    /** The default policy only warns of most losses in a shrink. */
+    get isLenient(): boolean {
+        return this.protection === "standard" && this.kind === "shrink";
+    }
+
+    get drain(): object {
+        const { protection, deleteLocalData, concurrency } = this;
+        return {
+            ...(protection === "strict" && { protection }),
+            ...(deleteLocalData !== undefined && { deleteLocalData }),
+            ...(concurrency > 1 && { concurrency }),
+        };
+    }
+
+    isAccepted(name: string): boolean {
+        return this.accepted.includes(name) || this.accepted.includes(this.scene.sim.find(name).address);
+    }
+
+    /** The program removes the host's Node, even if the host then joins again. */
+    removes(name: string): boolean {
+        return !hostsOf(this.program).includes(name) || (this.kind === "rebuild" && name.startsWith("w"));
+    }
+}
