@@ -231,7 +231,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     },
     {
         title: "a rollback removes an administrator's cordon",
-        seed: 6,
+        seed: 17,
         patches: [
             { file: "stages/node/drain-node", from: /if \(node\?\.unschedulable === true && .*\)/, to: "if (false)" },
         ],
