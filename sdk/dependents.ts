@@ -12,7 +12,7 @@ import { type RawObject, isObject, isMissing } from "../provider/model/raw-objec
 import type { NodeKind } from "../provider/model/inputs";
 import type { DeclaredDependent } from "../provider/model/intent";
 import type { MkeControllerNodeArgs, NodeArgs } from "./args";
-import { filesWithChecksums } from "./files";
+import { resolveChecksums } from "./files";
 import { buildOwnerId } from "./owner";
 import { sdk } from "./program-sdk";
 import type { FileArgs } from "./settings-args";
@@ -103,7 +103,14 @@ export class Dependents {
         });
         await Promise.race([Promise.all(resolutions), idleTimeout]);
         clearTimeout(timer);
-        return entries.map((entry) => ({ kind: entry.kind, owner: entry.owner, inputs: resolvedInputs.get(entry) }));
+        // Hash the files only now, because hashing a large image bundle can take longer than the timeout.
+        const dependents = entries.map(async (entry) => {
+            const inputs = resolvedInputs.get(entry);
+            const files = inputs?.["files"];
+            const checksums = isObject(files) && { files: await resolveChecksums(files) };
+            return { kind: entry.kind, owner: entry.owner, inputs: inputs && { ...inputs, ...checksums } };
+        });
+        return Promise.all(dependents);
     }
 }
 
@@ -111,8 +118,7 @@ function resolveForwardedInputs(args: DependentArgs): Promise<DeclaredDependent[
     const allInputs: Partial<Record<keyof MkeControllerNodeArgs, unknown>> = args;
     const selectedInputs = Object.fromEntries(FORWARDED_INPUTS.map((name) => [name, allInputs[name]]));
     // Files can be large, so all of them are forwarded only for an upgrade, whose checks need them.
-    const neededFiles = args.upgrade === undefined ? findPlainImageBundles(args.files) : args.files;
-    const files = neededFiles === undefined ? undefined : filesWithChecksums(neededFiles);
+    const files = args.upgrade === undefined ? findPlainImageBundles(args.files) : args.files;
     return new Promise((resolve) => sdk.output(omitUndefined({ ...selectedInputs, files })).apply(resolve));
 }
 

@@ -2,6 +2,7 @@ import type * as pulumi from "@pulumi/pulumi";
 import { resolve } from "node:path";
 import { sha256OfFile } from "../provider/adapters/local/file-checksum";
 import { messageOf } from "../provider/basics/errors";
+import { isObject, type RawObject } from "../provider/model/raw-object";
 import type { FileArgs } from "./settings-args";
 import { mapObjectInput, mapInput } from "./map-input";
 import { ProgramError } from "./program-error";
@@ -24,6 +25,16 @@ export function filesWithChecksums(files: pulumi.Input<Files>): pulumi.Input<Fil
             ]),
         );
     });
+}
+
+/** Like `filesWithChecksums` for files that contain no Output. Returns plain values, and marks nothing as secret. */
+export async function resolveChecksums(files: RawObject): Promise<RawObject> {
+    const entries = Object.entries(files).map(async ([path, file]): Promise<[string, unknown]> => {
+        if (!isObject(file) || typeof file["source"] !== "string") return [path, file];
+        const sha256 = file["sha256"] ?? (await sourceChecksum(path, file["source"]));
+        return [path, { ...file, source: resolve(file["source"]), sha256 }];
+    });
+    return Object.fromEntries(await Promise.all(entries));
 }
 
 function prepareFile(path: string, file: FileArgs): FileArgs {

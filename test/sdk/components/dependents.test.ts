@@ -1,4 +1,10 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { createHash } from "node:crypto";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import * as pulumi from "@pulumi/pulumi";
 import { describe, it } from "mocha";
 import { MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
@@ -65,6 +71,27 @@ describe("the first node of a control plane", () => {
         await known(new MkeControlPlane("cp", { hosts: HOSTS, files }).cluster);
         const intent = registered.find(({ name }) => name === "cp-a")?.inputs["intent"] as { value: ComponentIntent };
         assert.deepEqual(intent.value.dependents?.[0]?.inputs?.["files"], { "/var/lib/k0s/images/a.tar": bundle });
+    });
+
+    it("carries an image bundle that takes longer to hash than it waits for an input @long", async () => {
+        const folder = await mkdtemp(join(tmpdir(), "mke-bundle-"));
+        try {
+            // Reading a named pipe blocks until the test writes to it.
+            const source = join(folder, "bundle.tar");
+            execFileSync("mkfifo", [source]);
+            const registered = startMocks();
+            const files = { "/var/lib/k0s/images/a.tar": { source } };
+            const { cluster } = new MkeControlPlane("cp", { hosts: HOSTS, files });
+            await sleep(12_000);
+            await writeFile(source, "images");
+            await known(cluster);
+            const { inputs } = registered.find(({ name }) => name === "cp-a") ?? assert.fail("cp-a is not registered");
+            const [dependent] = (inputs["intent"] as { value: ComponentIntent }).value.dependents ?? [];
+            const sha256 = createHash("sha256").update("images").digest("hex");
+            assert.deepEqual(dependent?.inputs?.["files"], { "/var/lib/k0s/images/a.tar": { source, sha256 } });
+        } finally {
+            await rm(folder, { recursive: true });
+        }
     });
 
     it("carries them as a secret", async () => {
