@@ -23,7 +23,7 @@ const WORLD = [
     "world/sim/",
     "world/support/dynamic-provider.js",
     "world/support/engine.js",
-    "world/support/real-parts.js",
+    "world/support/prerequisites.js",
     "world/support/registry-server.js",
 ];
 

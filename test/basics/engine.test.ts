@@ -7,7 +7,7 @@ import { withLock } from "../../provider/lock";
 import { textLog, silentLog } from "../../provider/basics/log";
 import { stage } from "../../provider/stages/stage";
 import { scene } from "../world/support/fake-operation";
-import { freePort } from "../world/support/program";
+import { freePort } from "../world/support/server-process";
 
 const { inputs } = scene().operation;
 const PROVIDER = "/x/node_modules/@pulumi/pulumi/cmd/dynamic-provider/index.js";

@@ -5,7 +5,7 @@ import { type Log, LOG_VARIABLE, readLogLevel, prefixedLog } from "../../provide
 import type { LogLevel } from "../../provider/basics/log-levels";
 import { loggedStage, nothingToDo, type Outcome, stage, withWarning } from "../../provider/stages/stage";
 import { scene } from "../world/support/fake-operation";
-import { logAt } from "../world/support/log-level";
+import { setLogLevel } from "../world/support/log-level";
 
 const TIME = / after \d+\.\d s$/;
 
@@ -87,7 +87,7 @@ describe("the level of the log", () => {
         assert.equal(readLogLevel({ [LOG_VARIABLE]: "" }), "normal");
         assert.equal(readLogLevel({ [LOG_VARIABLE]: "loud" }), undefined);
         const lines: string[] = [];
-        const back = logAt();
+        const back = setLogLevel();
         try {
             prefixedLog("c2", (line) => void lines.push(line)).line("a detail", "debug");
         } finally {
@@ -99,7 +99,7 @@ describe("the level of the log", () => {
 
     it("falls back to normal for an invalid value, which is reported once without being quoted", () => {
         const lines: string[] = [];
-        const back = logAt("hunter2");
+        const back = setLogLevel("hunter2");
         try {
             for (const name of ["c2", "c3"]) {
                 const log = prefixedLog(name, (line) => void lines.push(line));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "mocha";
 import type { Browser, Page } from "puppeteer-core";
-import { skipWithout } from "../world/support/real-parts";
+import { skipWithout } from "../world/support/prerequisites";
 import { startBrowser, troubledPage } from "./browser";
 
 const PHONE = { width: 360, height: 740, isMobile: true, deviceScaleFactor: 2 };

@@ -1,13 +1,13 @@
 import { launch, type Browser } from "puppeteer-core";
 import { startSimulation } from "../world/sim";
-import { findProgram } from "../world/support/program";
+import { findBinary } from "../world/support/server-process";
 import { HostsFolder, pulumiMke } from "./command";
 
 const CONTROLLERS = ["c1", "c2", "c3"];
 
 /** Debian's, which as root runs only without its sandbox; the pages are ours. */
 export function startBrowser(): Promise<Browser> {
-    return launch({ executablePath: findProgram("chromium") ?? "", args: ["--no-sandbox"], timeout: 0 });
+    return launch({ executablePath: findBinary("chromium") ?? "", args: ["--no-sandbox"], timeout: 0 });
 }
 
 /** What `inspect --html` prints for a cluster with a ghost, a worker that drifted and a host of another cluster. */
@@ -15,12 +15,12 @@ export async function troubledPage(): Promise<string> {
     const sim = await startSimulation({ wobble: false });
     const folder = new HostsFolder();
     try {
-        [...CONTROLLERS, "w1", "w2", "x1"].forEach((name, i) => sim.host(name, { address: `10.77.0.${11 + i}` }));
+        [...CONTROLLERS, "w1", "w2", "x1"].forEach((name, i) => sim.addHost(name, { address: `10.77.0.${11 + i}` }));
         for (const name of ["c1", "x1"]) sim.bootstrapController(name);
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
-        for (const name of ["w1", "w2"]) sim.addSettled(name, "worker");
-        sim.world.act(() => sim.cluster.etcd.add("10.77.0.77", false));
-        const entry = (name: string) => ({ name, host: sim.find(name).address });
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
+        for (const name of ["w1", "w2"]) sim.addJoinedNode(name, "worker");
+        sim.world.runAtomically(() => sim.cluster.etcd.add("10.77.0.77", false));
+        const entry = (name: string) => ({ name, host: sim.getHost(name).address });
         const file = folder.write(sim, {
             cluster: { id: sim.cluster.id },
             controllers: [...CONTROLLERS, "x1"].map(entry),

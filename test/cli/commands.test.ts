@@ -98,7 +98,7 @@ describe("pulumi-mke", function () {
 
         before(async () => {
             sim = await startSimulation({ wobble: false });
-            sim.host("c1", { address: "10.75.0.11" });
+            sim.addHost("c1", { address: "10.75.0.11" });
             sim.bootstrapController("c1");
             file = folder.write(sim, { controllers: ["10.75.0.11"] });
         });

@@ -13,7 +13,10 @@ describe("pulumi-mke defrag", function () {
     let folder: HostsFolder;
 
     const defrag = (): Promise<Ended> => {
-        const controllers = NAMES.map((name) => ({ host: sim.find(name).address, connection: { dialErrorLimit: 0 } }));
+        const controllers = NAMES.map((name) => ({
+            host: sim.getHost(name).address,
+            connection: { dialErrorLimit: 0 },
+        }));
         return pulumiMke(["defrag", folder.write(sim, { controllers })]);
     };
     const defragmented = (): unknown[] =>
@@ -27,10 +30,10 @@ describe("pulumi-mke defrag", function () {
     beforeEach(async () => {
         sim = await startSimulation({ speed: 20, wobble: false });
         folder = new HostsFolder();
-        NAMES.forEach((name, index) => sim.host(name, { address: `10.77.0.${11 + index}` }));
+        NAMES.forEach((name, index) => sim.addHost(name, { address: `10.77.0.${11 + index}` }));
         failFast(sim);
         sim.bootstrapController("c1");
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
     });
 
     afterEach(async () => {
@@ -54,7 +57,7 @@ describe("pulumi-mke defrag", function () {
         sim.onEvent(({ what, host }) => {
             if (what !== "probe" || host !== "c1" || lease() === undefined) return;
             sim.onEvent(undefined);
-            sim.find("c1").killK0s();
+            sim.getHost("c1").killK0s();
         });
         const { code, stderr } = await defrag();
         assert.match(stderr, /10\.77\.0\.11: k0s no longer responds/);
@@ -62,14 +65,14 @@ describe("pulumi-mke defrag", function () {
     });
 
     it("refuses if etcd's own volume is full", async () => {
-        for (const name of NAMES) sim.find(name).volumes.set("/var/lib/k0s/etcd", 1);
+        for (const name of NAMES) sim.getHost(name).volumes.set("/var/lib/k0s/etcd", 1);
         const { code, stderr } = await defrag();
         assert.match(stderr, /free/);
         assert.deepEqual([code, defragmented()], [3, []]);
     });
 
     it("refuses while a member is down, unless etcd is full", async () => {
-        sim.find("c3").powerOff();
+        sim.getHost("c3").powerOff();
         const refused = await defrag();
         assert.match(refused.stderr, /c3 is not healthy/);
         assert.deepEqual([refused.code, defragmented()], [3, []]);

@@ -6,8 +6,8 @@ import type { Inspection, InspectionOutcome } from "../../provider/inspect/inspe
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import { failFast } from "../world/sim/fail-fast";
-import { created } from "../world/sim/program-of";
-import { LOOKING } from "../world/support/looking";
+import { checkAndCreate } from "../world/sim/node-inputs";
+import { READ_ONLY_SCRIPTS } from "../world/support/read-only-scripts";
 import { newRun, worker } from "../world/support/provider";
 import { type Ended, HostsFolder, pulumiMke } from "./command";
 
@@ -22,11 +22,13 @@ describe("pulumi-mke inspect", function () {
     before(async () => {
         newRun();
         sim = await startSimulation({ wobble: false });
-        [...CONTROLLERS, "w1", "w2", "n1", "x1"].forEach((name, i) => sim.host(name, { address: `10.74.0.${11 + i}` }));
+        [...CONTROLLERS, "w1", "w2", "n1", "x1"].forEach((name, i) =>
+            sim.addHost(name, { address: `10.74.0.${11 + i}` }),
+        );
         sim.bootstrapController("c1");
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
-        for (const name of ["w1", "w2"]) sim.addSettled(name, "worker");
-        const { outs } = await created(worker, {
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
+        for (const name of ["w1", "w2"]) sim.addJoinedNode(name, "worker");
+        const { outs } = await checkAndCreate(worker, {
             host: addressOf("w1"),
             connection: sim.connectionArgs("w1"),
             cluster: { controllers: [{ host: addressOf("c1"), connection: sim.connectionArgs("c1") }] },
@@ -40,7 +42,7 @@ describe("pulumi-mke inspect", function () {
         folder.remove();
     });
 
-    const addressOf = (name: string): string => sim.find(name).address;
+    const addressOf = (name: string): string => sim.getHost(name).address;
     const entries = (...names: string[]): RawObject[] => names.map((name) => ({ name, host: addressOf(name) }));
 
     /** The files of the keys are what a login is made of. */
@@ -65,12 +67,14 @@ describe("pulumi-mke inspect", function () {
         assert.match(ended.stderr, /^inspected 6 of 6: /m);
         assertNoSecret(ended);
         const events = sim.events.slice(began);
-        const changes = events.filter(({ kind, what }) => kind === "program" && !LOOKING.has(what));
+        const changes = events.filter(({ kind, what }) => kind === "program" && !READ_ONLY_SCRIPTS.has(what));
         assert.deepEqual([changes, events.filter(({ kind }) => /write/.test(kind))], [[], []]);
     });
 
     it("reads the state of a stack, and ends with 2 where a node has drifted", async () => {
-        sim.world.act(() => sim.cluster.store.update(RESOURCES.nodes, "w1", ({ metadata }) => (metadata.labels = {})));
+        sim.world.runAtomically(() =>
+            sim.cluster.store.update(RESOURCES.nodes, "w1", ({ metadata }) => (metadata.labels = {})),
+        );
         const secret = { "4dabf18193072939515e22adb298388d": "1b47061264138c4ac30d75fd1eb44270" };
         const { connection, ...plain } = outputs;
         const resource = {
@@ -94,7 +98,7 @@ describe("pulumi-mke inspect", function () {
 
     it("tells a ghost, a stranger and a blank host from each other, and ends with 3", async () => {
         sim.bootstrapController("x1");
-        sim.world.act(() => sim.cluster.etcd.add("10.74.0.77", false));
+        sim.world.runAtomically(() => sim.cluster.etcd.add("10.74.0.77", false));
         const workers = [...entries("w2", "n1"), { ...entries("w1")[0], labels: { zone: "a" } }];
         const file = folder.write(sim, {
             cluster: { id: sim.cluster.id },
@@ -134,8 +138,8 @@ describe("pulumi-mke inspect", function () {
 it("pulumi-mke inspect warns about an external address that reaches no API server", async () => {
     const [sim, folder] = [await startSimulation(), new HostsFolder()];
     try {
-        const { address } = sim.host("c1", { address: "10.74.1.11" });
-        sim.networkBalancer("10.74.1.100");
+        const { address } = sim.addHost("c1", { address: "10.74.1.11" });
+        sim.addNetworkLoadBalancer("10.74.1.100");
         sim.bootstrapController("c1", { spec: { api: { externalAddress: "10.74.1.100" } } });
         const { stdout } = await pulumiMke([
             "inspect",
@@ -153,18 +157,18 @@ it("pulumi-mke inspect reports k0s on each host without quorum, and explain fill
     const [sim, folder] = [await startSimulation({ speed: 200, wobble: false }), new HostsFolder()];
     try {
         const workers = ["w1", "w2", "w3", "n1"];
-        [...CONTROLLERS, ...workers].forEach((name, i) => sim.host(name, { address: `10.74.2.${11 + i}` }));
+        [...CONTROLLERS, ...workers].forEach((name, i) => sim.addHost(name, { address: `10.74.2.${11 + i}` }));
         failFast(sim);
         sim.bootstrapController("c1");
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
-        for (const name of ["w1", "w2", "w3"]) sim.addSettled(name, "worker");
-        for (const name of ["c2", "c3", "w2"]) sim.find(name).stopService();
-        sim.find("c3").files.removeTree("/var/lib/k0s/etcd");
-        sim.find("w3").powerOff();
-        await sim.pass(120);
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
+        for (const name of ["w1", "w2", "w3"]) sim.addJoinedNode(name, "worker");
+        for (const name of ["c2", "c3", "w2"]) sim.getHost(name).stopService();
+        sim.getHost("c3").files.removeTree("/var/lib/k0s/etcd");
+        sim.getHost("w3").powerOff();
+        await sim.runFor(120);
         const entry = (name: string): RawObject => ({
             name,
-            host: sim.find(name).address,
+            host: sim.getHost(name).address,
             connection: { dialErrorLimit: 0 },
         });
         const file = folder.write(sim, { controllers: CONTROLLERS.map(entry), workers: workers.map(entry) });

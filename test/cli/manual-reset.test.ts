@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { before, describe, it } from "mocha";
 import { readResetFunction, readSection, standaloneSection } from "../../cli/runbook";
 import { TOPICS } from "../../provider/basics/topics";
-import { inTurn, needNamespaces } from "../world/support/namespace";
+import { runStepsInNamespace, requireNamespaces } from "../world/support/namespace";
 
 /** A volume behind a symlinked data directory, and a stopped k0s whose reset deletes through every mount. */
 const NODE = `
@@ -16,7 +16,7 @@ mount --bind /srv/volume "$V"`;
 /** The command's result, then what the volume and the data directory contain. */
 function outcome(prepare: string, command = "reset_k0s"): string {
     const check = `${command} && echo reset || echo failed; ls /srv/volume; ls /var/lib/k0s/`;
-    const said = inTurn([NODE, prepare, readResetFunction(), check]).at(-1)?.said ?? "";
+    const said = runStepsInNamespace([NODE, prepare, readResetFunction(), check]).at(-1)?.stdout ?? "";
     return said.trim().replaceAll("\n", " ");
 }
 
@@ -29,7 +29,7 @@ describe("the runbook's manual reset", () => {
     });
 
     describe("behind a symlinked data directory", () => {
-        before(needNamespaces);
+        before(requireNamespaces);
 
         it("keeps a volume that a bare reset erases", () => {
             assert.equal(outcome("", "k0s reset"), "failed volumes");

@@ -17,15 +17,15 @@ describe("restoring a backup that predates a worker", function () {
         sim = await startSimulation({ speed: 200, wobble: false });
         folder = new HostsFolder();
         for (const [name, address] of Object.entries({ c1: C1, c2: C2, w0: "10.77.0.20", w1: W1 }))
-            sim.host(name, { address });
+            sim.addHost(name, { address });
         failFast(sim);
         publishRelease(sim, K0S_VERSION);
         sim.bootstrapController("c1");
         enableSandboxes(sim.cluster);
         const hosts = folder.write(sim, { controllers: [C1] });
         archive = (await pulumiMke(["backup", hosts, "--to", folder.path, "--unencrypted"])).stdout.split(" ")[0] ?? "";
-        for (const name of ["w0", "w1"]) sim.addSettled(name, "worker");
-        sim.find("c1").powerOff();
+        for (const name of ["w0", "w1"]) sim.addJoinedNode(name, "worker");
+        sim.getHost("c1").powerOff();
     });
 
     afterEach(async () => {
@@ -47,16 +47,16 @@ describe("restoring a backup that predates a worker", function () {
     }
 
     it("moves the worker to the pod CIDR of its new Node", async () => {
-        const before = rangesOn(sim.find("w1"));
+        const before = rangesOn(sim.getHost("w1"));
         const { code, stderr } = await restore();
         assert.equal(code, 0, stderr);
         const assigned = [sim.cluster.store.get(RESOURCES.nodes, "w1")?.spec?.["podCIDR"]];
         assert.notDeepEqual(assigned, before);
-        assert.deepEqual(rangesOn(sim.find("w1")), assigned);
+        assert.deepEqual(rangesOn(sim.getHost("w1")), assigned);
     });
 
     it("fails with the cause if the worker cannot start a pod", async () => {
-        sim.find("w1").cniError = "no such plugin";
+        sim.getHost("w1").cniError = "no such plugin";
         const { code, stderr } = await restore({ timeouts: { ready: 3 } });
         assert.notEqual(code, 0);
         assert.match(stderr, /gets no address on Node w1; .*no such plugin[^]*run the command again/);

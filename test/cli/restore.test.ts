@@ -31,13 +31,13 @@ describe("pulumi-mke restore", function () {
     let sim: Simulation;
     let folder: HostsFolder;
     let archive: string;
-    const addressOf = (name: string): string => sim.find(name).address;
+    const addressOf = (name: string): string => sim.getHost(name).address;
     const entryOf = (name: string): object => ({ host: addressOf(name), connection: { dialErrorLimit: 1 } });
     const hostsFile = (controllers = OLD): string =>
         folder.write(sim, { controllers: controllers.map(entryOf), workers: [addressOf("w1")] });
     const gone = (...names: string[]): string[] => names.flatMap((name) => ["--gone", addressOf(name)]);
     const confirmed = (): string[] => ["--confirm", sim.cluster.id];
-    const lose = (...names: string[]): void => names.forEach((name) => sim.find(name).powerOff());
+    const lose = (...names: string[]): void => names.forEach((name) => sim.getHost(name).powerOff());
     const restore = (on: string, flags: readonly string[], file = hostsFile()): Promise<Ended> =>
         pulumiMke(["restore", file, "--from", archive, "--on", addressOf(on), ...flags]);
 
@@ -55,14 +55,14 @@ describe("pulumi-mke restore", function () {
     beforeEach(async () => {
         sim = await startSimulation({ speed: 200, wobble: false });
         folder = new HostsFolder();
-        [...OLD, "c4", "c5", "w1"].forEach((name, index) => sim.host(name, { address: `10.77.0.${11 + index}` }));
+        [...OLD, "c4", "c5", "w1"].forEach((name, index) => sim.addHost(name, { address: `10.77.0.${11 + index}` }));
         failFast(sim);
         publishRelease(sim, K0S_VERSION);
-        for (const name of OLD) sim.find(name).files.write(KEY, "key", 0o640);
-        sim.find("c1").files.own(KEY, { user: "kube-apiserver", group: "root", mode: 0o640 });
+        for (const name of OLD) sim.getHost(name).files.write(KEY, "key", 0o640);
+        sim.getHost("c1").files.setOwner(KEY, { user: "kube-apiserver", group: "root", mode: 0o640 });
         sim.bootstrapController("c1", CONFIG, { flags: ["--profile=lab"] });
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker", CONFIG);
-        sim.addSettled("w1", "worker");
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker", CONFIG);
+        sim.addJoinedNode("w1", "worker");
         const labels = { "app.kubernetes.io/managed-by": "pulumi-mke" };
         sim.cluster.store.create(RESOURCES.leases, {
             metadata: { name: "pulumi-mke-control-plane", namespace: "kube-system", labels },
@@ -103,16 +103,16 @@ describe("pulumi-mke restore", function () {
         const { code, stderr } = await run();
         assert.equal(code, 0, stderr);
 
-        await sim.pass(60);
+        await sim.runFor(60);
         assert.deepEqual(differences(sim, ["c4", "w1"]), []);
         assert.deepEqual(sim.cluster.store.list(RESOURCES.leases, "kube-system"), []);
         assert.equal(sim.cluster.store.get(RESOURCES.leases, "k0s-endpoint-reconciler", "kube-node-lease"), undefined);
-        const { files, units } = sim.find("c4");
+        const { files, units } = sim.getHost("c4");
         assert.deepEqual([files.text(KEY), files.owner(KEY).user], ["key", "kube-apiserver"]);
         for (const flag of ["--profile=lab", "--token-file=/etc/k0s/k0stoken"])
             assert.ok(units.installed?.args.includes(flag), flag);
-        assert.equal(sim.find("c3").units.installed, undefined);
-        assert.match(sim.find("c3").files.inventory().join("\n"), /preserved\/.*\/member\/snap\/db/);
+        assert.equal(sim.getHost("c3").units.installed, undefined);
+        assert.match(sim.getHost("c3").files.inventory().join("\n"), /preserved\/.*\/member\/snap\/db/);
         sim.assertInvariants(/had no quorum/);
     });
 
@@ -121,13 +121,13 @@ describe("pulumi-mke restore", function () {
         lose("c1", "c2");
         const { code, stderr } = await restore("c3", [...gone("c1", "c2"), ...confirmed()]);
         assert.equal(code, 0, stderr);
-        await sim.pass(60);
+        await sim.runFor(60);
         assert.deepEqual(differences(sim, ["c3", "w1"]), []);
     });
 
     it("refuses before it fences the survivor if the backup would overwrite its rotated key file", async () => {
         lose("c1", "c2");
-        sim.find("c3").files.write(KEY, "rotated", 0o640);
+        sim.getHost("c3").files.write(KEY, "rotated", 0o640);
         const run = (): Promise<Ended> => restore("c3", [...gone("c1", "c2"), ...confirmed()]);
         await assertUnchanged(run, 3, /would overwrite files that pulumi-mke did not create: \/etc\/k0s\/encryption/);
     });

@@ -11,7 +11,7 @@ import { CONTROL_PLANE_LEASE, type LockRequest, withLock } from "../../provider/
 import { silentLog } from "../../provider/basics/log";
 import { KUBE_SERVER_PARTS, KubeServer } from "../world/support/kube-server";
 import { loopbackHost } from "../world/support/loopback-host";
-import { skipWithout } from "../world/support/real-parts";
+import { skipWithout } from "../world/support/prerequisites";
 import { controllerFacts } from "./fakes";
 
 describe("a controller with real etcd and API", function () {

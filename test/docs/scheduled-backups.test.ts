@@ -19,7 +19,7 @@ describe("the guide to scheduled backups", () => {
         const shell = (command: string): Promise<unknown> =>
             promisify(execFile)("bash", ["-c", command], { cwd: folder.path });
         try {
-            sim.host("c1", { address: "10.77.0.11" });
+            sim.addHost("c1", { address: "10.77.0.11" });
             sim.bootstrapController("c1");
             folder.write(sim, { controllers: ["10.77.0.11"] });
             for (const name of ["archives", "node_modules/.bin"]) mkdirSync(folder.file(name), { recursive: true });

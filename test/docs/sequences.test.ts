@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, it } from "mocha";
-import { stagesOf, World } from "../world/support/interruption";
+import { captureStages, TestCluster } from "../world/support/interruption";
 import { root } from "../world/support/root";
 
 interface Row {
@@ -75,7 +75,7 @@ function assertDescribed(section: string, ran: readonly string[], kind?: "contro
 
 describe("the page on sequences", function () {
     this.timeout("5m");
-    let world: World;
+    let world: TestCluster;
 
     it("has a row for each stage in the code, and no other", () => {
         const { names, unnamed } = stagesInCode();
@@ -95,16 +95,16 @@ describe("the page on sequences", function () {
             ["controller", "c3"],
         ] as const) {
             it(`when a ${kind} is added, rebuilt and removed`, async () => {
-                world = await World.start(["c2"]);
+                world = await TestCluster.start(["c2"]);
                 let made = { id: "", outs: {} };
-                const added = await stagesOf(async () => (made = await world.create(name)));
+                const added = await captureStages(async () => (made = await world.create(name)));
                 assertDescribed("Adding a node", added, kind);
-                await world.rest();
+                await world.settle();
 
-                world.sim.find(name).wipe();
-                await world.rest();
+                world.sim.getHost(name).replaceWithBlankMachine();
+                await world.settle();
                 const outs = await world.refresh(name, made);
-                const rebuilt = await stagesOf(
+                const rebuilt = await captureStages(
                     async () => (made = { ...made, outs: await world.update(name, made.id, outs) }),
                 );
                 const begin = rebuilt.length - added.length;
@@ -115,24 +115,26 @@ describe("the page on sequences", function () {
                 );
                 assert.ok(checks.includes("checking reachability"), "a rebuild begins with the checks of a join");
                 assertDescribed("Removing a node", rebuilt.slice(checks.length, begin), kind);
-                await world.rest();
+                await world.settle();
 
-                const removed = await stagesOf(async () => World.kindOf(name).delete(made.id, made.outs));
+                const removed = await captureStages(async () =>
+                    TestCluster.providerFor(name).delete(made.id, made.outs),
+                );
                 assertDescribed("Removing a node", removed, kind);
             });
         }
 
         it("when a node is repaired", async () => {
-            world = await World.start(["w1"]);
+            world = await TestCluster.start(["w1"]);
             const made = await world.create("w1");
-            world.sim.find("w1").stopService();
+            world.sim.getHost("w1").stopService();
             const outs = await world.refresh("w1", made);
-            assertDescribed("Updating a node", await stagesOf(async () => world.update("w1", made.id, outs)));
+            assertDescribed("Updating a node", await captureStages(async () => world.update("w1", made.id, outs)));
         });
 
         for (const name of ["w1", "c3"]) {
             it(`when settings of its k0s change (${name})`, async () => {
-                world = await World.start(["c2", name]);
+                world = await TestCluster.start(["c2", name]);
                 const { id, outs } = await world.create(name);
                 const more = {
                     installFlags: ["--debug"],
@@ -140,16 +142,16 @@ describe("the page on sequences", function () {
                     taints: ["a:NoSchedule"],
                     ...(name === "c3" && { k0sConfig: { spec: { telemetry: { enabled: false } } } }),
                 };
-                assertDescribed("Updating a node", await stagesOf(async () => world.update(name, id, outs, more)));
+                assertDescribed("Updating a node", await captureStages(async () => world.update(name, id, outs, more)));
             });
         }
 
         it("when the last controller goes", async () => {
-            world = await World.start([]);
+            world = await TestCluster.start([]);
             const { id, outs } = await world.create("c1", { onLastController: "reset" });
             assertDescribed(
                 "Removing the last controller",
-                await stagesOf(async () => World.kindOf("c1").delete(id, outs)),
+                await captureStages(async () => TestCluster.providerFor("c1").delete(id, outs)),
             );
         });
     });

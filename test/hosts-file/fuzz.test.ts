@@ -4,7 +4,7 @@ import { describe, it } from "mocha";
 import { parse } from "yaml";
 import { InputError } from "../../provider/basics/errors";
 import { type HostsFile, readHostsFile } from "../../provider/hosts-file";
-import { altered, damaged, FEWER, FUZZ } from "../world/support/fuzz";
+import { mutatedDocument, corruptedText, FEWER_RUNS, FUZZ_SETTINGS } from "../world/support/fuzz";
 
 const OWN = `
 connection: &login { user: ops, port: 22 }
@@ -49,21 +49,21 @@ function hostsIn(text: string): number | undefined {
     }
 }
 
-describe(`a file of hosts, damaged (${FUZZ})`, () => {
+describe(`a file of hosts, damaged (${FUZZ_SETTINGS})`, () => {
     const whole = fc.constantFrom(OWN, K0SCTL, K0SCTL.replace("kind: Cluster", "kind: MkeConfig"));
 
     it("is read, or refused with the places of all that is wrong", () => {
         fc.assert(
-            fc.property(whole.chain(damaged), (text) => void hostsIn(text)),
-            { ...FEWER, examples: [[OWN.replace("&login", "&other")], [OWN.replace("&login", "&login *login")]] },
+            fc.property(whole.chain(corruptedText), (text) => void hostsIn(text)),
+            { ...FEWER_RUNS, examples: [[OWN.replace("&login", "&other")], [OWN.replace("&login", "&login *login")]] },
         );
     });
 
     it("is so where its values are of other kinds", () => {
-        const documents = whole.chain((text) => altered(parse(text, { merge: true })));
+        const documents = whole.chain((text) => mutatedDocument(parse(text, { merge: true })));
         fc.assert(
             fc.property(documents, (document) => void hostsIn(JSON.stringify(document))),
-            { ...FEWER, examples: [[{ apiVersion: { toString: 1 }, kind: "Cluster" }]] },
+            { ...FEWER_RUNS, examples: [[{ apiVersion: { toString: 1 }, kind: "Cluster" }]] },
         );
     });
 });

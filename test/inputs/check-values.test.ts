@@ -4,14 +4,14 @@ import { textLog } from "../../provider/basics/log";
 import { check } from "../../provider/inputs/check";
 import { diff } from "../../provider/state/diff";
 import { type RawObject, UNKNOWN } from "../../provider/model/raw-object";
-import { checked, failuresOf, PROGRAM, stored } from "../world/support/node-bags";
+import { checkedInputs, checkFailures, MINIMAL_INPUTS, storedOutputs } from "../world/support/node-builders";
 import { newSshKey } from "../world/support/ssh-key";
 
 const PUBLIC_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGVtcHR5ZW1wdHllbXB0eWVtcHR5ZW1wdHllbXB0eWVt";
 
 describe("check of private keys", () => {
     const reasonFor = (connection: RawObject): string | undefined =>
-        failuresOf({ connection })["connection.privateKey"];
+        checkFailures({ connection })["connection.privateKey"];
     const pem = (passphrase?: string): string =>
         generateKeyPairSync("rsa", {
             modulusLength: 2048,
@@ -42,7 +42,7 @@ describe("check of private keys", () => {
     });
 
     it("misses the key that a passphrase belongs to", () => {
-        assert.deepEqual(Object.keys(failuresOf({ connection: { privateKeyPassword: "p" } })), [
+        assert.deepEqual(Object.keys(checkFailures({ connection: { privateKeyPassword: "p" } })), [
             "connection.privateKeyPassword",
         ]);
     });
@@ -51,27 +51,27 @@ describe("check of private keys", () => {
 describe("check of the environment", () => {
     it("accepts what a service can be given, and leaves it as it is", () => {
         const environment = { HTTP_PROXY: "http://user:p4ss@10.0.0.1:3128", _x1: "", QUOTED: '"a" $b \\' };
-        assert.deepEqual(failuresOf({ environment }), {});
-        assert.deepEqual(checked({ environment })["environment"], environment);
-        assert.deepEqual(checked()["environment"], {});
+        assert.deepEqual(checkFailures({ environment }), {});
+        assert.deepEqual(checkedInputs({ environment })["environment"], environment);
+        assert.deepEqual(checkedInputs()["environment"], {});
     });
 
     it("refuses other names, and lines, without a value in its words", () => {
         const secret = "first\nsecond";
         assert.match(
-            failuresOf({ environment: { "1X": "a" } })["environment"] ?? "",
+            checkFailures({ environment: { "1X": "a" } })["environment"] ?? "",
             /"1X", which is not a valid variable name/,
         );
-        const reason = failuresOf({ environment: { TOKEN: secret } })['environment["TOKEN"]'] ?? "";
+        const reason = checkFailures({ environment: { TOKEN: secret } })['environment["TOKEN"]'] ?? "";
         assert.match(reason, /single line/);
         assert.doesNotMatch(reason, /first|second/);
     });
 
     it("is followed by an update that names the variable and not its value", () => {
         const lines: string[] = [];
-        const news = checked({ environment: { HTTP_PROXY: "http://new" } });
+        const news = checkedInputs({ environment: { HTTP_PROXY: "http://new" } });
         const result = diff(
-            stored(),
+            storedOutputs(),
             news,
             textLog((text) => lines.push(text)),
         );
@@ -82,7 +82,7 @@ describe("check of the environment", () => {
 
 describe("check of files", () => {
     const reasonFor = (path: string, file: RawObject = { content: "" }, more: RawObject = {}): string | undefined =>
-        Object.values(failuresOf({ files: { [path]: file }, ...more }))[0];
+        Object.values(checkFailures({ files: { [path]: file }, ...more }))[0];
 
     it("lets them lie wherever nobody else has its own", () => {
         const paths = [
@@ -93,7 +93,7 @@ describe("check of files", () => {
             "/var/lib/k0s/encryption.cfg",
         ];
         for (const path of paths) assert.equal(reasonFor(path), undefined, path);
-        const { files } = checked({ files: { "/a": { source: "/b" } } });
+        const { files } = checkedInputs({ files: { "/a": { source: "/b" } } });
         assert.deepEqual(files, { "/a": { source: "/b", mode: "0600", owner: "root", group: "root" } });
     });
 
@@ -121,7 +121,7 @@ describe("check of files", () => {
         assert.match(reasonFor("/a", { content: "", sha256: "a".repeat(64) }) ?? "", /requires source/);
         assert.match(reasonFor("/a", { content: "", mode: 0o644 }) ?? "", /must be a string/);
         assert.match(reasonFor("/a", { content: "", mode: "644" }) ?? "", /octal number in quotes/);
-        assert.deepEqual(Object.keys(failuresOf({ files: { "/a": { content: "" }, "/a/b": { content: "" } } })), [
+        assert.deepEqual(Object.keys(checkFailures({ files: { "/a": { content: "" }, "/a/b": { content: "" } } })), [
             'files["/a/b"]',
         ]);
     });
@@ -140,7 +140,7 @@ describe("check of values that are not known yet", () => {
             role: UNKNOWN,
             drain: UNKNOWN,
         };
-        const { inputs, failures } = check("controller", { ...PROGRAM, ...given });
+        const { inputs, failures } = check("controller", { ...MINIMAL_INPUTS, ...given });
         assert.deepEqual(failures, []);
         const defaults = { user: "root", port: 22, dialErrorLimit: 10, perDialTimeout: 15 };
         assert.deepEqual(inputs["connection"], { ...defaults, ...given.connection });
@@ -151,27 +151,27 @@ describe("check of values that are not known yet", () => {
     });
 
     it("takes no two of them for the same directory", () => {
-        assert.deepEqual(failuresOf({ dataDir: UNKNOWN, kubeletRootDir: UNKNOWN }), {});
-        assert.deepEqual(failuresOf({ dataDir: UNKNOWN, k0s: { installPath: UNKNOWN } }), {});
+        assert.deepEqual(checkFailures({ dataDir: UNKNOWN, kubeletRootDir: UNKNOWN }), {});
+        assert.deepEqual(checkFailures({ dataDir: UNKNOWN, k0s: { installPath: UNKNOWN } }), {});
     });
 
     it("accepts any top-level input that is not known", () => {
-        for (const name of Object.keys(checked())) assert.deepEqual(failuresOf({ [name]: UNKNOWN }), {});
+        for (const name of Object.keys(checkedInputs())) assert.deepEqual(checkFailures({ [name]: UNKNOWN }), {});
     });
 });
 
 describe("check of values of any kind", () => {
     it("answers them as they come back from state, in which they would change for ever otherwise", () => {
         const triggers = [-0, { kept: 1, dropped: undefined }, [null, "a"]];
-        const inputs = checked({ triggers });
+        const inputs = checkedInputs({ triggers });
         assert.deepEqual(inputs["triggers"], [0, { kept: 1 }, [null, "a"]]);
-        assert.equal(diff(stored(inputs), inputs).changes, false);
+        assert.equal(diff(storedOutputs(inputs), inputs).changes, false);
     });
 
     it("keeps nothing as an entry of triggers, and names it in every other list", () => {
-        assert.deepEqual(checked({ triggers: [null, undefined, "a"] })["triggers"], [null, null, "a"]);
+        assert.deepEqual(checkedInputs({ triggers: [null, undefined, "a"] })["triggers"], [null, null, "a"]);
         assert.deepEqual(
-            failuresOf({
+            checkFailures({
                 taints: ["a:NoSchedule", null],
                 hooks: { beforeAdd: [undefined] },
                 cluster: { controllers: [undefined, { host: "10.0.0.11" }] },
@@ -186,8 +186,11 @@ describe("check of values of any kind", () => {
 
     it("refuses numbers that state cannot keep, at any depth", () => {
         for (const odd of [NaN, -Infinity]) {
-            assert.match(failuresOf({ triggers: [{ a: [odd] }] })["triggers[0]"] ?? "", /finite numbers/);
-            assert.match(failuresOf({ k0sConfig: { spec: { a: odd } } })['k0sConfig["spec"]'] ?? "", /finite numbers/);
+            assert.match(checkFailures({ triggers: [{ a: [odd] }] })["triggers[0]"] ?? "", /finite numbers/);
+            assert.match(
+                checkFailures({ k0sConfig: { spec: { a: odd } } })['k0sConfig["spec"]'] ?? "",
+                /finite numbers/,
+            );
         }
     });
 });
@@ -204,7 +207,7 @@ describe("check never", () => {
             hostKey: SECRET,
         };
         const { failures } = check("controller", {
-            ...PROGRAM,
+            ...MINIMAL_INPUTS,
             host: `root:${SECRET}@10.0.0.1`,
             connection: { ...login, user: `root:${SECRET} x`, pasword: SECRET, proxy: { host: "b", ...login } },
             cluster: { controllers: [{ host: "a", connection: login }] },
@@ -235,9 +238,15 @@ describe("check never", () => {
             [null],
             [{}],
         ];
-        for (const name of [...Object.keys(checked()), "k0sConfig", "nodeName", "privateAddress", "kubeletRootDir"]) {
+        for (const name of [
+            ...Object.keys(checkedInputs()),
+            "k0sConfig",
+            "nodeName",
+            "privateAddress",
+            "kubeletRootDir",
+        ]) {
             for (const value of values) {
-                const { inputs, failures } = check("controller", { ...PROGRAM, [name]: value });
+                const { inputs, failures } = check("controller", { ...MINIMAL_INPUTS, [name]: value });
                 assert.ok(Array.isArray(failures));
                 assert.doesNotThrow(() => JSON.stringify(inputs));
             }

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { check } from "../../provider/inputs/check";
 import type { RawObject } from "../../provider/model/raw-object";
-import { checked, failuresOf, PROGRAM } from "../world/support/node-bags";
+import { checkedInputs, checkFailures, MINIMAL_INPUTS } from "../world/support/node-builders";
 
 const PUBLIC_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGVtcHR5ZW1wdHllbXB0eWVtcHR5ZW1wdHllbXB0eWVt";
 
 describe("check", () => {
     it("fills every default in, so that a preview knows them", () => {
-        assert.deepEqual(checked(), {
+        assert.deepEqual(checkedInputs(), {
             host: "10.0.0.12",
             owner: "organization/mke/test/n",
             connection: { user: "root", port: 22, dialErrorLimit: 10, perDialTimeout: 15 },
@@ -53,18 +53,18 @@ describe("check", () => {
             allowStrandedWorkers: false,
             triggers: [],
         });
-        assert.equal(checked({}, "worker")["role"], "worker");
+        assert.equal(checkedInputs({}, "worker")["role"], "worker");
     });
 
     for (const kind of ["controller", "worker"] as const) {
         it(`accepts its own answer unchanged, as ignoreChanges sends it (${kind})`, () => {
-            const inputs = checked({}, kind);
+            const inputs = checkedInputs({}, kind);
             assert.deepEqual(check(kind, inputs), { inputs, failures: [] });
         });
     }
 
     it("keeps what Pulumi adds out of the inputs", () => {
-        assert.equal("__provider" in check("worker", { ...PROGRAM, __provider: "text" }).inputs, false);
+        assert.equal("__provider" in check("worker", { ...MINIMAL_INPUTS, __provider: "text" }).inputs, false);
     });
 
     it("names what is missing", () => {
@@ -74,10 +74,13 @@ describe("check", () => {
                 .sort(),
             ["cluster", "host", "owner"],
         );
-        assert.match(failuresOf({ cluster: { controllers: [] } })["cluster.controllers"] ?? "", /at least one/);
-        assert.match(failuresOf({ cluster: {} })["cluster.controllers"] ?? "", /required/);
-        assert.match(failuresOf({ cluster: { controllers: [{}] } })["cluster.controllers[0].host"] ?? "", /required/);
-        assert.match(failuresOf({ connection: { proxy: {} } })["connection.proxy.host"] ?? "", /required/);
+        assert.match(checkFailures({ cluster: { controllers: [] } })["cluster.controllers"] ?? "", /at least one/);
+        assert.match(checkFailures({ cluster: {} })["cluster.controllers"] ?? "", /required/);
+        assert.match(
+            checkFailures({ cluster: { controllers: [{}] } })["cluster.controllers[0].host"] ?? "",
+            /required/,
+        );
+        assert.match(checkFailures({ connection: { proxy: {} } })["connection.proxy.host"] ?? "", /required/);
     });
 
     const unknownFields: readonly [path: string, given: RawObject, says: RegExp][] = [
@@ -99,7 +102,7 @@ describe("check", () => {
     ];
     for (const [path, given, says] of unknownFields) {
         it(`reports the unknown field ${path}`, () => {
-            const failures = failuresOf(given);
+            const failures = checkFailures(given);
             assert.deepEqual(Object.keys(failures), [path]);
             assert.match(failures[path] ?? "", says);
         });
@@ -191,7 +194,7 @@ describe("check", () => {
     ];
     for (const [path, given, says] of wrong) {
         it(`reports ${path} ${JSON.stringify(given)}`, () => {
-            const failures = failuresOf(given);
+            const failures = checkFailures(given);
             assert.deepEqual(Object.keys(failures), [path]);
             assert.match(failures[path] ?? "", says);
         });
@@ -222,7 +225,7 @@ describe("check", () => {
     ];
     for (const [flag, says] of flags) {
         it(`refuses the install flag ${JSON.stringify(flag)}`, () => {
-            assert.match(failuresOf({ installFlags: ["--profile=default", flag] })["installFlags[1]"] ?? "", says);
+            assert.match(checkFailures({ installFlags: ["--profile=default", flag] })["installFlags[1]"] ?? "", says);
         });
     }
 
@@ -233,7 +236,7 @@ describe("check", () => {
             '--kubelet-extra-args=--v=2 --max-pods=50 --system-reserved={"cpu":"1"}',
             "--ignore-pre-flight-checks",
         ];
-        assert.deepEqual(failuresOf({ installFlags, preflight: { cgroupV2: false } }), {});
+        assert.deepEqual(checkFailures({ installFlags, preflight: { cgroupV2: false } }), {});
     });
 
     it("refuses on a worker what only a controller has", () => {
@@ -243,18 +246,21 @@ describe("check", () => {
             allowStrandedWorkers: true,
             role: "controller",
         };
-        const paths = Object.keys(failuresOf(given, "worker")).sort();
+        const paths = Object.keys(checkFailures(given, "worker")).sort();
         assert.deepEqual(paths, ["allowStrandedWorkers", "k0sConfig", "onLastController", "role"]);
     });
 
     it("takes a pool of workers with a number or a part, and none of controllers", () => {
-        assert.deepEqual(checked({ pool: { name: "web" } }, "worker")["pool"], { name: "web", maxUnavailable: 1 });
+        assert.deepEqual(checkedInputs({ pool: { name: "web" } }, "worker")["pool"], {
+            name: "web",
+            maxUnavailable: 1,
+        });
         const reasonFor = (maxUnavailable: unknown): string | undefined =>
-            failuresOf({ pool: { name: "web", maxUnavailable } }, "worker")["pool.maxUnavailable"];
+            checkFailures({ pool: { name: "web", maxUnavailable } }, "worker")["pool.maxUnavailable"];
         for (const right of [1, 7, "1%", "25%", "100%"]) assert.equal(reasonFor(right), undefined);
         for (const wrong of [0, 1.5, "0%", "101%", "25"]) assert.match(reasonFor(wrong) ?? "", /"(25|1)%"/);
-        assert.deepEqual(Object.keys(failuresOf({ pool: {} }, "worker")), ["pool.name"]);
-        assert.match(failuresOf({ pool: { name: "web" } })["pool"] ?? "", /only to workers/);
+        assert.deepEqual(Object.keys(checkFailures({ pool: {} }, "worker")), ["pool.name"]);
+        assert.match(checkFailures({ pool: { name: "web" } })["pool"] ?? "", /only to workers/);
     });
 
     it("tells a fault of the login once, although the controllers have the same", () => {
@@ -265,7 +271,7 @@ describe("check", () => {
                 { host: "b", connection: { port: 0, user: "" } },
             ],
         };
-        const paths = Object.keys(failuresOf({ connection, cluster: { ...cluster, connection } })).sort();
+        const paths = Object.keys(checkFailures({ connection, cluster: { ...cluster, connection } })).sort();
         assert.deepEqual(paths, ["cluster.controllers[1].connection.user", "connection.pasword", "connection.port"]);
     });
 
@@ -280,11 +286,11 @@ describe("check", () => {
             caFingerprint: `sha256:${"0f".repeat(32)}`,
         };
         const rest = { nodeName: "c2.example", privateAddress: "fd00::2", preflight: { minCpus: false } };
-        assert.deepEqual(failuresOf({ connection, cluster, ...rest }), {});
+        assert.deepEqual(checkFailures({ connection, cluster, ...rest }), {});
         const both = "--kubelet-extra-args=--node-ip=10.0.0.12,fd00::12 --v=2";
-        assert.deepEqual(failuresOf({ installFlags: [both] }), {});
+        assert.deepEqual(checkFailures({ installFlags: [both] }), {});
         for (const privateAddress of ["10.0.0.12,fd00::12", "fd00::12,10.0.0.12"]) {
-            assert.deepEqual(failuresOf({ privateAddress }), {});
+            assert.deepEqual(checkFailures({ privateAddress }), {});
         }
     });
 });

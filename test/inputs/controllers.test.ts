@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { expandControllers } from "../../provider/inputs/controllers";
 import { type RawObject, UNKNOWN } from "../../provider/model/raw-object";
 import { computeDiff } from "../../provider/state/diff";
-import { checked, stored } from "../world/support/node-bags";
+import { checkedInputs, storedOutputs } from "../world/support/node-builders";
 
 const DEFAULTS = { port: 22, dialErrorLimit: 10, perDialTimeout: 15 };
 const ours = { user: "ops", ...DEFAULTS };
@@ -33,7 +33,7 @@ describe("the controllers of a cluster", () => {
 
     for (const [name, cluster] of Object.entries(FORMS)) {
         it(`are seen with the login of each: ${name}`, () => {
-            assert.deepEqual(expandControllers(checked({ cluster }))["cluster"], {
+            assert.deepEqual(expandControllers(checkedInputs({ cluster }))["cluster"], {
                 controllers: seen,
                 minControllers: 1,
                 maxControllers: 7,
@@ -43,14 +43,17 @@ describe("the controllers of a cluster", () => {
         it(`are no reason for an update where only their form changed: ${name}`, () => {
             for (const before of Object.values(FORMS)) {
                 // State of earlier versions was never shortened.
-                const olds = { ...stored(checked()), cluster: { minControllers: 1, maxControllers: 7, ...before } };
-                assert.equal(computeDiff(olds, checked({ cluster })).reason, undefined);
+                const olds = {
+                    ...storedOutputs(checkedInputs()),
+                    cluster: { minControllers: 1, maxControllers: 7, ...before },
+                };
+                assert.equal(computeDiff(olds, checkedInputs({ cluster })).reason, undefined);
             }
         });
     }
 
     it("are a reason where one is logged in to otherwise", () => {
-        const olds = stored(checked({ cluster: { controllers: ["a", "b"], connection: ours } }));
+        const olds = storedOutputs(checkedInputs({ cluster: { controllers: ["a", "b"], connection: ours } }));
         const changed = [
             { controllers: ["a", "b"], connection: other },
             { controllers: ["a", { host: "b", connection: other }], connection: ours },
@@ -58,7 +61,7 @@ describe("the controllers of a cluster", () => {
             { controllers: ["a"], connection: ours },
         ];
         for (const cluster of changed) {
-            const { changes, reason } = computeDiff(olds, checked({ cluster }));
+            const { changes, reason } = computeDiff(olds, checkedInputs({ cluster }));
             assert.deepEqual([changes, reason], [true, "cluster.controllers changed"]);
         }
     });
@@ -72,13 +75,17 @@ describe("the controllers of a cluster", () => {
 
     it("may be unknown at any depth", () => {
         for (const cluster of [UNKNOWN, { controllers: UNKNOWN }, { controllers: [UNKNOWN], connection: UNKNOWN }]) {
-            const { changes, replaces } = computeDiff(stored(), checked({ cluster }));
+            const { changes, replaces } = computeDiff(storedOutputs(), checkedInputs({ cluster }));
             assert.deepEqual([changes, replaces], [true, []]);
         }
     });
 });
 
 function clusterOf(given: RawObject): RawObject {
-    const { minControllers: _, maxControllers: __, ...cluster } = checked({ cluster: given })["cluster"] as RawObject;
+    const {
+        minControllers: _,
+        maxControllers: __,
+        ...cluster
+    } = checkedInputs({ cluster: given })["cluster"] as RawObject;
     return cluster;
 }

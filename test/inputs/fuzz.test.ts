@@ -9,8 +9,8 @@ import { changedInputs, diff } from "../../provider/state/diff";
 import { migrateOutputs } from "../../provider/state/migrations";
 import { inputsFromOutputs } from "../../provider/state/outputs";
 import { InputError, RefusedError } from "../../provider/basics/errors";
-import { altered, FUZZ } from "../world/support/fuzz";
-import { checked, PROGRAM, stored } from "../world/support/node-bags";
+import { mutatedDocument, FUZZ_SETTINGS } from "../world/support/fuzz";
+import { checkedInputs, MINIMAL_INPUTS, storedOutputs } from "../world/support/node-builders";
 
 /** As Pulumi may send them, beside what anybody may: values that are not known yet, and such that JSON does not have. */
 const OF_PULUMI: readonly unknown[] = [
@@ -30,11 +30,11 @@ const OF_PULUMI: readonly unknown[] = [
 
 /** A valid one with other values in some places. */
 const bags: fc.Arbitrary<RawObject> = fc
-    .constantFrom<RawObject>(PROGRAM, checked(), checked({}, "worker"), stored(), {})
-    .chain((bag) => altered(bag, OF_PULUMI))
+    .constantFrom<RawObject>(MINIMAL_INPUTS, checkedInputs(), checkedInputs({}, "worker"), storedOutputs(), {})
+    .chain((bag) => mutatedDocument(bag, OF_PULUMI))
     .map((bag) => (isObject(bag) ? bag : {}));
 
-describe(`any input or state (${FUZZ})`, () => {
+describe(`any input or state (${FUZZ_SETTINGS})`, () => {
     for (const kind of ["controller", "worker"] as const) {
         it(`is checked without a fault, with paths and reasons, and the answer is accepted again (${kind})`, () => {
             fc.assert(
@@ -61,7 +61,7 @@ describe(`any input or state (${FUZZ})`, () => {
                 const { inputs, failures } = check("controller", news);
                 if (failures.length > 0 || JSON.stringify(inputs).includes(UNKNOWN)) return;
                 const found = typeof inputs["nodeName"] === "string" ? { nodeName: inputs["nodeName"] } : {};
-                assert.equal(diff(stored(inputs, found), inputs, silentLog).changes, false);
+                assert.equal(diff(storedOutputs(inputs, found), inputs, silentLog).changes, false);
             }),
         );
     });
@@ -69,12 +69,12 @@ describe(`any input or state (${FUZZ})`, () => {
     it("is read from the export of a stack, or refused in words", () => {
         const type = "pulumi-nodejs:dynamic/mke:ControllerNode";
         const secret = { "4dabf18193072939515e22adb298388d": "1b47", plaintext: '"secret"' };
-        const outputs = { ...stored(), connection: secret };
+        const outputs = { ...storedOutputs(), connection: secret };
         const stack = { deployment: { resources: [{ urn: `urn:pulumi:s::p::${type}::c1`, type, outputs }] } };
         const damaged = JSON.stringify(stack).replace(JSON.stringify(secret.plaintext), '""');
         assert.throws(() => parseStackNodes(damaged), /reading the stack: the input is not valid JSON/);
         fc.assert(
-            fc.property(altered(stack), (changed) => {
+            fc.property(mutatedDocument(stack), (changed) => {
                 try {
                     for (const { name, outs } of parseStackNodes(JSON.stringify(changed))) {
                         assert.equal(typeof name, "string");

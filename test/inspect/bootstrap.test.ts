@@ -7,9 +7,9 @@ import { inspect, type Inspection, summarizeInspection } from "../../provider/in
 import type { RawObject } from "../../provider/model/raw-object";
 import { writesIn } from "../scenes/e2e/scene";
 import { K0S_VERSION, type Simulation, startSimulation } from "../world/sim";
-import { created, programOf } from "../world/sim/program-of";
+import { checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
 import { publishRelease } from "../world/sim/release";
-import { linesOf, stagesOf } from "../world/support/interruption";
+import { captureLog, captureStages } from "../world/support/interruption";
 import { controller } from "../world/support/provider";
 
 describe("before a bootstrap", function () {
@@ -18,8 +18,8 @@ describe("before a bootstrap", function () {
 
     beforeEach(async () => {
         sim = await startSimulation({ speed: 40, wobble: false });
-        sim.host("c1", { address: "10.92.0.11" });
-        sim.host("c2", { address: "10.92.0.12" });
+        sim.addHost("c1", { address: "10.92.0.11" });
+        sim.addHost("c2", { address: "10.92.0.12" });
         publishRelease(sim, K0S_VERSION);
     });
     afterEach(async () => {
@@ -28,7 +28,7 @@ describe("before a bootstrap", function () {
 
     function inputsOf(name: string): RawObject {
         const cluster = { controllers: sim.hosts.map(({ address }) => address), connection: sim.connectionArgs(name) };
-        return programOf(sim, name, { cluster, k0s: { version: K0S_VERSION }, hooks: { beforeAdd: ["true"] } });
+        return nodeInputsFor(sim, name, { cluster, k0s: { version: K0S_VERSION }, hooks: { beforeAdd: ["true"] } });
     }
 
     function inspectAll(): Promise<Inspection> {
@@ -43,9 +43,9 @@ describe("before a bootstrap", function () {
             inspectionAsText(found, { steps: true }),
             /create: bootstrap\n.*sealing the first controller.*create: join\n/s,
         );
-        const { id } = await created(bootstrapProvider, inputsOf("c1"));
-        const ran = await stagesOf(() =>
-            created(controller, { ...inputsOf("c1"), intent: { ticket: { id, urn: "" } } }),
+        const { id } = await checkAndCreate(bootstrapProvider, inputsOf("c1"));
+        const ran = await captureStages(() =>
+            checkAndCreate(controller, { ...inputsOf("c1"), intent: { ticket: { id, urn: "" } } }),
         );
         const create = found.hosts[0]?.create;
         assert.ok(create !== undefined && "steps" in create);
@@ -55,7 +55,7 @@ describe("before a bootstrap", function () {
 
     it("inspect reports a refusal", async () => {
         sim.bootstrapController("c2");
-        sim.find("c2").stopService();
+        sim.getHost("c2").stopService();
         assert.match(inspectionAsText(await inspectAll()), /\.12: it has a k0s service.*explain bootstrap-refused/s);
     });
 
@@ -82,9 +82,9 @@ describe("before a bootstrap", function () {
 
     it("adoption warns about another tool's first controller, and not about a joined one", async () => {
         sim.bootstrapController("c1");
-        sim.addSettled("c2", "controller+worker");
-        const lines = await linesOf(async () => {
-            for (const name of ["c1", "c2"]) await created(controller, inputsOf(name));
+        sim.addJoinedNode("c2", "controller+worker");
+        const lines = await captureLog(async () => {
+            for (const name of ["c1", "c2"]) await checkAndCreate(controller, inputsOf(name));
         });
         assert.deepEqual(
             lines.filter((line) => line.includes("no --token-file")).map((line) => line.slice(0, 2)),

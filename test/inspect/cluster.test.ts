@@ -6,7 +6,7 @@ import { ConnectionError } from "../../provider/basics/errors";
 import { parseClusterQueryInputs, queryCluster } from "../../provider/inspect";
 import type { RawObject } from "../../provider/model/raw-object";
 import { type Simulation, startSimulation } from "../world/sim";
-import { LOOKING } from "../world/support/looking";
+import { READ_ONLY_SCRIPTS } from "../world/support/read-only-scripts";
 
 const ASKER = { name: "test", onLogLine: () => undefined };
 
@@ -16,17 +16,17 @@ describe("a look at a cluster", () => {
     before(async () => {
         sim = await startSimulation();
         for (const name of ["c1", "c2", "c3", "w1"]) {
-            sim.host(name, { address: `10.72.0.1${name.startsWith("w") ? 9 : name.slice(1)}` });
+            sim.addHost(name, { address: `10.72.0.1${name.startsWith("w") ? 9 : name.slice(1)}` });
         }
         sim.bootstrapController("c1");
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
-        sim.addSettled("w1", "worker");
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
+        sim.addJoinedNode("w1", "worker");
     });
     after(() => sim.close());
 
     const given = (more: RawObject = {}): RawObject => {
         const connection = sim.connectionArgs("c1");
-        return { cluster: { controllers: [{ host: sim.find("c1").address }] }, connection, ...more };
+        return { cluster: { controllers: [{ host: sim.getHost("c1").address }] }, connection, ...more };
     };
 
     it("finds all of it through one controller, and writes nothing", async () => {
@@ -42,7 +42,7 @@ describe("a look at a cluster", () => {
         assert.deepEqual([found.ghosts, found.locks, found.operations, found.canLoseController], [[], [], [], true]);
         const events = sim.events.slice(began);
         assert.deepEqual([...new Set(events.map(({ host }) => host))], ["c1"]);
-        assert.ok(events.every(({ kind, what }) => kind === "program" && LOOKING.has(what)));
+        assert.ok(events.every(({ kind, what }) => kind === "program" && READ_ONLY_SCRIPTS.has(what)));
     });
 
     it("leaves nothing open that would keep a program alive", async () => {

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { before, describe, it } from "mocha";
 import { parseClientCertificate, isDueForRenewal } from "../../provider/inspect/credentials";
-import { damaged } from "../world/support/fuzz";
-import { type Leaf, TestCa } from "../world/support/pki";
+import { corruptedText } from "../world/support/fuzz";
+import { type KeyPair, TestCa } from "../world/support/pki";
 
 const HOUR = 3_600_000;
 /** Hours; certificates of the tests last for a year. */
@@ -12,7 +12,7 @@ const HALF_LIFE = 365 * 12;
 /** Certificates of a test's CA live from an hour ago until in 24 hours. */
 describe("a kept certificate", () => {
     let ca: string;
-    let leaf: Leaf;
+    let leaf: KeyPair;
     let cert: string;
     let foreign: string;
 
@@ -43,7 +43,7 @@ describe("a kept certificate", () => {
         const kept = JSON.stringify(leaf);
         assert.deepEqual(parseClientCertificate(kept), leaf);
         fc.assert(
-            fc.property(damaged(kept), (text) => {
+            fc.property(corruptedText(kept), (text) => {
                 const client = parseClientCertificate(text);
                 if (client !== undefined)
                     isDueForRenewal(client.cert, { ca, now: Date.now(), replacementCert: undefined });

@@ -21,11 +21,11 @@ describe("a kubeconfig of a cluster", () => {
 
     before(async () => {
         sim = await startSimulation();
-        for (const name of ["c1", "c2"]) sim.host(name, { address: `10.71.0.1${name.slice(1)}` });
+        for (const name of ["c1", "c2"]) sim.addHost(name, { address: `10.71.0.1${name.slice(1)}` });
         sim.bootstrapController("c1");
-        sim.addSettled("c2", "controller+worker");
+        sim.addJoinedNode("c2", "controller+worker");
         // The simulated API servers listen nowhere: this is a port that leads to the first one.
-        api = createServer((socket) => sim.world.servers.api(sim.find("c1"), socket));
+        api = createServer((socket) => sim.world.servers.api(sim.getHost("c1"), socket));
         await new Promise<void>((resolve) => api.listen(0, "127.0.0.1", resolve));
     });
     after(async () => {
@@ -35,7 +35,7 @@ describe("a kubeconfig of a cluster", () => {
     });
 
     const find = (more: RawObject = {}, skipWrites = false, through: readonly string[] = ["c1", "c2"]) => {
-        const controllers = through.map((name) => ({ host: sim.find(name).address }));
+        const controllers = through.map((name) => ({ host: sim.getHost(name).address }));
         const given = { cluster: { controllers }, connection: sim.connectionArgs("c1"), ...more };
         return fetchKubeconfig(parseKubeconfigInputs(given), { name: "test", onLogLine: () => undefined, skipWrites });
     };
@@ -54,7 +54,7 @@ describe("a kubeconfig of a cluster", () => {
     });
 
     it("passes TLS verification at an address that no certificate names only with tlsServerName", async () => {
-        const nat = createServer((socket) => sim.world.servers.api(sim.find("c1"), socket));
+        const nat = createServer((socket) => sim.world.servers.api(sim.getHost("c1"), socket));
         await new Promise<void>((resolve) => nat.listen(0, "127.0.0.2", resolve));
         const server = `https://127.0.0.2:${(nat.address() as AddressInfo).port}`;
         const { CoreV1Api, KubeConfig } = await import("@kubernetes/client-node");
@@ -74,7 +74,7 @@ describe("a kubeconfig of a cluster", () => {
 
     it("warns if the controller's certificate does not name its host, and keeps the server", async () => {
         const ask = async (host: string, more: RawObject = {}): Promise<unknown[]> => {
-            sim.world.network.names.set(host, [sim.find("c1").address]);
+            sim.world.network.dnsRecords.set(host, [sim.getHost("c1").address]);
             const given = { cluster: { controllers: [host] }, connection: sim.connectionArgs("c1"), ...more };
             let warning = "";
             const caller = { name: "test", onLogLine: () => undefined, warn: (line: string) => void (warning = line) };
@@ -90,7 +90,7 @@ describe("a kubeconfig of a cluster", () => {
         const text = await find();
         const { ca, kubelet } = sim.cluster.pki;
         for (const name of ["c1", "c2"]) {
-            sim.find(name).files.write(ADMIN_CONF, asK0sWritesIt("https://localhost:6443", ca, kubelet));
+            sim.getHost(name).files.write(ADMIN_CONF, asK0sWritesIt("https://localhost:6443", ca, kubelet));
         }
         const began = sim.events.length;
         assert.equal(await find(), text);
@@ -99,15 +99,15 @@ describe("a kubeconfig of a cluster", () => {
     });
 
     it("names the first controller of the program, whichever answers", async () => {
-        const blank = sim.host("blank", { address: "10.71.0.9" }).name;
+        const blank = sim.addHost("blank", { address: "10.71.0.9" }).name;
         assert.equal(serverIn(await find({}, true, [blank, "c2"])), "https://10.71.0.9:6443");
     });
 
     describe("when the first controller is skipped", () => {
-        before(() => void sim.host("unusable", { address: "10.71.0.8" }));
+        before(() => void sim.addHost("unusable", { address: "10.71.0.8" }));
 
         async function ask(more: RawObject, through: readonly string[] = ["unusable", "c2"]) {
-            const controllers = through.map((name) => ({ host: sim.find(name).address }));
+            const controllers = through.map((name) => ({ host: sim.getHost(name).address }));
             const inputs = parseKubeconfigInputs({
                 cluster: { controllers },
                 connection: sim.connectionArgs("c1"),

@@ -6,7 +6,7 @@ import { type HostReport, buildHostReport } from "../../provider/inspect/host-re
 import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../provider/state/outputs";
-import { stagesOf, World } from "../world/support/interruption";
+import { captureStages, TestCluster } from "../world/support/interruption";
 
 const HOOKS = { beforeAdd: ["true"], afterAdd: ["true"], beforeRemove: ["true"], afterRemove: ["true"] };
 /** At the same time as others. */
@@ -14,13 +14,13 @@ const BESIDE = "deleting the EtcdMember";
 
 describe("the steps of a dry run", function () {
     this.timeout("10m");
-    let world: World;
+    let world: TestCluster;
 
-    before(async () => (world = await World.start(["c2"], 20)));
+    before(async () => (world = await TestCluster.start(["c2"], 20)));
     after(() => world.close());
 
     async function reportOn(name: string, outs?: NodeOutputs): Promise<HostReport> {
-        const checked = await world.checked(name, { hooks: HOOKS });
+        const checked = await world.checkedInputs(name, { hooks: HOOKS });
         const inputs =
             outs === undefined ? completeInputs(nodeKindOf(checked["role"]), checked) : inputsFromOutputs(outs);
         const described = { name, host: inputs.host, role: inputs.role };
@@ -32,12 +32,12 @@ describe("the steps of a dry run", function () {
             let made = { id: "", outs: {} };
             const { create, state } = await reportOn(name);
             assert.equal(state, "drift");
-            assertListed(create, await stagesOf(async () => (made = await world.create(name, { hooks: HOOKS }))));
-            await world.rest();
+            assertListed(create, await captureStages(async () => (made = await world.create(name, { hooks: HOOKS }))));
+            await world.settle();
 
             const there = await reportOn(name, made.outs as NodeOutputs);
             assert.deepEqual([there.state, there.drift, there.update], ["as-described", [], NOTHING]);
-            const removed = await stagesOf(async () => World.kindOf(name).delete(made.id, made.outs));
+            const removed = await captureStages(async () => TestCluster.providerFor(name).delete(made.id, made.outs));
             assertListed(there.delete, removed);
             assert.ok(removed.includes("running afterRemove"));
         });
@@ -45,12 +45,12 @@ describe("the steps of a dry run", function () {
 
     it("are those that run when a stopped node is repaired and a wiped one is rebuilt", async () => {
         const made = await world.create("w1");
-        for (const damage of ["stopService", "wipe"] as const) {
-            world.sim.find("w1")[damage]();
-            await world.rest();
+        for (const damage of ["stopService", "replaceWithBlankMachine"] as const) {
+            world.sim.getHost("w1")[damage]();
+            await world.settle();
             const outs = await world.refresh("w1", made);
             const { update } = await reportOn("w1", outs as unknown as NodeOutputs);
-            assertListed(update, await stagesOf(() => world.update("w1", made.id, outs)));
+            assertListed(update, await captureStages(() => world.update("w1", made.id, outs)));
         }
     });
 });

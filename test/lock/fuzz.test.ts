@@ -10,7 +10,7 @@ import {
 } from "../../provider/cluster/removed-controllers";
 import { findRecordOrLatest, parseAllRecords, withoutRecord, withRecord } from "../../provider/lock/records";
 import type { OperationRecord } from "../../provider/model/host";
-import { altered, damaged, FUZZ } from "../world/support/fuzz";
+import { mutatedDocument, corruptedText, FUZZ_SETTINGS } from "../world/support/fuzz";
 
 const RECORD: OperationRecord = {
     ...{ id: "o/p/s/c3/1", kind: "remove", owner: "o/p/s/c3", target: "10.0.0.13", nodeName: "c3" },
@@ -22,10 +22,10 @@ function leaseWith(annotations: Readonly<Record<string, string>>): ReturnType<ty
     return parseLease({ metadata: { name: "l", namespace: "kube-system", uid: "u", annotations } });
 }
 
-describe(`corrupted records (${FUZZ})`, () => {
+describe(`corrupted records (${FUZZ_SETTINGS})`, () => {
     it("of operations are either ignored or usable, and intact ones are kept", () => {
         fc.assert(
-            fc.property(altered(RECORD), altered([OTHER, OTHER]), (latest, earlier) => {
+            fc.property(mutatedDocument(RECORD), mutatedDocument([OTHER, OTHER]), (latest, earlier) => {
                 const lease = leaseWith({
                     "pulumi-mke/operation": JSON.stringify(latest),
                     "pulumi-mke/unfinished-operations": JSON.stringify(earlier),
@@ -55,8 +55,8 @@ describe(`corrupted records (${FUZZ})`, () => {
         const joining = { identifyingAddresses: ["10.0.0.14"], addresses: ["10.0.0.14"], machineId: "n" };
         const text = JSON.stringify([gone, { ...gone, memberId: "12" }]);
         const notes = fc.oneof(
-            damaged(text),
-            altered(JSON.parse(text)).map((list) => JSON.stringify(list)),
+            corruptedText(text),
+            mutatedDocument(JSON.parse(text)).map((list) => JSON.stringify(list)),
         );
         fc.assert(
             fc.property(notes, (note) => {

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { NodeInputs } from "../../provider/model/inputs";
 import { redactSecrets } from "../../provider/model/secrets";
-import { checked } from "../world/support/node-bags";
+import { checkedInputs } from "../world/support/node-builders";
 
 describe("the words of others", () => {
-    const inputs = checked({
+    const inputs = checkedInputs({
         connection: { user: "admin", password: "login-word", proxy: { host: "10.0.0.9", password: "login-word-2" } },
         environment: { HTTP_PROXY: "http://u:p@10.0.0.1:3128", DEBUG: "1" },
         registry: { username: "reader", password: "registry-word" },

@@ -3,12 +3,12 @@ import { afterEach, describe, it } from "mocha";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { REMOVE_UNREACHABLE_ENV } from "../../provider/model/intent";
 import { failFast } from "../world/sim/fail-fast";
-import { World } from "../world/support/interruption";
+import { TestCluster } from "../world/support/interruption";
 import { controller, newRun, worker } from "../world/support/provider";
 
 describe("deleting a dead host whose cluster may have been destroyed", function () {
     this.timeout("1m");
-    let world: World;
+    let world: TestCluster;
 
     afterEach(() => {
         Reflect.deleteProperty(process.env, REMOVE_UNREACHABLE_ENV);
@@ -17,14 +17,14 @@ describe("deleting a dead host whose cluster may have been destroyed", function 
 
     async function powerOff(name: string): Promise<string> {
         failFast(world.sim);
-        world.sim.find(name).powerOff();
+        world.sim.getHost(name).powerOff();
         closeAll();
-        await world.sim.pass(300);
-        return world.sim.find(name).address;
+        await world.sim.runFor(300);
+        return world.sim.getHost(name).address;
     }
 
     it(`honours ${REMOVE_UNREACHABLE_ENV} after the last controller is gone`, async () => {
-        world = await World.start(["w1"]);
+        world = await TestCluster.start(["w1"]);
         const connection = { ...world.sim.connectionArgs("w1"), dialErrorLimit: 0 };
         const { id, outs } = await world.create("w1", { connection });
         const address = await powerOff("w1");
@@ -35,7 +35,7 @@ describe("deleting a dead host whose cluster may have been destroyed", function 
     });
 
     it('does not wait again for a controller with onLastController: "reset" @long', async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const { id, outs } = await world.create("c3", {
             connection: { ...world.sim.connectionArgs("c3"), dialErrorLimit: -1 },
             timeouts: { connect: 86_400 },

@@ -3,14 +3,14 @@ import { after, afterEach, before, describe, it } from "mocha";
 import { DEFAULT_TIMING } from "../../provider/lock/timing";
 import { RESOURCES, type SimEvent } from "../world/sim";
 import type { RawObject } from "../../provider/model/raw-object";
-import { World } from "../world/support/interruption";
+import { TestCluster } from "../world/support/interruption";
 
 const MARKER = "/etc/pulumi-mke/node.json";
 
 /** Seen on real machines: the network to the helper was cut for 25 s while a worker's create ended, and the create failed. */
 describe("a network that is cut after the last stage of an operation", function () {
     this.timeout("5m");
-    let world: World;
+    let world: TestCluster;
     const { retryIntervalMs } = DEFAULT_TIMING;
     before(() => void Object.assign(DEFAULT_TIMING, { retryIntervalMs: 200 }));
     after(() => void Object.assign(DEFAULT_TIMING, { retryIntervalMs }));
@@ -23,8 +23,8 @@ describe("a network that is cut after the last stage of an operation", function 
             if (!isLastMark(event)) return;
             sim.onEvent(undefined);
             queueMicrotask(() => {
-                sim.find("c1").firewall({ port: 22 });
-                sim.world.disconnect(sim.find("c1"));
+                sim.getHost("c1").addFirewallRule({ port: 22 });
+                sim.world.disconnect(sim.getHost("c1"));
             });
         });
     }
@@ -32,7 +32,7 @@ describe("a network that is cut after the last stage of an operation", function 
     /** The last change of a join. */
     function isLastMark({ kind, host, what, values }: SimEvent): boolean {
         const isWritten = kind === "program" && host === "w1" && what === "write-file" && values?.["FILE"] === MARKER;
-        return isWritten && world.sim.find("w1").units.installed !== undefined;
+        return isWritten && world.sim.getHost("w1").units.installed !== undefined;
     }
 
     function assertEnded({ status, nodeName }: RawObject): void {
@@ -45,7 +45,7 @@ describe("a network that is cut after the last stage of an operation", function 
     }
 
     it("does not make it a failed one, nor leaves its lock, where another controller answers", async () => {
-        world = await World.start(["c2"]);
+        world = await TestCluster.start(["c2"]);
         cutAtTheEnd();
         const { outs } = await world.create("w1");
         assertEnded(outs);
@@ -54,14 +54,14 @@ describe("a network that is cut after the last stage of an operation", function 
     });
 
     it("is waited for where there is one controller", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { sim } = world;
         cutAtTheEnd();
         const creating = world.create("w1");
-        await sim.until("it is cut", () => sim.events.some(({ what }) => what.startsWith("firewall")));
+        await sim.waitUntil("it is cut", () => sim.events.some(({ what }) => what.startsWith("firewall")));
         const cut = sim.now;
-        await sim.until("25 s have passed", () => sim.now > cut + 25);
-        sim.find("c1").clearFirewall();
+        await sim.waitUntil("25 s have passed", () => sim.now > cut + 25);
+        sim.getHost("c1").clearFirewall();
         assertEnded((await creating).outs);
     });
 });

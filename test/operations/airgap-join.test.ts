@@ -5,8 +5,8 @@ import { after, afterEach, beforeEach, describe, it } from "mocha";
 import { create } from "tar";
 import { writesIn } from "../scenes/e2e/scene";
 import { type Simulation, startSimulation } from "../world/sim";
-import { created, programOf } from "../world/sim/program-of";
-import { temporaryFolder } from "../world/support/program";
+import { checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
+import { temporaryFolder } from "../world/support/server-process";
 import { controller, newRun } from "../world/support/provider";
 import { NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 
@@ -17,8 +17,8 @@ describe("a controller that joins an air-gapped cluster at a newer version", () 
     beforeEach(async () => {
         newRun();
         sim = await startSimulation({ speed: 100, wobble: false });
-        sim.host("c1", { address: "10.77.0.11" });
-        sim.host("c2", { address: "10.77.0.12" });
+        sim.addHost("c1", { address: "10.77.0.11" });
+        sim.addHost("c2", { address: "10.77.0.12" });
         sim.bootstrapController("c1", { spec: { images: { default_pull_policy: "Never" } } });
     });
 
@@ -40,7 +40,7 @@ describe("a controller that joins an air-gapped cluster at a newer version", () 
             return [`/var/lib/k0s/images/${index}.tar`, { source: `${cwd}.tar` }] as const;
         });
         const more = { ...upgradeTo(sim, NEXT_PATCH), files: Object.fromEntries(files) };
-        return created(controller, programOf(sim, "c2", more));
+        return checkAndCreate(controller, nodeInputsFor(sim, "c2", more));
     }
 
     it("is refused before its host is changed if it has only the new images", async () => {

@@ -6,9 +6,9 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
 import { BACKUP_DIRECTORY } from "../../provider/stages/membership/backup-archive";
 import { type Simulation, startSimulation } from "../world/sim";
-import { created } from "../world/sim/program-of";
-import { openWithAge } from "../world/support/age";
-import { temporaryFolder } from "../world/support/program";
+import { checkAndCreate } from "../world/sim/node-inputs";
+import { decryptWithAge } from "../world/support/age";
+import { temporaryFolder } from "../world/support/server-process";
 import { controller, newRun } from "../world/support/provider";
 
 const PASSPHRASE = "planted: pass-phrase of backups";
@@ -24,7 +24,7 @@ describe("the backups of a resource, on a simulated cluster", function () {
         newRun();
         folder = temporaryFolder("backups");
         sim = await startSimulation({ speed: 30 });
-        for (const index of [1, 2]) sim.host(`c${index}`, { address: `10.77.0.1${index}` });
+        for (const index of [1, 2]) sim.addHost(`c${index}`, { address: `10.77.0.1${index}` });
         sim.bootstrapController("c1");
         written = "";
         // Where Pulumi shows it.
@@ -41,12 +41,12 @@ describe("the backups of a resource, on a simulated cluster", function () {
     });
 
     async function create(backup: RawObject = {}): Promise<{ id: string; outs: RawObject }> {
-        const connected = (name: string) => ({ host: sim.find(name).address, connection: sim.connectionArgs(name) });
+        const connected = (name: string) => ({ host: sim.getHost(name).address, connection: sim.connectionArgs(name) });
         const inputs = { ...connected("c2"), cluster: { controllers: [connected("c1")] }, owner: "test/c2", backup };
-        return created(controller, inputs);
+        return checkAndCreate(controller, inputs);
     }
 
-    const kept = (): string[] => sim.find("c1").files.list(BACKUP_DIRECTORY);
+    const kept = (): string[] => sim.getHost("c1").files.list(BACKUP_DIRECTORY);
     const names = (list: readonly string[]): string[] =>
         list.map((name) => name.replace(/\d{8}T\d{6}Z/, "time")).sort();
     const membersIn = (archive: Buffer): string[] =>
@@ -68,7 +68,7 @@ describe("the backups of a resource, on a simulated cluster", function () {
             "time-c2-before-add.tar.gz",
             "time-c2-before-remove.tar.gz",
         ]);
-        assert.deepEqual(sim.find("c2").files.list(BACKUP_DIRECTORY), []);
+        assert.deepEqual(sim.getHost("c2").files.list(BACKUP_DIRECTORY), []);
         sim.assertInvariants();
     });
 
@@ -77,7 +77,7 @@ describe("the backups of a resource, on a simulated cluster", function () {
         await create({ directory, passphrase: PASSPHRASE });
         const [before = "", after = ""] = readdirSync(directory).sort();
         assert.deepEqual(names([before, after]), ["post_time-c2-add.tar.gz.age", "time-c2-add.tar.gz.age"]);
-        const open = async (name: string) => (await openWithAge(join(directory, name), PASSPHRASE)).decrypted;
+        const open = async (name: string) => (await decryptWithAge(join(directory, name), PASSPHRASE)).decrypted;
         assert.deepEqual(membersIn(await open(before)), ["c1"]);
         assert.deepEqual(membersIn(await open(after)), ["c1", "c2"]);
         assert.deepEqual(kept(), []);
@@ -88,8 +88,8 @@ describe("the backups of a resource, on a simulated cluster", function () {
     });
 
     it("fail the operation with nothing written when the first cannot be made, and it succeeds afterwards", async () => {
-        const c1 = sim.find("c1");
-        c1.failing.set("backup", "the disk is full");
+        const c1 = sim.getHost("c1");
+        c1.failingScripts.set("backup", "the disk is full");
         await assert.rejects(
             create(),
             /^CommandError: backing up on 10\.77\.0\.11: k0s backup failed \(exit 1\)\n {2}the disk/,
@@ -97,16 +97,16 @@ describe("the backups of a resource, on a simulated cluster", function () {
         newRun();
         const writes = sim.events.filter(({ kind, what }) => /-write$/.test(kind) && !what.includes("/leases"));
         assert.deepEqual(writes, []);
-        assert.deepEqual(sim.find("c2").files.list("/etc/pulumi-mke"), []);
-        c1.failing.delete("backup");
+        assert.deepEqual(sim.getHost("c2").files.list("/etc/pulumi-mke"), []);
+        c1.failingScripts.delete("backup");
         const { id, outs } = await create();
         newRun();
-        c1.failing.set("backup", "the disk is full");
+        c1.failingScripts.set("backup", "the disk is full");
         await assert.rejects(controller.delete(id, outs), { message: /the disk is full/ });
         newRun();
         assert.equal(sim.members().length, 2);
-        assert.equal(sim.find("c2").units.get("k0scontroller")?.active, "active");
-        c1.failing.delete("backup");
+        assert.equal(sim.getHost("c2").units.get("k0scontroller")?.active, "active");
+        c1.failingScripts.delete("backup");
         await controller.delete(id, outs);
         assert.equal(sim.members().length, 1);
         sim.assertInvariants();

@@ -3,21 +3,21 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
 import type { RawObject } from "../../provider/model/raw-object";
 import type { SimHost } from "../world/sim";
-import { impatientLocks, World } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/interruption";
 import { newRun, worker } from "../world/support/provider";
 
 /** safety.md 15: the directories of the program are those that a reset empties, whatever k0s runs with. */
 describe("a node whose k0s runs with other directories than the program says", function () {
     this.timeout("5m");
-    impatientLocks();
+    useShortLockRelease();
     const wrong = { kubeletRootDir: "/srv/data" };
     const mine = "/srv/data/customers.db";
-    let world: World;
+    let world: TestCluster;
     let w1: SimHost;
 
     beforeEach(async () => {
-        world = await World.start(["w1"]);
-        w1 = world.sim.find("w1");
+        world = await TestCluster.start(["w1"]);
+        w1 = world.sim.getHost("w1");
         w1.files.write(mine, "the user's data");
     });
     afterEach(() => world.close());
@@ -53,7 +53,7 @@ describe("a node whose k0s runs with other directories than the program says", f
             JSON.stringify(refreshed["drift"]),
             /kubeletRootDir is \/var\/lib\/k0s\/kubelet, the program specifies \/srv\/data/,
         );
-        const { replaces, changes } = await worker.diff(id, refreshed, await world.checked("w1"));
+        const { replaces, changes } = await worker.diff(id, refreshed, await world.checkedInputs("w1"));
         assert.deepEqual([replaces, changes], [[], true]);
         const mended = await world.update("w1", id, refreshed);
         assert.deepEqual([mended["status"], mended["directories"]], ["ready", undefined]);

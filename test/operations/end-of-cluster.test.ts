@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { RESOURCES } from "../world/sim";
-import { impatientLocks, killed, Watch, World } from "../world/support/interruption";
+import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../world/support/interruption";
 import { controller, newRun, worker } from "../world/support/provider";
 
 const PROGRAM = { onLastController: "reset", backup: { skip: true } };
 
 describe("the end of a cluster, on a simulated one", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     afterEach(() => world.close());
 
     for (const [what, name, role, why] of [
@@ -17,16 +17,16 @@ describe("the end of a cluster, on a simulated one", function () {
         ["a member", "c2", "controller", /it is not the only etcd member/],
     ] as const) {
         it(`is refused where ${what} appears after the first look`, async () => {
-            world = await World.start([]);
+            world = await TestCluster.start([]);
             const { sim } = world;
             const { id, outs } = await world.create("c1", PROGRAM);
             sim.onEvent((event) => {
                 if (event.kind !== "api-write" || !event.what.includes("/leases")) return;
                 sim.onEvent(undefined);
-                sim.addSettled(name, role);
+                sim.addJoinedNode(name, role);
             });
             await assert.rejects(controller.delete(id, outs), { message: why });
-            assert.equal(sim.find("c1").units.installed?.active, "active");
+            assert.equal(sim.getHost("c1").units.installed?.active, "active");
         });
     }
 
@@ -35,34 +35,34 @@ describe("the end of a cluster, on a simulated one", function () {
         ["only itself", ["c1"]],
     ] as const) {
         it(`can be repeated after its last change, if the controller lists ${listing}`, async () => {
-            world = await World.start([]);
+            world = await TestCluster.start([]);
             const controllers = names.map((name) => ({
-                host: world.sim.find(name).address,
+                host: world.sim.getHost(name).address,
                 connection: world.sim.connectionArgs(name),
             }));
             const { id, outs } = await world.create("c1", { ...PROGRAM, cluster: { controllers } });
-            await World.remove("c1", { id, outs });
-            await World.remove("c1", { id, outs });
+            await TestCluster.remove("c1", { id, outs });
+            await TestCluster.remove("c1", { id, outs });
             for (const other of [{ onLastController: "fail" }, { machineId: "another" }])
-                await assert.rejects(World.remove("c1", { id, outs: { ...outs, ...other } }), {
+                await assert.rejects(TestCluster.remove("c1", { id, outs: { ...outs, ...other } }), {
                     message: /finding a helper/,
                 });
         });
     }
 
     it("resets no machine on which somebody made another cluster since", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { sim } = world;
         const one = await world.create("c1", { ...PROGRAM, onUnreachable: "remove-from-cluster" });
-        const c1 = sim.find("c1");
+        const c1 = sim.getHost("c1");
         c1.stopService();
         // As `k0s reset` does: our marker stays.
-        sim.world.act(() => {
+        sim.world.runAtomically(() => {
             for (const directory of ["/var/lib/k0s", "/etc/k0s"]) c1.files.removeTree(directory);
             c1.units.remove("k0scontroller");
         });
         sim.bootstrapController("c1");
-        await sim.pass(60);
+        await sim.runFor(60);
         assert.deepEqual((await world.refresh("c1", one))["drift"], ["the host belongs to another cluster"]);
         for (const act of [() => undefined, () => c1.stopService()]) {
             act();
@@ -72,21 +72,21 @@ describe("the end of a cluster, on a simulated one", function () {
     });
 
     it("may be called off: what is removed later is one controller of those that joined since", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { sim } = world;
-        const itself = { host: sim.find("c1").address, connection: sim.connectionArgs("c1") };
+        const itself = { host: sim.getHost("c1").address, connection: sim.connectionArgs("c1") };
         const one = await world.create("c1", { ...PROGRAM, cluster: { controllers: [itself] } });
-        new Watch(sim, { what: "program c1 service disable", nth: 1 });
-        await killed(world, () => controller.delete(one.id, one.outs));
-        const c1 = sim.find("c1");
-        await sim.pass(60);
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
-        await sim.pass(60);
+        new ChangeRecorder(sim, { what: "program c1 service disable", nth: 1 });
+        await runUntilKilled(world, () => controller.delete(one.id, one.outs));
+        const c1 = sim.getHost("c1");
+        await sim.runFor(60);
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
+        await sim.runFor(60);
         newRun();
         // Its service is disabled, so that it stays down after a reboot.
         c1.powerOff();
         c1.powerOn();
-        await sim.pass(60);
+        await sim.runFor(60);
         assert.notEqual(c1.units.installed?.active, "active");
         await controller.delete(one.id, one.outs);
         assert.deepEqual([...sim.memberNames()].sort(), ["c2", "c3"]);
@@ -94,13 +94,13 @@ describe("the end of a cluster, on a simulated one", function () {
     });
 
     it("resets no machine that is not provably ours", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { sim } = world;
         const one = await world.create("c1", PROGRAM);
         const two = await world.create("w1");
-        const w1 = sim.find("w1");
+        const w1 = sim.getHost("w1");
         w1.stopService();
-        sim.world.act(() => sim.cluster.store.delete(RESOURCES.nodes, "w1"));
+        sim.world.runAtomically(() => sim.cluster.store.delete(RESOURCES.nodes, "w1"));
         await controller.delete(one.id, one.outs);
         w1.machineId = "another-machine";
         await worker.delete(two.id, two.outs);

@@ -5,29 +5,29 @@ import { fingerprintOf } from "../../provider/adapters/ssh/host-key";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { RefusedError } from "../../provider/basics/errors";
 import type { RawObject } from "../../provider/model/raw-object";
-import { impatientLocks, World } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/interruption";
 import { newRun } from "../world/support/provider";
 import { newSshKey } from "../world/support/ssh-key";
 
 describe("the SSH key that a host showed first", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     afterEach(() => {
         return world.close();
     });
-    const keyOf = (name: string): string => fingerprintOf(parseKey(world.sim.find(name).hostKey).getPublicSSH());
+    const keyOf = (name: string): string => fingerprintOf(parseKey(world.sim.getHost(name).hostKey).getPublicSSH());
     const login = (hostKey: string): RawObject => ({ connection: { ...world.sim.connectionArgs("w1"), hostKey } });
 
     it("is known from then on: a living node with another one is not touched until the program names it", async () => {
-        world = await World.start(["w1"]);
+        world = await TestCluster.start(["w1"]);
         const { sim } = world;
         const short = { timeouts: { ready: 3 } };
         const { id, outs } = await world.create("w1", short);
         assert.equal(outs["hostKey"], keyOf("w1"));
         assert.deepEqual(await world.refresh("w1", { id, outs }), outs);
 
-        sim.find("w1").hostKey = newSshKey();
+        sim.getHost("w1").hostKey = newSshKey();
         closeAll();
         const drifted = await world.refresh("w1", { id, outs });
         assert.match(String(drifted["state"]), /^the host shows a different SSH host key than expected/);
@@ -39,7 +39,7 @@ describe("the SSH key that a host showed first", function () {
             return true;
         });
         newRun();
-        const removal = World.kindOf("w1").delete(id, drifted);
+        const removal = TestCluster.providerFor("w1").delete(id, drifted);
         await assert.rejects(removal, { message: /different SSH host key than expected, and the node is alive/ });
         assert.deepEqual(
             sim.events.slice(start).filter(({ kind }) => kind === "api-write" || kind === "etcd-write"),
@@ -52,10 +52,10 @@ describe("the SSH key that a host showed first", function () {
     });
 
     it("binds nobody once the node is dead: the machine that has its address takes its place", async () => {
-        world = await World.start(["w1"]);
+        world = await TestCluster.start(["w1"]);
         const { id, outs } = await world.create("w1");
-        world.sim.find("w1").wipe();
-        await world.rest();
+        world.sim.getHost("w1").replaceWithBlankMachine();
+        await world.settle();
         closeAll();
         const seen = await world.refresh("w1", { id, outs });
         assert.match(String(seen["state"]), /^rebuild: the host's machine ID differs/);
@@ -65,11 +65,11 @@ describe("the SSH key that a host showed first", function () {
     });
 
     it("does not count where the program takes any", async () => {
-        world = await World.start(["w1"]);
+        world = await TestCluster.start(["w1"]);
         const any = login("any");
         const { id, outs } = await world.create("w1", any);
         assert.equal(outs["hostKey"], undefined);
-        world.sim.find("w1").hostKey = newSshKey();
+        world.sim.getHost("w1").hostKey = newSshKey();
         closeAll();
         assert.equal((await world.refresh("w1", { id, outs }))["status"], "ready");
     });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { K0S_VERSION, k0sProgram, type Simulation, startSimulation } from "../world/sim";
-import { created, programOf } from "../world/sim/program-of";
+import { K0S_VERSION, fakeK0sBinary, type Simulation, startSimulation } from "../world/sim";
+import { checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
 import { controller, newRun, worker } from "../world/support/provider";
 
 const CASES = [
@@ -25,10 +25,17 @@ describe("preflight on a host without semanage", () => {
 
     for (const { role, host, version, refusal } of CASES) {
         it(`${refusal ? "refuses" : "accepts"} a ${version} ${role} with ${JSON.stringify(host)}`, async () => {
-            sim.host("c1", { address: "10.77.0.11" }).files.write("/usr/local/bin/k0s", k0sProgram(version), 0o755);
+            sim.addHost("c1", { address: "10.77.0.11" }).files.write(
+                "/usr/local/bin/k0s",
+                fakeK0sBinary(version),
+                0o755,
+            );
             sim.bootstrapController("c1");
-            const { files } = sim.host("new", { address: "10.77.0.12", ...host });
-            const creation = created(role === "worker" ? worker : controller, programOf(sim, "new", { role }));
+            const { files } = sim.addHost("new", { address: "10.77.0.12", ...host });
+            const creation = checkAndCreate(
+                role === "worker" ? worker : controller,
+                nodeInputsFor(sim, "new", { role }),
+            );
             if (refusal === undefined) assert.equal((await creation).outs["status"], "ready");
             else await assert.rejects(creation, refusal);
             assert.equal(files.exists("/etc/pulumi-mke/node.json"), refusal === undefined);

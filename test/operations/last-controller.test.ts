@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES } from "../world/sim";
-import { LOOKING } from "../world/support/looking";
-import { impatientLocks, World } from "../world/support/interruption";
+import { READ_ONLY_SCRIPTS } from "../world/support/read-only-scripts";
+import { useShortLockRelease, TestCluster } from "../world/support/interruption";
 import { controller, newRun } from "../world/support/provider";
 import { NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 
@@ -12,12 +12,12 @@ const DOWN = "k0s is not responding on the cluster's only controller";
 /** Each machine of a program of two controllers, where each names the other, is ended right after its node. */
 describe("the last controller, whose program still lists one that went before", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     afterEach(() => world.close());
 
     const start = async () => {
-        world = await World.start(["c2"]);
+        world = await TestCluster.start(["c2"]);
         const { sim } = world;
         const only = (name: string) => ({
             onLastController: "reset",
@@ -26,7 +26,7 @@ describe("the last controller, whose program still lists one that went before", 
                 controllers: ["c1", "c2"]
                     .filter((one) => one !== name)
                     .map((one) => ({
-                        host: sim.find(one).address,
+                        host: sim.getHost(one).address,
                         connection: { ...sim.connectionArgs(one), perDialTimeout: 2, dialErrorLimit: 0 },
                     })),
             },
@@ -34,14 +34,14 @@ describe("the last controller, whose program still lists one that went before", 
         const one = await world.create("c1", only("c1"));
         const two = await world.create("c2", only("c2"));
         await controller.delete(two.id, two.outs);
-        sim.find("c2").powerOff();
+        sim.getHost("c2").powerOff();
         return { sim, one };
     };
 
     it("may be removed: the cluster notes that the other one was taken out", async () => {
         const { sim, one } = await start();
         await controller.delete(one.id, one.outs);
-        assert.equal(sim.find("c1").units.installed, undefined);
+        assert.equal(sim.getHost("c1").units.installed, undefined);
     });
 
     it("is not, where an older version took the other one out, until that is no longer listed", async () => {
@@ -49,7 +49,7 @@ describe("the last controller, whose program still lists one that went before", 
         const { store } = sim.cluster;
         const namespace = store.get(RESOURCES.namespaces, "kube-system");
         assert.match(namespace?.metadata.annotations?.["pulumi-mke/removed-controllers"] ?? "", /"memberId"/);
-        sim.world.act(() =>
+        sim.world.runAtomically(() =>
             store.update(RESOURCES.namespaces, "kube-system", ({ metadata }) => {
                 delete metadata.annotations;
             }),
@@ -61,21 +61,21 @@ describe("the last controller, whose program still lists one that went before", 
         newRun();
         const cluster = { controllers: [] };
         await controller.delete(one.id, { ...one.outs, cluster });
-        assert.equal(sim.find("c1").units.installed, undefined);
+        assert.equal(sim.getHost("c1").units.installed, undefined);
     });
 });
 
 describe("a controller that is the only one there is, and whose k0s is stopped", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     afterEach(() => world.close());
 
     const start = async (more: RawObject) => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const program = { onLastController: "reset", backup: { skip: true }, ...more };
         const one = await world.create("c1", program);
-        const c1 = world.sim.find("c1");
+        const c1 = world.sim.getHost("c1");
         c1.stopService();
         return { sim: world.sim, one, program, c1 };
     };
@@ -107,7 +107,7 @@ describe("a controller that is the only one there is, and whose k0s is stopped",
         });
         const programs = sim.events.slice(before).filter(({ kind }) => kind === "program");
         assert.deepEqual(
-            [...new Set(programs.map(({ what }) => what))].filter((what) => !LOOKING.has(what)),
+            [...new Set(programs.map(({ what }) => what))].filter((what) => !READ_ONLY_SCRIPTS.has(what)),
             [],
         );
         const seen = await world.refresh("c1", one);
@@ -143,11 +143,11 @@ describe("a controller that is the only one there is, and whose k0s is stopped",
     });
 
     it("stores removal settings while its host is down and an upgrade is pending @long", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { sim } = world;
         const connection = { ...sim.connectionArgs("c1"), perDialTimeout: 2, dialErrorLimit: 0 };
         const one = await world.create("c1", { connection });
-        sim.find("c1").powerOff();
+        sim.getHost("c1").powerOff();
         const permitted = { connection, ...upgradeTo(sim, NEXT_PATCH), onUnreachable: "remove-from-cluster" };
         const outs = await world.update("c1", one.id, { ...one.outs, status: "unreachable" }, permitted);
         assert.deepEqual([outs["status"], outs["onUnreachable"]], ["unreachable", "remove-from-cluster"]);

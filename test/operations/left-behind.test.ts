@@ -2,36 +2,36 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
 import { RESOURCES } from "../world/sim";
-import { impatientLocks, World } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/interruption";
 import { currentRun } from "../world/support/provider";
 
 describe("the Node of a wiped host", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     afterEach(() => world.close());
 
     it("is named to other operations, with the command that takes it away, and goes when the host is removed", async () => {
-        world = await World.start(["c2", "w1"]);
+        world = await TestCluster.start(["c2", "w1"]);
         const { sim } = world;
         const made = await world.create("w1");
-        const host = sim.find("w1");
+        const host = sim.getHost("w1");
         const { machineId } = host;
-        host.wipe();
+        host.replaceWithBlankMachine();
         host.machineId = machineId;
-        await world.rest();
+        await world.settle();
         const add = () => world.create("c3", { backup: { skip: true } });
         await assert.rejects(
             add(),
             (error: Error) => error instanceof RefusedError && /`kubectl delete node w1`/.test(error.message),
         );
-        await World.kindOf("w1").delete(made.id, made.outs);
+        await TestCluster.providerFor("w1").delete(made.id, made.outs);
         assert.equal(sim.cluster.store.get(RESOURCES.nodes, "w1"), undefined);
         await add();
     });
 
     it("is ignored by the health checks of its run while it is rebuilt or removed", async () => {
-        world = await World.start(["c2", "w1"]);
+        world = await TestCluster.start(["c2", "w1"]);
         const { sim } = world;
         const { id, outs } = await world.create("w1");
         const clusterId = String(outs["clusterId"]);
@@ -50,29 +50,29 @@ describe("the Node of a wiped host", function () {
             );
             assert.deepEqual(departing(), []);
         };
-        sim.find("w1").wipe();
-        await world.rest();
+        sim.getHost("w1").replaceWithBlankMachine();
+        await world.settle();
         let rebuilt = await world.refresh("w1", { id, outs });
         await moved(async () => (rebuilt = await world.update("w1", id, rebuilt)));
-        await moved(() => World.kindOf("w1").delete(id, rebuilt));
+        await moved(() => TestCluster.providerFor("w1").delete(id, rebuilt));
     });
 });
 
 describe("a controller that leaves", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     afterEach(() => world.close());
 
     it("takes its Lease along, whatever its Node is called", async () => {
-        world = await World.start(["c2"]);
+        world = await TestCluster.start(["c2"]);
         const leases = (): string[] =>
             world.sim.cluster.store.list(RESOURCES.leases).map(({ metadata }) => metadata.name);
         const before = leases();
         for (const role of ["controller", "controller+worker"]) {
             const { id, outs } = await world.create("c3", { role, nodeName: "node-3", backup: { skip: true } });
             assert.equal(leases().length, before.length + (role === "controller" ? 1 : 2));
-            await World.kindOf("c3").delete(id, outs);
+            await TestCluster.providerFor("c3").delete(id, outs);
             assert.deepEqual(leases(), before);
         }
     });

@@ -7,7 +7,7 @@ import { RefusedError } from "../../provider/basics/errors";
 import { newRun } from "../world/support/provider";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES } from "../world/sim";
-import { impatientLocks, World } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/interruption";
 import { newSshKey } from "../world/support/ssh-key";
 
 const SKIP = { backup: { skip: true } };
@@ -25,8 +25,8 @@ function withLimits({ id, outs }: Made, limits: RawObject): Made {
 
 describe("a node that lives and cannot be asked", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     afterEach(() => {
         return world.close();
     });
@@ -34,7 +34,7 @@ describe("a node that lives and cannot be asked", function () {
         ...(name.startsWith("w") ? {} : SKIP),
         ...others,
     });
-    const remove = (name: string, { id, outs }: Made) => World.kindOf(name).delete(id, outs);
+    const remove = (name: string, { id, outs }: Made) => TestCluster.providerFor(name).delete(id, outs);
     const podOf = (name: string): unknown => world.sim.cluster.store.get(RESOURCES.pods, name, "default");
 
     /** What becomes of c3 and its pod, in order. */
@@ -50,11 +50,11 @@ describe("a node that lives and cannot be asked", function () {
     }
 
     it("is drained before it leaves etcd, where SSH does not reach it", async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const { sim } = world;
         const made = await world.create("c3", more("c3", { onUnreachable: "remove-from-cluster" }));
         sim.addPod("c3", { name: "db-0" });
-        sim.find("c3").firewall({ port: 22 });
+        sim.getHost("c3").addFirewallRule({ port: 22 });
         closeAll();
         const seen = watch();
         await remove("c3", withLimits(made, AWAY));
@@ -64,22 +64,22 @@ describe("a node that lives and cannot be asked", function () {
     });
 
     it("leaves etcd first where its kubelet ends during the drain, and what the drain left is evicted then", async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const { sim } = world;
         const made = await world.create("c3", more("c3", { onUnreachable: "remove-from-cluster" }));
         sim.addPod("c3", { name: "db-0", blocked: true });
-        sim.find("c3").firewall({ port: 22 });
+        sim.getHost("c3").addFirewallRule({ port: 22 });
         closeAll();
         const seen: string[] = [];
         sim.onEvent(({ kind, what }) => {
             if (kind !== "api-write") return;
             if (what.endsWith("/eviction")) {
                 seen.push("eviction");
-                sim.find("c3").powerOff();
+                sim.getHost("c3").powerOff();
             }
             if (what.endsWith("/etcdmembers/c3")) {
                 seen.push("leave");
-                sim.world.act(() => sim.cluster.store.delete(RESOURCES.pods, "db-0", "default"));
+                sim.world.runAtomically(() => sim.cluster.store.delete(RESOURCES.pods, "db-0", "default"));
             }
         });
         await remove("c3", withLimits(made, AWAY));
@@ -89,10 +89,10 @@ describe("a node that lives and cannot be asked", function () {
     });
 
     it("is not taken out where it only does not answer, and no other key is told of", async () => {
-        world = await World.start(["c2", "w1"]);
+        world = await TestCluster.start(["c2", "w1"]);
         const { sim } = world;
         const made = await world.create("w1", more("w1"));
-        sim.find("w1").firewall({ port: 22 });
+        sim.getHost("w1").addFirewallRule({ port: 22 });
         closeAll();
         await assert.rejects(remove("w1", withLimits(made, AWAY)), (error: Error) => {
             assert.ok(error instanceof RefusedError);
@@ -108,9 +108,9 @@ describe("a node that lives and cannot be asked", function () {
 
     for (const name of ["w1", "c3"] as const) {
         it(`is not dropped for a new host key: ${name}`, async () => {
-            world = await World.start(["c2", name]);
+            world = await TestCluster.start(["c2", name]);
             const { sim } = world;
-            const host = sim.find(name);
+            const host = sim.getHost(name);
             const connection = sim.connectionArgs(name);
             const shown = (): Promise<string> =>
                 openHost(host.address, {
@@ -144,7 +144,7 @@ describe("a node that lives and cannot be asked", function () {
     }
 
     it("goes for a new host key where the program says so, drained first", async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const { sim } = world;
         const connection = { ...sim.connectionArgs("c3"), hostKey: "SHA256:" + "A".repeat(43) };
         const made = await world.create("c3", more("c3"));
@@ -161,17 +161,17 @@ describe("a node that lives and cannot be asked", function () {
         ["w1", undefined, /^the host shows a different SSH host key than expected/],
     ] as const) {
         it(`is not rebuilt where its address leads to a blank machine now, until the program says so: ${name}`, async () => {
-            world = await World.start(["c2", name]);
+            world = await TestCluster.start(["c2", name]);
             const { sim } = world;
-            const old = sim.find(name);
+            const old = sim.getHost(name);
             const elastic = old.address.replace(/\d+$/, "99");
             const connection = { ...sim.connectionArgs(name), ...omitUndefined({ hostKey }) };
             const inputs = more(name, { host: elastic, connection });
-            sim.balancer(elastic, [name]);
+            sim.addLoadBalancer(elastic, [name]);
             const made = await world.create(name, inputs);
             sim.addPod(name, { name: "db-0" });
-            const blank = sim.host("n9", { address: old.address.replace(/\d+$/, "98") });
-            sim.balancer(elastic, ["n9"]);
+            const blank = sim.addHost("n9", { address: old.address.replace(/\d+$/, "98") });
+            sim.addLoadBalancer(elastic, ["n9"]);
             closeAll();
             const outs = await world.refresh(name, withLimits(made, SHORT));
             assert.match(String(outs["state"]), seen);
@@ -196,15 +196,15 @@ describe("a node that lives and cannot be asked", function () {
     }
 
     it("is rebuilt on the blank machine once it is dead, after a minute at most", async () => {
-        world = await World.start(["c2", "w1"]);
+        world = await TestCluster.start(["c2", "w1"]);
         const { sim } = world;
-        const elastic = sim.find("w1").address.replace(/\d+$/, "99");
+        const elastic = sim.getHost("w1").address.replace(/\d+$/, "99");
         const inputs = more("w1", { host: elastic, timeouts: { ready: 120, connect: 30 } });
-        sim.balancer(elastic, ["w1"]);
+        sim.addLoadBalancer(elastic, ["w1"]);
         const made = await world.create("w1", inputs);
-        sim.host("n9", { address: elastic.replace(/\d+$/, "98") });
-        sim.find("w1").powerOff();
-        sim.balancer(elastic, ["n9"]);
+        sim.addHost("n9", { address: elastic.replace(/\d+$/, "98") });
+        sim.getHost("w1").powerOff();
+        sim.addLoadBalancer(elastic, ["n9"]);
         closeAll();
         const outs = await world.update("w1", made.id, await world.refresh("w1", made), inputs);
         assert.deepEqual([outs["nodeName"], outs["status"]], ["n9", "ready"]);

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import type { SimEvent } from "../world/sim";
-import { World } from "../world/support/interruption";
+import { TestCluster } from "../world/support/interruption";
 import { controller } from "../world/support/provider";
 
 describe("a controller that helps and goes meanwhile", () => {
-    let world: World;
+    let world: TestCluster;
 
     afterEach(() => world.close());
 
@@ -19,18 +19,18 @@ describe("a controller that helps and goes meanwhile", () => {
     }
 
     it("is replaced by another one in a refresh, which finds no drift by it", async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const { sim } = world;
         // Not etcd's leader, whose loss everybody would notice.
         const controllers = ["c2", "c1"].map((name) => {
-            return { host: sim.find(name).address, connection: sim.connectionArgs(name) };
+            return { host: sim.getHost(name).address, connection: sim.connectionArgs(name) };
         });
         const { id, outs } = await world.create("c3", { cluster: { controllers } });
         let isStopped = false;
         when(
             ({ kind, what, host }) => kind === "program" && what === "probe" && host === "c3",
             () => {
-                sim.find("c2").stopService();
+                sim.getHost("c2").stopService();
                 isStopped = true;
             },
         );
@@ -40,7 +40,7 @@ describe("a controller that helps and goes meanwhile", () => {
     });
 
     it("is waited for by the last one, which begins when it is neither a controller nor blank", async () => {
-        world = await World.start(["c2"]);
+        world = await TestCluster.start(["c2"]);
         const [one, two] = [await world.create("c1", { onLastController: "reset" }), await world.create("c2")];
         let removing: Promise<void> | undefined;
         when(
@@ -54,6 +54,6 @@ describe("a controller that helps and goes meanwhile", () => {
         await controller.delete(two.id, two.outs);
         assert.ok(removing !== undefined);
         await removing;
-        for (const name of ["c1", "c2"]) assert.equal(world.sim.find(name).units.installed, undefined);
+        for (const name of ["c1", "c2"]) assert.equal(world.sim.getHost(name).units.installed, undefined);
     });
 });

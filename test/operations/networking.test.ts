@@ -4,7 +4,7 @@ import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import { readyCondition } from "../world/sim/k0s/objects";
 import { NLLB_KUBECONFIG } from "../world/sim/k0s/worker";
-import { checked, created, programOf } from "../world/sim/program-of";
+import { checkedInputs, checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
 import { controller, newRun, worker } from "../world/support/provider";
 
 const CONFIG = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
@@ -17,7 +17,7 @@ describe("networking of a simulated cluster", () => {
     beforeEach(async () => {
         newRun();
         sim = await startSimulation({ speed: 60, wobble: false });
-        ["c1", "c2", "w1", "w2"].forEach((name, index) => sim.host(name, { address: `10.77.0.1${index + 1}` }));
+        ["c1", "c2", "w1", "w2"].forEach((name, index) => sim.addHost(name, { address: `10.77.0.1${index + 1}` }));
         sim.bootstrapController("c1", CONFIG);
     });
 
@@ -29,14 +29,14 @@ describe("networking of a simulated cluster", () => {
         (await worker.read(id, outs)).props ?? {};
 
     it("keeps the controller that a worker uses now, and corrects the stale annotation", async () => {
-        sim.addSettled("c2", "controller+worker", CONFIG);
-        sim.addSettled("w1", "worker");
-        const inputs = await checked(worker, programOf(sim, "w1"));
+        sim.addJoinedNode("c2", "controller+worker", CONFIG);
+        sim.addJoinedNode("w1", "worker");
+        const inputs = await checkedInputs(worker, nodeInputsFor(sim, "w1"));
         const w1 = await worker.create(inputs);
-        const c1 = await created(controller, programOf(sim, "c1"));
+        const c1 = await checkAndCreate(controller, nodeInputsFor(sim, "c1"));
         const assertKept = (): Promise<void> =>
             assert.rejects(controller.delete(c1.id, c1.outs), { message: /w1 reaches the API through 10\.77\.0\.11/ });
-        sim.find("w1").files.remove(NLLB_KUBECONFIG);
+        sim.getHost("w1").files.remove(NLLB_KUBECONFIG);
 
         // An `up` of the same stack, without a refresh.
         await worker.diff(w1.id, w1.outs, inputs);
@@ -59,16 +59,16 @@ describe("networking of a simulated cluster", () => {
         const waitFor = "registered";
         markNotReady("c1", false);
         await assert.rejects(
-            created(worker, programOf(sim, "w1")),
+            checkAndCreate(worker, nodeInputsFor(sim, "w1")),
             /c1 is NotReady \(container runtime network not ready\).*waitFor/s,
         );
-        await created(worker, programOf(sim, "w1", { waitFor }));
+        await checkAndCreate(worker, nodeInputsFor(sim, "w1", { waitFor }));
         markNotReady("c1", "unknown");
-        await assert.rejects(created(worker, programOf(sim, "w2", { waitFor })), /c1 is NotReady/);
+        await assert.rejects(checkAndCreate(worker, nodeInputsFor(sim, "w2", { waitFor })), /c1 is NotReady/);
 
-        sim.addSettled("w2", "worker");
+        sim.addJoinedNode("w2", "worker");
         markNotReady("w2", false);
-        const { id, outs } = await created(worker, programOf(sim, "w2", { waitFor }));
+        const { id, outs } = await checkAndCreate(worker, nodeInputsFor(sim, "w2", { waitFor }));
         assert.deepEqual((await refresh({ id, outs }))["drift"], []);
         const strict = await refresh({ id, outs: { ...outs, waitFor: "ready" } });
         assert.deepEqual(strict["drift"], ["Node w2 is NotReady (container runtime network not ready)"]);
@@ -79,7 +79,7 @@ describe("networking of a simulated cluster", () => {
             const taints = sim.cluster.store.get(RESOURCES.nodes, "w1")?.spec?.["taints"] as { key: string }[];
             return taints.map(({ key }) => key);
         };
-        const inputs = await checked(worker, programOf(sim, "w1", { startupTaints }));
+        const inputs = await checkedInputs(worker, nodeInputsFor(sim, "w1", { startupTaints }));
         const w1 = await worker.create(inputs);
         assert.deepEqual(keys(), [CILIUM]);
         sim.cluster.store.update(RESOURCES.nodes, "w1", (node) => (node.spec = { ...node.spec, taints: [] }));
@@ -94,7 +94,7 @@ describe("networking of a simulated cluster", () => {
             [{ startupTaints, taints: [`${CILIUM}:NoExecute`] }, /startupTaints\[0\].*key and effect/],
             [{ startupTaints, role: "controller" }, /startupTaints.*has no Node/],
         ] as const) {
-            const { failures } = await controller.check({}, programOf(sim, "c2", more));
+            const { failures } = await controller.check({}, nodeInputsFor(sim, "c2", more));
             assert.match(JSON.stringify(failures), reason);
         }
     });

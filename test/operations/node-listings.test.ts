@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { takeNodeListings } from "../world/sim/servers/api-objects";
-import { World } from "../world/support/interruption";
+import { TestCluster } from "../world/support/interruption";
 
 describe("Node listings when adding workers", () => {
-    let world: World;
+    let world: TestCluster;
 
-    beforeEach(async () => (world = await World.start(["c2", "c3"])));
+    beforeEach(async () => (world = await TestCluster.start(["c2", "c3"])));
     afterEach(() => world.close());
 
     it("are two for one worker: before and under the lock", async () => {
@@ -16,8 +16,8 @@ describe("Node listings when adding workers", () => {
 
     it("are shared by concurrent adds", async () => {
         const names = Array.from({ length: 10 }, (_, index) => `w${index + 100}`);
-        const network = world.sim.find("c1").address.replace(/\d+$/, "");
-        for (const name of names) world.sim.host(name, { address: network + name.slice(1) });
+        const network = world.sim.getHost("c1").address.replace(/\d+$/, "");
+        for (const name of names) world.sim.addHost(name, { address: network + name.slice(1) });
         await Promise.all(names.map((name) => world.create(name)));
         const listings = takeNodeListings(world.sim.cluster);
         assert.ok(listings <= names.length, `${listings} listings`);

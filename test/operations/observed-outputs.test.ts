@@ -9,7 +9,7 @@ import {
 import { inputsFromOutputs, buildNodeOutputs } from "../../provider/state/outputs";
 import { address, BINARY, CA, cluster, CLUSTER_ID, controllerHost, node, TOKEN, workerHost } from "../decide/build";
 import { scene } from "../world/support/fake-operation";
-import { FOUND, stored } from "../world/support/node-bags";
+import { OBSERVED_OUTPUTS, storedOutputs } from "../world/support/node-builders";
 
 const common = {
     directories: undefined,
@@ -97,9 +97,18 @@ describe("the outputs of a node that is half made", () => {
 describe("what an earlier run found", () => {
     it("is taken out of the outputs whole, and without the inputs", () => {
         const helperHost = "10.0.0.11";
-        const outs = { ...stored(), helperHost } as unknown as Parameters<typeof pickObservedOutputs>[0];
-        const found = { ...FOUND, helperHost, apiServer: undefined, directories: undefined, origin: undefined };
+        const outs = { ...storedOutputs(), helperHost } as unknown as Parameters<typeof pickObservedOutputs>[0];
+        const found = {
+            ...OBSERVED_OUTPUTS,
+            helperHost,
+            apiServer: undefined,
+            directories: undefined,
+            origin: undefined,
+        };
         assert.deepEqual(pickObservedOutputs(outs), found);
-        assert.deepEqual(buildNodeOutputs(inputsFromOutputs(outs), pickObservedOutputs(outs)).status, FOUND.status);
+        assert.deepEqual(
+            buildNodeOutputs(inputsFromOutputs(outs), pickObservedOutputs(outs)).status,
+            OBSERVED_OUTPUTS.status,
+        );
     });
 });

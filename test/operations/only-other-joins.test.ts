@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import { impatientLocks, World } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/interruption";
 
 const SKIP = { backup: { skip: true } };
 
 describe("the only controller that there is", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     afterEach(() => world.close());
 
     it("is updated while a second one joins in the same run: that one helps as soon as it can", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { sim } = world;
         const { id, outs } = await world.create("c1", SKIP);
         const joins = new Promise<void>((resolve) => {

@@ -7,16 +7,16 @@ import { check } from "../../provider/inputs/check";
 import { parseKubeconfigInputs, fetchKubeconfig } from "../../provider/inspect";
 import type { RawObject } from "../../provider/model/raw-object";
 import { startSimulation } from "../world/sim";
-import { created } from "../world/sim/program-of";
-import { PROGRAM } from "../world/support/node-bags";
+import { checkAndCreate } from "../world/sim/node-inputs";
+import { MINIMAL_INPUTS } from "../world/support/node-builders";
 import { controller, newRun } from "../world/support/provider";
-import { skipWithout } from "../world/support/real-parts";
+import { skipWithout } from "../world/support/prerequisites";
 import { TestSshConfig } from "../world/support/ssh-config";
 
 describe("a node with connection.openSsh", () => {
     const limits = { dialErrorLimit: 10, perDialTimeout: 15 };
     const checkedConnection = (connection: RawObject): unknown =>
-        check("worker", { ...PROGRAM, connection }).inputs["connection"];
+        check("worker", { ...MINIMAL_INPUTS, connection }).inputs["connection"];
 
     it("gets no default user or port", () => {
         assert.deepEqual(checkedConnection({ openSsh: true }), { ...limits, openSsh: true });
@@ -33,7 +33,7 @@ describe("a node with connection.openSsh", () => {
             [{ host: "my_alias" }, "host"],
             [{ cluster: { controllers: ["my_alias"] } }, "cluster.controllers[0]"],
         ] as const) {
-            const { failures } = check("worker", { ...PROGRAM, ...changes });
+            const { failures } = check("worker", { ...MINIMAL_INPUTS, ...changes });
             assert.deepEqual(
                 failures.map((failure) => failure.property),
                 [property],
@@ -50,7 +50,7 @@ describe("a node with connection.openSsh", () => {
         try {
             const lines: string[] = [];
             for (const index of [1, 2]) {
-                sim.host(`c${index}`, { address: `10.77.0.1${index}` });
+                sim.addHost(`c${index}`, { address: `10.77.0.1${index}` });
                 const { host, port, user, privateKey } = await sim.directConnectionArgs(`c${index}`);
                 lines.push(`Host node_${index}`, `HostName ${host}`, `Port ${port}`, `User ${user}`);
                 lines.push(
@@ -61,7 +61,12 @@ describe("a node with connection.openSsh", () => {
             sim.bootstrapController("c1");
             const connection = { openSsh: { configFile: config.write(...lines) } };
             const cluster = { controllers: ["node_1"], connection };
-            const { id, outs } = await created(controller, { host: "node_2", connection, cluster, owner: "o/p/s/c2" });
+            const { id, outs } = await checkAndCreate(controller, {
+                host: "node_2",
+                connection,
+                cluster,
+                owner: "o/p/s/c2",
+            });
             assert.deepEqual(sim.memberNames(), ["c1", "c2"]);
             assert.doesNotMatch(JSON.stringify(outs), /PRIVATE KEY|relay/);
             const server = async (): Promise<string | undefined> => {

@@ -7,7 +7,7 @@ import type { RawObject } from "../../provider/model/raw-object";
 import { HostsFolder, pulumiMke } from "../cli/command";
 import { K0S_VERSION, type Simulation, startSimulation } from "../world/sim";
 import { failFast } from "../world/sim/fail-fast";
-import { checked, created, programOf } from "../world/sim/program-of";
+import { checkedInputs, checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
 import { publishRelease } from "../world/sim/release";
 import { differences } from "../world/engine/convergence";
 import { controller, newRun, worker } from "../world/support/provider";
@@ -19,11 +19,11 @@ describe("a control plane that is down", function () {
     this.timeout("2m");
     let sim: Simulation;
     let folder: HostsFolder;
-    const addressOf = (name: string): string => sim.find(name).address;
+    const addressOf = (name: string): string => sim.getHost(name).address;
     const kindOf = (name: string): NodeProvider => (name === "w1" ? worker : controller);
     const login = (): RawObject => ({ ...sim.connectionArgs("c1"), dialErrorLimit: 0 });
     const program = (name: string, controllers = OLD): RawObject =>
-        programOf(sim, name, {
+        nodeInputsFor(sim, name, {
             connection: login(),
             cluster: { controllers: controllers.map((one) => ({ host: addressOf(one), connection: login() })) },
             ...(name !== "w1" && { backup: { skip: true } }),
@@ -43,11 +43,11 @@ describe("a control plane that is down", function () {
         nextRun();
         sim = await startSimulation({ speed: 200, wobble: false });
         folder = new HostsFolder();
-        [...OLD, "c4", "w1"].forEach((name, index) => sim.host(name, { address: `10.77.0.${11 + index}` }));
+        [...OLD, "c4", "w1"].forEach((name, index) => sim.addHost(name, { address: `10.77.0.${11 + index}` }));
         failFast(sim);
         sim.bootstrapController("c1", CONFIG);
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker", CONFIG);
-        sim.addSettled("w1", "worker");
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker", CONFIG);
+        sim.addJoinedNode("w1", "worker");
     });
 
     afterEach(async () => {
@@ -58,8 +58,8 @@ describe("a control plane that is down", function () {
     });
 
     it("is reported by inspect first and once, with the step that restores quorum", async () => {
-        for (const name of ["c1", "c2"]) sim.find(name).powerOff();
-        await sim.pass(120);
+        for (const name of ["c1", "c2"]) sim.getHost(name).powerOff();
+        await sim.runFor(120);
         const { code, stdout } = await pulumiMke(["inspect", hostsFile()]);
         assert.equal(code, 1);
         assert.match(stdout, /^cluster: etcd has lost quorum: it needs 2 of its 3 members, and has 1/);
@@ -70,8 +70,8 @@ describe("a control plane that is down", function () {
         assert.equal(stdout.match(/Bring back/g)?.length, 1);
         assert.doesNotMatch(stdout, /rotating|credentials|firewall/);
 
-        sim.find("c1").powerOn();
-        await sim.pass(120);
+        sim.getHost("c1").powerOn();
+        await sim.runFor(120);
         const after = await pulumiMke(["inspect", hostsFile()]);
         assert.match(
             after.stdout,
@@ -80,9 +80,9 @@ describe("a control plane that is down", function () {
     });
 
     it("makes an update advise starting k0s, not a restore, if all controllers are only stopped", async () => {
-        const inputs = await checked(controller, program("c1"));
+        const inputs = await checkedInputs(controller, program("c1"));
         const { id, outs } = await controller.create(inputs);
-        for (const name of OLD) sim.find(name).stopService();
+        for (const name of OLD) sim.getHost(name).stopService();
         nextRun();
         const { props = {} } = await controller.read(id, outs);
         await assert.rejects(controller.update(id, props, inputs), ({ message }: Error) => {
@@ -91,19 +91,19 @@ describe("a control plane that is down", function () {
             return true;
         });
 
-        for (const name of OLD) sim.find(name).startService();
-        await sim.pass(120);
+        for (const name of OLD) sim.getHost(name).startService();
+        await sim.runFor(120);
         assert.deepEqual((await controller.update(id, props, inputs)).outs["drift"], []);
     });
 
     it("dials the hosts that a restore declared gone only until it has read a worker", async () => {
         publishRelease(sim, K0S_VERSION);
         const state = new Map<string, { id: string; outs: RawObject }>();
-        for (const name of [...OLD, "w1"]) state.set(name, await created(kindOf(name), program(name)));
+        for (const name of [...OLD, "w1"]) state.set(name, await checkAndCreate(kindOf(name), program(name)));
         const [archive = ""] = (
             await pulumiMke(["backup", hostsFile(), "--to", folder.path, "--unencrypted"])
         ).stdout.split(" ");
-        for (const name of OLD) sim.find(name).powerOff();
+        for (const name of OLD) sim.getHost(name).powerOff();
         const flags = [...OLD.flatMap((name) => ["--gone", addressOf(name)]), "--confirm", sim.cluster.id];
         const restored = await pulumiMke([
             "restore",
@@ -133,12 +133,12 @@ describe("a control plane that is down", function () {
         const first = dials;
         await Promise.all(OLD.map(refresh));
 
-        const successor = await checked(controller, { ...program("c4", ["c4"]), owner: program("c1")["owner"] });
+        const successor = await checkedInputs(controller, { ...program("c4", ["c4"]), owner: program("c1")["owner"] });
         await controller.diff("c1", state.get("c1")?.outs ?? {}, successor);
         assert.match(log, /joins first; then 10.77.0.11 is dropped from the state/);
         await controller.create(successor);
         const w1 = state.get("w1") ?? assert.fail();
-        const news = await checked(worker, program("w1", ["c4"]));
+        const news = await checkedInputs(worker, program("w1", ["c4"]));
         await worker.diff(w1.id, w1.outs, news);
         await worker.update(w1.id, w1.outs, news);
         for (const { id, outs } of OLD.flatMap((name) => state.get(name) ?? [])) await controller.delete(id, outs);
@@ -147,6 +147,6 @@ describe("a control plane that is down", function () {
         assert.doesNotMatch(log, /firewall|ERASED|make these hosts reachable/);
         assert.deepEqual(differences(sim, ["c4", "w1"]), []);
         for (const name of ["c4", "w1"])
-            assert.doesNotMatch(sim.find(name).files.text("/etc/pulumi-mke/node.json") ?? "lost", /lost/);
+            assert.doesNotMatch(sim.getHost(name).files.text("/etc/pulumi-mke/node.json") ?? "lost", /lost/);
     });
 });

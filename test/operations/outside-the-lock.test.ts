@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import { CONTROL_PLANE_LEASE } from "../../provider/lock";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type SimEvent } from "../world/sim";
-import { impatientLocks, killed, World } from "../world/support/interruption";
+import { useShortLockRelease, runUntilKilled, TestCluster } from "../world/support/interruption";
 import { controller, newRun } from "../world/support/provider";
 
 const NAMES = ["c2", "c3"];
@@ -14,9 +14,9 @@ const IMAGES = "/var/lib/k0s/images";
 
 describe("what the control plane's lock covers", function () {
     this.timeout("2m");
-    let world: World;
+    let world: TestCluster;
     afterEach(() => world.close());
-    impatientLocks();
+    useShortLockRelease();
 
     const locksOf = (name: string): string[] =>
         world.sim.cluster.store
@@ -41,7 +41,7 @@ describe("what the control plane's lock covers", function () {
             NAMES.map((name) => world.create(name, { files, ...more }));
 
         beforeEach(async () => {
-            world = await World.start([]);
+            world = await TestCluster.start([]);
             folder = mkdtempSync(join(tmpdir(), "bundle-"));
             writeFileSync(join(folder, "bundle.tar"), "images");
             files = { [`${IMAGES}/bundle.tar`]: { source: join(folder, "bundle.tar") } };
@@ -52,7 +52,7 @@ describe("what the control plane's lock covers", function () {
             const copies = watchLocks(isBundleCopy);
             await Promise.all(joinBoth());
             assert.deepEqual(copies.sort(), [["c2"], ["c3"]]);
-            for (const { files: disk } of NAMES.map((name) => world.sim.find(name)))
+            for (const { files: disk } of NAMES.map((name) => world.sim.getHost(name)))
                 assert.deepEqual([disk.list(IMAGES), disk.text(`${IMAGES}/bundle.tar`)], [["bundle.tar"], "images"]);
         });
 
@@ -66,19 +66,19 @@ describe("what the control plane's lock covers", function () {
         });
 
         it("replaces a damaged copy that an earlier run left", async () => {
-            const disk = world.sim.find("c2").files;
+            const disk = world.sim.getHost("c2").files;
             disk.write(`${IMAGES}/.pulumi-mke-partial/bundle.tar`, "damaged", 0o600);
             await world.create("c2", { files });
             assert.deepEqual([disk.list(IMAGES), disk.text(`${IMAGES}/bundle.tar`)], [["bundle.tar"], "images"]);
         });
 
         it("leaves nothing on the hosts if their joins are refused", async () => {
-            for (const name of NAMES) world.sim.find(name).files.write("/etc/theirs", "theirs", 0o644);
+            for (const name of NAMES) world.sim.getHost(name).files.write("/etc/theirs", "theirs", 0o644);
             const copies = watchLocks(isBundleCopy);
             const joins = joinBoth({ files: { ...files, "/etc/theirs": { content: "ours" } } });
             await Promise.all(joins.map((one) => assert.rejects(one, /would overwrite files/)));
             assert.ok(copies.length > 0);
-            for (const name of NAMES) assert.equal(world.sim.find(name).files.exists("/var/lib/k0s"), false, name);
+            for (const name of NAMES) assert.equal(world.sim.getHost(name).files.exists("/var/lib/k0s"), false, name);
         });
     });
 
@@ -86,7 +86,7 @@ describe("what the control plane's lock covers", function () {
         const isReset = ({ kind, what }: SimEvent): boolean => kind === "program" && what === "reset";
 
         async function adopt(more: RawObject = {}): Promise<() => Promise<unknown>> {
-            world = await World.start(NAMES);
+            world = await TestCluster.start(NAMES);
             const stored = await Promise.all(NAMES.map((name) => world.create(name, more)));
             return async () => {
                 newRun();
@@ -101,7 +101,7 @@ describe("what the control plane's lock covers", function () {
                 world.sim.members().map(({ name }) => name),
                 ["c1"],
             );
-            for (const { files } of NAMES.map((name) => world.sim.find(name)))
+            for (const { files } of NAMES.map((name) => world.sim.getHost(name)))
                 assert.deepEqual([files.exists("/var/lib/k0s/pki"), files.exists("/etc/pulumi-mke")], [false, false]);
         }
 
@@ -119,8 +119,8 @@ describe("what the control plane's lock covers", function () {
 
         it("finishes both removals after a kill during the reset", async () => {
             const removeBoth = await adopt({ timeouts: { connect: 1, api: 3 } });
-            world.sim.onEvent((event) => isReset(event) && world.sim.cutOff(true));
-            assert.ok((await killed(world, removeBoth)) instanceof Error);
+            world.sim.onEvent((event) => isReset(event) && world.sim.setBastionBlocked(true));
+            assert.ok((await runUntilKilled(world, removeBoth)) instanceof Error);
             await removeBoth();
             assertRemoved();
         });

@@ -5,7 +5,7 @@ import type { RawObject } from "../../provider/model/raw-object";
 import { InitFailure } from "../../provider/state/outputs";
 import { type Simulation, startSimulation } from "../world/sim";
 import { addDaemonSet, syncSystemPods } from "../world/sim/k0s/system-pods";
-import { checked, created, programOf } from "../world/sim/program-of";
+import { checkedInputs, checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
 import { controller, newRun } from "../world/support/provider";
 
 describe("controllers that join in the same run", () => {
@@ -15,28 +15,28 @@ describe("controllers that join in the same run", () => {
     beforeEach(async () => {
         newRun();
         sim = await startSimulation({ speed: 60, wobble: false });
-        for (const index of [1, 2, 3, 4]) sim.host(`c${index}`, { address: `10.77.0.1${index}` });
+        for (const index of [1, 2, 3, 4]) sim.addHost(`c${index}`, { address: `10.77.0.1${index}` });
         sim.bootstrapController("c1");
         addDaemonSet(sim.cluster, "kube-proxy");
-        for (const name of NEW) sim.find(name).missingImages.add("kube-proxy");
+        for (const name of NEW) sim.getHost(name).missingImages.add("kube-proxy");
     });
 
     afterEach(async () => {
         await sim.close();
     });
 
-    const inputs = (name: string, ready: number): RawObject => programOf(sim, name, { timeouts: { ready } });
+    const inputs = (name: string, ready: number): RawObject => nodeInputsFor(sim, name, { timeouts: { ready } });
     const voters = (): number => sim.cluster.etcd.members.filter(({ name, learner }) => name !== "" && !learner).length;
     const supplyImages = (names: readonly string[]): void => {
         for (const name of names) {
-            sim.find(name).missingImages.clear();
-            syncSystemPods(sim.cluster, sim.find(name), name);
+            sim.getHost(name).missingImages.clear();
+            syncSystemPods(sim.cluster, sim.getHost(name), name);
         }
     };
 
     it("starts the next join while the previous controller waits for its Node", async () => {
         const names = ["c2", "c3"];
-        const joins = Promise.all(names.map((name) => created(controller, inputs(name, 15))));
+        const joins = Promise.all(names.map((name) => checkAndCreate(controller, inputs(name, 15))));
         while (voters() < 3) await Promise.race([sleep(20), joins]);
         supplyImages(names);
         const stored = (await joins).map(({ outs }) => [outs["status"], outs["origin"], outs["installedBinary"]]);
@@ -49,7 +49,7 @@ describe("controllers that join in the same run", () => {
     it("starts no further join once a Node has failed, and resumes the unfinished joins in the next run", async () => {
         const failures = await Promise.all(
             NEW.map((name) =>
-                created(controller, inputs(name, 4)).then(
+                checkAndCreate(controller, inputs(name, 4)).then(
                     () => assert.fail(`${name} has joined`),
                     (error: unknown) => error,
                 ),
@@ -68,7 +68,7 @@ describe("controllers that join in the same run", () => {
             assert.equal(properties["status"], "joining");
             supplyImages([name]);
             newRun();
-            const { outs } = await controller.update(id, properties, await checked(controller, inputs(name, 15)));
+            const { outs } = await controller.update(id, properties, await checkedInputs(controller, inputs(name, 15)));
             assert.equal(outs["status"], "ready");
         }
     });

@@ -9,20 +9,20 @@ import { Run } from "../../provider/run/run";
 import { PARALLEL_COPIES } from "../../provider/stages/files/stage-binary";
 import { inputsFromOutputs } from "../../provider/state/outputs";
 import { K0S_VERSION } from "../world/sim";
-import { World } from "../world/support/interruption";
+import { TestCluster } from "../world/support/interruption";
 
 describe("copying k0s to a large pool in advance", function () {
     this.timeout("2m");
-    let world: World;
+    let world: TestCluster;
     afterEach(() => world.close());
 
     it("finishes the running copies when the controller is done, and starts no others", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { sim } = world;
         const { outs } = await world.create("c1");
         const node = newNode(new Run(), inputsFromOutputs(outs), {});
         const workers = Array.from({ length: PARALLEL_COPIES + 2 }, (_, at) =>
-            sim.host(`worker-${at}`, { address: `10.77.9.${at + 1}` }),
+            sim.addHost(`worker-${at}`, { address: `10.77.9.${at + 1}` }),
         );
         const dependents = workers.map(({ name }) => {
             const { owner, host, connection, preflight } = world.inputs(name);
@@ -49,12 +49,12 @@ describe("copying a worker's image bundle in advance", function () {
     this.timeout("2m");
     const IMAGES = "/var/lib/k0s/images";
     const files = { [`${IMAGES}/bundle.tar`]: { source: __filename } };
-    let world: World;
+    let world: TestCluster;
     afterEach(() => world.close());
 
     /** The first controller supplies w1, and then ends with `result`. */
     async function supply(result: () => Promise<void>): Promise<void> {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { outs } = await world.create("c1");
         const node = newNode(new Run(), inputsFromOutputs(outs), {});
         const { owner, host, connection, preflight } = world.inputs("w1");
@@ -82,7 +82,7 @@ describe("copying a worker's image bundle in advance", function () {
     it("saves the worker's join the copy, also in a later run", async () => {
         await supply(() => Promise.resolve());
         await world.create("w1", { files });
-        const disk = world.sim.find("w1").files;
+        const disk = world.sim.getHost("w1").files;
         assert.deepEqual([bundleCopies(), disk.list(IMAGES)], [1, ["bundle.tar"]]);
         assert.equal(disk.text(`${IMAGES}/bundle.tar`), readFileSync(__filename, "utf8"));
     });
@@ -92,6 +92,6 @@ describe("copying a worker's image bundle in advance", function () {
             supply(() => Promise.reject(new Error("no quorum"))),
             /no quorum/,
         );
-        assert.equal(world.sim.find("w1").files.exists("/var/lib/k0s"), false);
+        assert.equal(world.sim.getHost("w1").files.exists("/var/lib/k0s"), false);
     });
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { PRESERVE_DIRECTORY } from "../../provider/model/directory-entries";
 import type { SimHost } from "../world/sim";
-import { impatientLocks, World } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/interruption";
 import { controller, newRun, worker } from "../world/support/provider";
 
 const DATA = "/var/lib/k0s";
@@ -24,23 +24,23 @@ function addMkectlFiles({ files }: SimHost): void {
 
 describe("files in the directories that a reset empties", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     afterEach(() => world.close());
 
     it("deletes a controller's configuration files and preserves its audit log", async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const { id, outs } = await world.create("c3");
-        const c3 = world.sim.find("c3");
+        const c3 = world.sim.getHost("c3");
         addMkectlFiles(c3);
         await controller.delete(id, outs);
         assert.deepEqual([preserved(c3), c3.files.exists(DATA)], [["audit.log"], false]);
     });
 
     it("preserves the last controller's encryption key, and refuses first if it cannot", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { id, outs } = await world.create("c1", LAST);
-        const c1 = world.sim.find("c1");
+        const c1 = world.sim.getHost("c1");
         addMkectlFiles(c1);
         c1.files.write(PRESERVE_DIRECTORY, "");
         const before = world.snapshot();
@@ -53,9 +53,9 @@ describe("files in the directories that a reset empties", function () {
     });
 
     it("preserves the encryption key of a last controller that cannot start", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { id, outs } = await world.create("c1", { ...LAST, onUnreachable: "remove-from-cluster" });
-        const c1 = world.sim.find("c1");
+        const c1 = world.sim.getHost("c1");
         addMkectlFiles(c1);
         c1.stopService();
         c1.files.removeTree(`${DATA}/etcd`);
@@ -64,9 +64,9 @@ describe("files in the directories that a reset empties", function () {
     });
 
     it("refuses a removal before any change if files cannot be preserved", async () => {
-        world = await World.start(["w1"]);
+        world = await TestCluster.start(["w1"]);
         const { id, outs } = await world.create("w1");
-        const w1 = world.sim.find("w1");
+        const w1 = world.sim.getHost("w1");
         w1.files.write(`${DATA}/customers.db`, "data");
         w1.files.write(PRESERVE_DIRECTORY, "");
         const before = world.snapshot();
@@ -79,22 +79,22 @@ describe("files in the directories that a reset empties", function () {
     });
 
     it("rebuilds a controller that has unknown files, and preserves them", async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const created = await world.create("c3");
-        const c3 = world.sim.find("c3");
+        const c3 = world.sim.getHost("c3");
         c3.stopService();
         c3.files.removeTree(`${DATA}/etcd`);
         c3.files.write(`${DATA}/customers.db`, "data");
-        await world.rest();
+        await world.settle();
         const outs = await world.update("c3", created.id, await world.refresh("c3", created));
         assert.deepEqual([outs["status"], preserved(c3)], ["ready", ["customers.db"]]);
     });
 
     it("follows an adopted worker's flags, and preserves a file that appears during the removal", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { sim } = world;
-        sim.addSettled("w1", "worker", {}, [`--token-file=${DATA}/token`, "--cri-socket=remote:/run/cri.sock"]);
-        const w1 = sim.find("w1");
+        sim.addJoinedNode("w1", "worker", {}, [`--token-file=${DATA}/token`, "--cri-socket=remote:/run/cri.sock"]);
+        const w1 = sim.getHost("w1");
         w1.files.write(`${DATA}/token`, "used");
         const { id, outs } = await world.create("w1");
         let criSocket: string | undefined;

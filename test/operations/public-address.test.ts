@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES } from "../world/sim";
-import { impatientLocks, World } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/interruption";
 import { controller, newRun } from "../world/support/provider";
 
 const [PUBLIC, PRIVATE] = ["203.0.113.14", "10.99.0.14"];
@@ -11,15 +11,15 @@ const AT_PRIVATE = { api: { address: PRIVATE }, storage: { type: "etcd", etcd: {
 
 describe("a controller that was there, named by another address than etcd's", function () {
     this.timeout("2m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     let made: { id: string; outs: RawObject };
     const role = "controller";
 
     beforeEach(async () => {
-        world = await World.start(["c2"]);
-        world.sim.host("c4", { address: PUBLIC, addresses: [PRIVATE] });
-        world.sim.addSettled("c4", role, { spec: AT_PRIVATE });
+        world = await TestCluster.start(["c2"]);
+        world.sim.addHost("c4", { address: PUBLIC, addresses: [PRIVATE] });
+        world.sim.addJoinedNode("c4", role, { spec: AT_PRIVATE });
         made = await world.create("c4", more());
     });
 
@@ -32,7 +32,7 @@ describe("a controller that was there, named by another address than etcd's", fu
 
     it("is removed with its member, although its machine cannot be asked", async () => {
         const { sim } = world;
-        sim.find("c4").firewall({ port: 22 });
+        sim.getHost("c4").addFirewallRule({ port: 22 });
         closeAll();
         newRun();
         await controller.delete(made.id, made.outs);
@@ -43,8 +43,8 @@ describe("a controller that was there, named by another address than etcd's", fu
 
     it("is rebuilt on the blank machine that took its place", async () => {
         const { sim } = world;
-        sim.find("c4").wipe();
-        await sim.pass(120);
+        sim.getHost("c4").replaceWithBlankMachine();
+        await sim.runFor(120);
         const outs = await world.refresh("c4", made);
         assert.match(String(outs["state"]), /^rebuild: /);
         assert.equal((await world.update("c4", made.id, outs, more()))["status"], "ready");
@@ -57,7 +57,7 @@ describe("a controller that was there, named by another address than etcd's", fu
         const named = { ...more(), privateAddress: PRIVATE };
         const refreshed = await world.refresh("c4", older);
         for (const state of [older.outs, refreshed]) {
-            const { changes, replaces } = await controller.diff(made.id, state, await world.checked("c4", named));
+            const { changes, replaces } = await controller.diff(made.id, state, await world.checkedInputs("c4", named));
             assert.deepEqual([changes, replaces], [true, []]);
         }
         const updated = await world.update("c4", made.id, older.outs, named);

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import { linesOf, World } from "../world/support/interruption";
-import { logAt } from "../world/support/log-level";
+import { captureLog, TestCluster } from "../world/support/interruption";
+import { setLogLevel } from "../world/support/log-level";
 
 describe("the log of a removal at the normal level", function () {
     this.timeout("2m");
-    let world: World;
+    let world: TestCluster;
     afterEach(() => world.close());
 
     const teardown = ["stopping k0s", "deleting the Node", "k0s recommends rebooting", "resetting"];
@@ -14,11 +14,11 @@ describe("the log of a removal at the normal level", function () {
         ["c3", ["pre-operation backup", "draining", "leaving etcd", ...teardown, "post-operation backup"]],
     ] as const) {
         it(`lists only the milestones (${name})`, async () => {
-            world = await World.start(["c2", name]);
+            world = await TestCluster.start(["c2", name]);
             const { id, outs } = await world.create(name);
-            const lines = await linesOf(async () => {
-                const restore = logAt("normal");
-                await World.kindOf(name).delete(id, outs).finally(restore);
+            const lines = await captureLog(async () => {
+                const restore = setLogLevel("normal");
+                await TestCluster.providerFor(name).delete(id, outs).finally(restore);
             });
             // Progress lines depend on the speed of the machine.
             const results = lines.filter((line) => line !== "" && !/ s so far/.test(line));

@@ -5,29 +5,29 @@ import { RESOURCES } from "../world/sim";
 import { ControllerDaemon } from "../world/sim/k0s/controller";
 import { publishControlNode, publishEtcdMember, publishStatus } from "../world/sim/k0s/controller-objects";
 import { isReady } from "../world/sim/k0s/kubelet";
-import { impatientLocks, linesOf, World } from "../world/support/interruption";
+import { useShortLockRelease, captureLog, TestCluster } from "../world/support/interruption";
 import { newRun } from "../world/support/provider";
 import { isRestart, NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 
 describe("a machine that was renamed", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     afterEach(() => world.close());
     const isNodeReady = (): boolean => isReady(world.sim.cluster.store.get(RESOURCES.nodes, "w1")?.status);
 
     it("says so at once, and is mended by its old name", async () => {
-        world = await World.start(["w1"]);
+        world = await TestCluster.start(["w1"]);
         const { sim } = world;
         const made = await world.create("w1");
-        const host = sim.find("w1");
+        const host = sim.getHost("w1");
         const restart = (): void => {
             host.stopService();
             host.startService();
         };
         host.hostName = "Gitea-7";
         restart();
-        await sim.until("the Node is NotReady", () => !isNodeReady());
+        await sim.waitUntil("the Node is NotReady", () => !isNodeReady());
         const outs = await world.refresh("w1", made);
         assert.match(String(outs["state"]), /^the machine was renamed to gitea-7, but its Node is w1/);
         await assert.rejects(world.update("w1", made.id, outs), (error: Error) => {
@@ -38,18 +38,18 @@ describe("a machine that was renamed", function () {
         // The way out.
         host.hostName = "w1";
         restart();
-        await sim.until("the Node is Ready", isNodeReady);
+        await sim.waitUntil("the Node is Ready", isNodeReady);
         assert.equal((await world.update("w1", made.id, outs))["status"], "ready");
     });
 
     it("gets a warning without drift while k0s runs, and no restart until its name is restored", async () => {
-        world = await World.start(["w1"]);
+        world = await TestCluster.start(["w1"]);
         const { sim } = world;
         const target = upgradeTo(sim, NEXT_PATCH);
         const [c1, w1] = await Promise.all([world.create("c1"), world.create("w1")]);
         await world.update("c1", c1.id, c1.outs, target);
-        sim.find("w1").hostName = "w1.corp.example";
-        const log = await linesOf(async () => (w1.outs = await world.refresh("w1", w1)));
+        sim.getHost("w1").hostName = "w1.corp.example";
+        const log = await captureLog(async () => (w1.outs = await world.refresh("w1", w1)));
         assert.match(log.join("\n"), /warning: the machine was renamed to w1\.corp\.example/);
         assert.deepEqual([w1.outs["status"], w1.outs["drift"]], ["ready", []]);
 
@@ -63,16 +63,16 @@ describe("a machine that was renamed", function () {
         assert.deepEqual(disruptions, []);
         const tainted = await world.update("w1", w1.id, w1.outs, { taints: ["a:NoSchedule"] });
 
-        sim.find("w1").hostName = "w1";
+        sim.getHost("w1").hostName = "w1";
         newRun();
         assert.equal((await world.update("w1", w1.id, tainted, target))["k0sVersion"], NEXT_PATCH);
     });
 
     it("leaves no objects of its new name, where it got that in the midst of its removal", async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const { sim } = world;
         const { id, outs } = await world.create("c3", { backup: { skip: true } });
-        const host = sim.find("c3");
+        const host = sim.getHost("c3");
         sim.onEvent(({ what }) => {
             if (!what.startsWith("PATCH /api/v1/nodes/")) return;
             sim.onEvent(undefined);
@@ -82,9 +82,9 @@ describe("a machine that was renamed", function () {
             // As its k0s does when it starts.
             Object.assign(daemon, { config: { ...daemon.config, nodeName: host.hostName } });
             for (const publish of [publishEtcdMember, publishStatus, publishControlNode]) publish(daemon);
-            sim.cluster.takeLease(daemon);
+            sim.cluster.acquireLease(daemon);
         });
-        await World.kindOf("c3").delete(id, outs);
+        await TestCluster.providerFor("c3").delete(id, outs);
         for (const kind of [RESOURCES.etcdMembers, RESOURCES.controlNodes]) {
             const names = sim.cluster.store.list(kind).map(({ metadata }) => metadata.name);
             assert.deepEqual(names, ["c1", "c2"]);

@@ -4,19 +4,19 @@ import { caFingerprint } from "../../provider/adapters/host/probe";
 import { type RawObject, objectOrEmpty } from "../../provider/model/raw-object";
 import { writeKubernetesPki } from "../world/sim/k0s/pki-files";
 import { createPki, kubeconfig } from "../world/sim/model/pki";
-import { World } from "../world/support/interruption";
+import { TestCluster } from "../world/support/interruption";
 import { newRun } from "../world/support/provider";
 import { isRestart } from "../world/support/upgrade";
 
 describe("a cluster whose CA was replaced", function () {
     this.timeout("2m");
-    let world: World;
+    let world: TestCluster;
     afterEach(() => world.close());
 
     it("is updated once the program pins the new CA, and only then", async () => {
-        world = await World.start(["w1"], 100);
+        world = await TestCluster.start(["w1"], 100);
         const { sim } = world;
-        const [c1, w1] = [sim.find("c1"), sim.find("w1")];
+        const [c1, w1] = [sim.getHost("c1"), sim.getHost("w1")];
         const { cluster } = world.inputs("w1");
         const own = { controllers: [{ host: c1.address, connection: sim.connectionArgs("c1") }] };
         const pinning = (pin?: string): RawObject => ({
@@ -32,7 +32,7 @@ describe("a cluster whose CA was replaced", function () {
             host.files.write("/var/lib/k0s/kubelet.conf", kubeconfig(`https://${c1.address}:6443`, ca, kubelet), 0o600);
             host.startService();
         }
-        await sim.pass(120);
+        await sim.runFor(120);
         newRun();
 
         const since = sim.events.length;
@@ -44,7 +44,7 @@ describe("a cluster whose CA was replaced", function () {
             assert.deepEqual([node.outs["caFingerprint"], node.outs["drift"]], [caFingerprint(ca), []]);
         }
         assert.deepEqual(sim.events.slice(since).filter(isRestart), []);
-        await World.remove("w1", nodes.w1);
+        await TestCluster.remove("w1", nodes.w1);
         assert.equal(w1.units.installed, undefined);
     });
 });

@@ -6,8 +6,8 @@ import { withDryRun } from "../../provider/operations/dry-run";
 import { effectOfUpdate } from "../../provider/preview/effects";
 import { Run } from "../../provider/run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../provider/state/outputs";
-import { impatientLocks, killed, World } from "../world/support/interruption";
-import { checked, stored } from "../world/support/node-bags";
+import { useShortLockRelease, runUntilKilled, TestCluster } from "../world/support/interruption";
+import { checkedInputs, storedOutputs } from "../world/support/node-builders";
 import { newRun } from "../world/support/provider";
 import { isRestart, runningVersion, upgradeTo, NEXT_PATCH } from "../world/support/upgrade";
 
@@ -15,8 +15,8 @@ const RENEW = { restartTriggers: ["2027"] };
 
 describe("restarting running nodes", function () {
     this.timeout("2m");
-    let world: World;
-    impatientLocks();
+    let world: TestCluster;
+    useShortLockRelease();
     afterEach(() => world.close());
 
     const restarted = (): string[] => world.sim.events.filter(isRestart).map(({ host = "" }) => host);
@@ -31,16 +31,16 @@ describe("restarting running nodes", function () {
     }
 
     async function startWithTwoWorkers(speed: number): Promise<void> {
-        world = await World.start(["w1"], speed);
-        world.sim.host("w2", { address: world.sim.find("w1").address.replace(/31$/, "32") });
-        world.sim.addSettled("w2", "worker");
+        world = await TestCluster.start(["w1"], speed);
+        world.sim.addHost("w2", { address: world.sim.getHost("w1").address.replace(/31$/, "32") });
+        world.sim.addJoinedNode("w2", "worker");
     }
 
     /** Records every host that is restarted while another of `names` is down. */
     function overlaps(names: readonly string[]): string[] {
         const found: string[] = [];
         world.sim.onEvent((event) => {
-            const others = names.filter((name) => name !== event.host).map((name) => world.sim.find(name));
+            const others = names.filter((name) => name !== event.host).map((name) => world.sim.getHost(name));
             if (isRestart(event) && others.some((host) => runningVersion(host) === undefined))
                 found.push(event.host ?? "");
         });
@@ -48,7 +48,7 @@ describe("restarting running nodes", function () {
     }
 
     it("restarts controllers one at a time when restartTriggers is set", async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const names = ["c1", "c2", "c3"];
         const update = await adopt(names);
         const together = overlaps(names);
@@ -66,7 +66,7 @@ describe("restarting running nodes", function () {
     });
 
     it("restarts nothing for an adoption, for unchanged triggers or for their removal, and once with an upgrade", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { id, outs } = await world.create("c1", RENEW);
         const labelled = await world.update("c1", id, outs, { ...RENEW, labels: { zone: "a" } });
         const removed = await world.update("c1", id, labelled);
@@ -76,11 +76,13 @@ describe("restarting running nodes", function () {
     });
 
     it("finishes a killed restart even if the trigger is reverted", async () => {
-        world = await World.start(["w1"]);
+        world = await TestCluster.start(["w1"]);
         const { sim } = world;
         const made = await world.create("w1");
-        sim.onEvent(({ values }) => values?.["ACTION"] === "reread" && sim.cutOff(true));
-        await killed(world, () => world.update("w1", made.id, made.outs, { ...RENEW, timeouts: { connect: 1 } }));
+        sim.onEvent(({ values }) => values?.["ACTION"] === "reread" && sim.setBastionBlocked(true));
+        await runUntilKilled(world, () =>
+            world.update("w1", made.id, made.outs, { ...RENEW, timeouts: { connect: 1 } }),
+        );
         newRun();
         assert.deepEqual(restarted(), []);
         const { drift } = await world.update("w1", made.id, await world.refresh("w1", made));
@@ -94,7 +96,7 @@ describe("restarting running nodes", function () {
         // The new settings fail on each host, and the old ones work.
         sim.onEvent((event) => {
             const { host: name = "" } = event;
-            if (isRestart(event)) sim.find(name).hostName = sim.find(name).hostName === name ? "other" : name;
+            if (isRestart(event)) sim.getHost(name).hostName = sim.getHost(name).hostName === name ? "other" : name;
         });
         const errors = await Promise.all(update({ environment: { A: "1" } }).map((one) => one.then(String, String)));
         const [first] = restarted();
@@ -103,10 +105,10 @@ describe("restarting running nodes", function () {
     });
 
     it("predicts the refusal of every restart on a renamed host, but not of a taint", async () => {
-        world = await World.start(["w1"]);
+        world = await TestCluster.start(["w1"]);
         const { id, outs } = await world.create("w1");
         const olds = outs as unknown as NodeOutputs;
-        world.sim.find("w1").hostName = "other";
+        world.sim.getHost("w1").hostName = "other";
         const topicFor = async (change: RawObject): Promise<unknown> => {
             const inputs = inputsFromOutputs({ ...outs, ...change });
             const result = await withDryRun(new Run(), inputs, olds, { olds, use: (dryRun) => dryRun });
@@ -129,7 +131,9 @@ describe("restarting running nodes", function () {
 describe("the preview of restartTriggers", () => {
     it("announces a restart when they change, and none when they are removed", () => {
         const effect = (before: RawObject, after: RawObject): string =>
-            effectOfUpdate(stored(checked(before)) as unknown as NodeOutputs, checked(after), ["restartTriggers"]);
+            effectOfUpdate(storedOutputs(checkedInputs(before)) as unknown as NodeOutputs, checkedInputs(after), [
+                "restartTriggers",
+            ]);
         assert.equal(effect({}, RENEW), "k0s restarts without a drain");
         assert.match(effect(RENEW, {}), /k0s keeps running/);
     });

@@ -4,9 +4,9 @@ import type { RawObject } from "../../provider/model/raw-object";
 import { driftOf } from "../../provider/model/drift";
 import { SECRET_SIGNATURE } from "../../provider/state/failed-update";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
-import { World } from "../world/support/interruption";
+import { TestCluster } from "../world/support/interruption";
 import { newRun } from "../world/support/provider";
-import { storedAfter } from "../world/support/stored-failure";
+import { outputsAfterFailure } from "../world/support/stored-failure";
 import {
     DROP_IN,
     isRestart,
@@ -21,7 +21,7 @@ const PREVIOUS_MINOR = "v1.35.2+k0s.0";
 
 describe("reverting a failed update", function () {
     this.timeout("2m");
-    let world: World;
+    let world: TestCluster;
     afterEach(() => world.close());
 
     const isCordoned = (name: string): boolean =>
@@ -37,7 +37,7 @@ describe("reverting a failed update", function () {
         const { id, outs } = await world.create(name);
         sim.onEvent(({ what }) => what === "swap-binary" && fault());
         const inputs = { ...upgradeTo(sim, version), timeouts: { ready: 3, api: 5 } };
-        const failed = await storedAfter(world.update(name, id, outs, inputs), /rollout has stopped/);
+        const failed = await outputsAfterFailure(world.update(name, id, outs, inputs), /rollout has stopped/);
         sim.onEvent(undefined);
         newRun();
         assert.deepEqual([failed["status"], failed["drift"]], ["degraded", [driftOf("upgrade-interrupted").message]]);
@@ -49,20 +49,20 @@ describe("reverting a failed update", function () {
         return { id, outs: await world.update("c1", id, outs, upgradeTo(world.sim, version)) };
     }
 
-    const breakDropIn = (name: string) => (): void => world.sim.find(name).files.write(DROP_IN, LEGACY_DROP_IN);
+    const breakDropIn = (name: string) => (): void => world.sim.getHost(name).files.write(DROP_IN, LEGACY_DROP_IN);
 
     it("rolls back a controller whose new minor version never started", async () => {
-        world = await World.start(["c2", "c3"], 40, 0, PREVIOUS_MINOR);
+        world = await TestCluster.start(["c2", "c3"], 40, 0, PREVIOUS_MINOR);
         const { id, outs } = await failUpgrade("c2", K0S_VERSION, breakDropIn("c2"));
         const { status, drift } = await world.update("c2", id, outs, upgradeTo(world.sim, PREVIOUS_MINOR));
-        assert.deepEqual([status, drift, runningVersion(world.sim.find("c2"))], ["ready", [], PREVIOUS_MINOR]);
+        assert.deepEqual([status, drift, runningVersion(world.sim.getHost("c2"))], ["ready", [], PREVIOUS_MINOR]);
         assert.deepEqual([upgradeLeftovers(world.sim), isCordoned("c2")], [[], false]);
         world.sim.assertInvariants();
     });
 
     it("refuses to roll back a controller whose newer etcd may have run, and resumes as advised", async () => {
-        world = await World.start(["c2", "c3"], 40, 0, PREVIOUS_MINOR);
-        const c2 = world.sim.find("c2");
+        world = await TestCluster.start(["c2", "c3"], 40, 0, PREVIOUS_MINOR);
+        const c2 = world.sim.getHost("c2");
         const { id, outs } = await failUpgrade("c2", K0S_VERSION, breakDropIn("c2"));
         c2.files.write("/var/lib/k0s/bin/etcd", "a newer etcd");
         await assert.rejects(world.update("c2", id, outs, upgradeTo(world.sim, PREVIOUS_MINOR)), {
@@ -76,11 +76,14 @@ describe("reverting a failed update", function () {
     });
 
     it("rolls back a worker that never started if the opt-in and the version are removed", async () => {
-        world = await World.start(["w1"], 40, 0, PREVIOUS_MINOR);
+        world = await TestCluster.start(["w1"], 40, 0, PREVIOUS_MINOR);
         await upgradeController(K0S_VERSION);
         const { id, outs } = await failUpgrade("w1", K0S_VERSION, breakDropIn("w1"));
         const { drift } = await world.update("w1", id, outs);
-        assert.deepEqual([drift, runningVersion(world.sim.find("w1")), isCordoned("w1")], [[], PREVIOUS_MINOR, false]);
+        assert.deepEqual(
+            [drift, runningVersion(world.sim.getHost("w1")), isCordoned("w1")],
+            [[], PREVIOUS_MINOR, false],
+        );
     });
 
     for (const [from, to] of [
@@ -89,14 +92,14 @@ describe("reverting a failed update", function () {
     ] as const) {
         const isPatch = to === NEXT_PATCH;
         it(`${isPatch ? "rolls back a patch" : "keeps a minor"} upgrade of a worker whose new k0s runs`, async () => {
-            world = await World.start(["w1"], 10, 0, from);
-            const w1 = world.sim.find("w1");
+            world = await TestCluster.start(["w1"], 10, 0, from);
+            const w1 = world.sim.getHost("w1");
             await upgradeController(to);
             const failed = await failUpgrade("w1", to, () => void (w1.hostName = "other"));
             w1.hostName = "w1";
             const outs = { ...failed.outs, k0sVersion: to };
             const inputs = upgradeTo(world.sim, from);
-            await World.kindOf("w1").diff(failed.id, outs, await world.checked("w1", inputs));
+            await TestCluster.providerFor("w1").diff(failed.id, outs, await world.checkedInputs("w1", inputs));
             const update = world.update("w1", failed.id, outs, inputs);
             if (isPatch) assert.deepEqual((await update)["drift"], []);
             else await assert.rejects(update, /has already started/);
@@ -105,7 +108,7 @@ describe("reverting a failed update", function () {
     }
 
     it("reports controllers on two versions as drift until the upgrade is finished as advised", async () => {
-        world = await World.start(["c2"]);
+        world = await TestCluster.start(["c2"]);
         const c2 = await world.create("c2");
         const c1 = await upgradeController(NEXT_PATCH);
         const reverted = await world.update("c1", c1.id, c1.outs);
@@ -121,17 +124,17 @@ describe("reverting a failed update", function () {
     });
 
     it("stores a failed settings change with the old values as secrets, and clears it without another restart", async () => {
-        world = await World.start(["w1"], 10);
+        world = await TestCluster.start(["w1"], 10);
         const { sim } = world;
         const good = { environment: { PASSWORD: "old" } };
         const made = await world.create("w1");
         const outs = await world.update("w1", made.id, made.outs, good);
         let restarts = 0;
         sim.onEvent((event) => {
-            if (isRestart(event)) sim.find("w1").hostName = (restarts += 1) === 1 ? "other" : "w1";
+            if (isRestart(event)) sim.getHost("w1").hostName = (restarts += 1) === 1 ? "other" : "w1";
         });
         const update = world.update("w1", made.id, outs, { environment: { A: "1" }, timeouts: { ready: 3 } });
-        const failed = await storedAfter(update, /old settings were restored, and k0s runs/);
+        const failed = await outputsAfterFailure(update, /old settings were restored, and k0s runs/);
         await assert.rejects(update, ({ properties }: { properties: RawObject }) => {
             assert.deepEqual(properties["environment"], { PASSWORD: { ...SECRET_SIGNATURE, value: "old" } });
             return true;

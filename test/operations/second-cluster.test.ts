@@ -4,35 +4,35 @@ import { RefusedError } from "../../provider/basics/errors";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type SimHost } from "../world/sim";
 import { startStandalone } from "../world/engine/manual-changes";
-import { impatientLocks, World } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/interruption";
 import { controller } from "../world/support/provider";
 
 /** c3 lost its data and started without its token: it serves a cluster of its own, with the same CA (safety.md 2). */
 describe("a controller that serves a second cluster of the same CA, and whose sshd forwards no ports", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     let c3: SimHost;
 
     afterEach(() => world.close());
 
     async function startSecondCluster(isExpelled: boolean): Promise<{ id: string; outs: RawObject }> {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const { sim } = world;
-        c3 = sim.find("c3");
+        c3 = sim.getHost("c3");
         const created = await world.create("c3", { backup: { skip: true }, timeouts: { ready: 3 } });
-        if (isExpelled) sim.removeMemberFromOutside(BigInt(`0x${String(created.outs["memberId"])}`));
+        if (isExpelled) sim.removeEtcdMember(BigInt(`0x${String(created.outs["memberId"])}`));
         c3.stopService();
-        if (isExpelled) sim.world.act(() => sim.cluster.store.delete(RESOURCES.etcdMembers, "c3"));
+        if (isExpelled) sim.world.runAtomically(() => sim.cluster.store.delete(RESOURCES.etcdMembers, "c3"));
         c3.files.removeTree("/var/lib/k0s/etcd/member");
-        sim.world.act(() => {
+        sim.world.runAtomically(() => {
             const args = c3.units.installed?.args.filter((arg) => !arg.startsWith("--token-file")) ?? [];
             c3.units.remove("k0scontroller");
             c3.units.install("k0scontroller", args);
         });
         c3.startService();
-        await sim.until("c3 serves", () => sim.world.clusters[1]?.etcd.works === true, 120);
-        await world.rest();
+        await sim.waitUntil("c3 serves", () => sim.world.clusters[1]?.etcd.isAvailable === true, 120);
+        await world.settle();
         c3.forbidsForwarding = true;
         return created;
     }
@@ -80,14 +80,14 @@ describe("a controller that serves a second cluster of the same CA, and whose ss
     });
 
     it("is not reset where it was started in the midst of its removal", async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const { sim } = world;
-        c3 = sim.find("c3");
+        c3 = sim.getHost("c3");
         const created = await world.create("c3", { backup: { skip: true } });
         sim.onEvent(({ what }) => {
             if (!/^PATCH \S+\/etcdmembers\/c3$/.test(what)) return;
             sim.onEvent(undefined);
-            sim.world.act(() => startStandalone(c3));
+            sim.world.runAtomically(() => startStandalone(c3));
         });
         const error = await refusalOf(created);
         assert.equal(error.topic, "second-cluster");

@@ -4,18 +4,18 @@ import type { RawObject } from "../../provider/model/raw-object";
 import { differences } from "../world/engine/convergence";
 import { loseData } from "../world/engine/manual-changes";
 import { serverOf } from "../world/engine/queries";
-import { impatientLocks, killed, Watch, World } from "../world/support/interruption";
+import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../world/support/interruption";
 import { controller } from "../world/support/provider";
 
 const KUBELET_CONF = "/var/lib/k0s/kubelet.conf";
 
 describe("a worker whose only controller is down", () => {
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     let worker: { id: string; outs: RawObject };
 
     beforeEach(async () => {
-        world = await World.start(["c2", "c3", "w1"]);
+        world = await TestCluster.start(["c2", "c3", "w1"]);
         worker = await world.create("w1");
     });
     afterEach(() => world.close());
@@ -23,15 +23,15 @@ describe("a worker whose only controller is down", () => {
     const repairWorker = (): Promise<RawObject> => world.update("w1", worker.id, worker.outs);
 
     async function breakController(): Promise<void> {
-        loseData(world.sim.find("c1"));
-        world.sim.find("w1").stopService();
-        await world.sim.pass(180);
+        loseData(world.sim.getHost("c1"));
+        world.sim.getHost("w1").stopService();
+        await world.sim.runFor(180);
     }
 
     function assertRedirected(outs: RawObject): void {
         const { sim } = world;
-        const server = serverOf(sim.find("w1"));
-        assert.ok([sim.find("c2").address, sim.find("c3").address].includes(server), server);
+        const server = serverOf(sim.getHost("w1"));
+        assert.ok([sim.getHost("c2").address, sim.getHost("c3").address].includes(server), server);
         assert.deepEqual([outs["status"], outs["apiServer"]], ["ready", `https://${server}:6443`]);
     }
 
@@ -53,17 +53,17 @@ describe("a worker whose only controller is down", () => {
     for (const program of ["service stop", `write-file ${KUBELET_CONF}`]) {
         it(`is redirected by the next run after a kill at ${program} @long`, async () => {
             await breakController();
-            const watch = new Watch(world.sim, { what: `program w1 ${program}`, nth: 1 });
-            await killed(world, repairWorker);
+            const watch = new ChangeRecorder(world.sim, { what: `program w1 ${program}`, nth: 1 });
+            await runUntilKilled(world, repairWorker);
             assert.ok(watch.hasKilled);
             assertRedirected(await repairWorker());
         });
     }
 
     it("keeps a working virtual IP that cluster.controllers has listed", async () => {
-        const host = world.sim.find("w1");
+        const host = world.sim.getHost("w1");
         const virtual = host.address.replace(/\d+$/, "9");
-        world.sim.balancer(virtual, ["c2", "c3"]);
+        world.sim.addLoadBalancer(virtual, ["c2", "c3"]);
         host.files.write(KUBELET_CONF, (host.files.text(KUBELET_CONF) ?? "").replace(serverOf(host), virtual));
         host.stopService();
         const connection = { ...world.sim.connectionArgs("c2"), dialErrorLimit: 0, perDialTimeout: 1 };
@@ -74,9 +74,9 @@ describe("a worker whose only controller is down", () => {
 
     it("keeps the address of a load balancer that k0s does not know", async () => {
         const { sim } = world;
-        const host = sim.find("w1");
+        const host = sim.getHost("w1");
         const balancer = host.address.replace(/\d+$/, "9");
-        sim.balancer(balancer, ["c2", "c3"]);
+        sim.addLoadBalancer(balancer, ["c2", "c3"]);
         host.files.write(KUBELET_CONF, (host.files.text(KUBELET_CONF) ?? "").replace(serverOf(host), balancer));
         host.stopService();
         assert.equal((await repairWorker())["status"], "ready");

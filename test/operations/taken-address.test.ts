@@ -8,19 +8,19 @@ import type { RawObject } from "../../provider/model/raw-object";
 import { InitFailure } from "../../provider/state/outputs";
 import { RESOURCES } from "../world/sim";
 import { replaceWithForeignNode } from "../world/engine/manual-changes";
-import { impatientLocks, World } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/interruption";
 import { controller } from "../world/support/provider";
 
 /** c3's create failed before it was a member; somebody else re-imaged the machine and joined it by hand. */
 describe("a half-made controller whose address is somebody else's controller by now", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
 
     afterEach(() => world.close());
 
     async function failedCreate(more: RawObject): Promise<InitFailure> {
-        world.sim.find("c3").failing.set("upload-begin", "disk full");
+        world.sim.getHost("c3").failingScripts.set("upload-begin", "disk full");
         try {
             await world.create("c3", { role: "controller", backup: { skip: true }, timeouts: { connect: 5 }, ...more });
         } catch (error) {
@@ -39,9 +39,9 @@ describe("a half-made controller whose address is somebody else's controller by 
 
     for (const how of ["does not answer", "shows another host key"] as const) {
         it(`leaves that one's member alone, where the machine ${how}, until it is gone`, async () => {
-            world = await World.start(["c2"]);
+            world = await TestCluster.start(["c2"]);
             const { sim } = world;
-            const c3 = sim.find("c3");
+            const c3 = sim.getHost("c3");
             const connection = sim.connectionArgs("c3");
             const login = { ...connection, perDialTimeout: 5, dialErrorLimit: 1 } as unknown as Connection;
             const hostKey = await openHost(c3.address, login).hostKeyFingerprint(Deadline.afterSeconds(60));
@@ -50,9 +50,9 @@ describe("a half-made controller whose address is somebody else's controller by 
                     ? { onUnreachable: "remove-from-cluster" }
                     : { connection: { ...connection, hostKey } },
             );
-            c3.wipe();
-            sim.addSettled("c3", "controller");
-            if (how === "does not answer") c3.firewall({ port: 22 });
+            c3.replaceWithBlankMachine();
+            sim.addJoinedNode("c3", "controller");
+            if (how === "does not answer") c3.addFirewallRule({ port: 22 });
             const error = await deleted(failed);
             assert.ok(error instanceof RefusedError, String(error));
             assert.equal(error.topic, "ghost-member");
@@ -61,8 +61,8 @@ describe("a half-made controller whose address is somebody else's controller by 
             // As the runbook has it: whoever knows that it is nobody's takes it out.
             const member = sim.members().find(({ name }) => name === "c3");
             sim.requestLeave("c3");
-            await sim.until("the member left", () => !sim.members().some(({ id }) => id === member?.id), 120);
-            sim.world.act(() => sim.cluster.store.delete(RESOURCES.etcdMembers, "c3"));
+            await sim.waitUntil("the member left", () => !sim.members().some(({ id }) => id === member?.id), 120);
+            sim.world.runAtomically(() => sim.cluster.store.delete(RESOURCES.etcdMembers, "c3"));
             assert.equal(await deleted(failed), undefined);
         });
     }
@@ -70,17 +70,17 @@ describe("a half-made controller whose address is somebody else's controller by 
 
 describe("a controller whose place somebody else's controller has by now", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
 
     afterEach(() => world.close());
 
     it("keeps its own member's ID when it is refreshed, so that its removal leaves the other one alone", async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const { sim } = world;
         const made = await world.create("c3", { backup: { skip: true } });
-        replaceWithForeignNode(sim.find("c3"), sim);
-        await world.rest();
+        replaceWithForeignNode(sim.getHost("c3"), sim);
+        await world.settle();
         const outs = await world.refresh("c3", made);
         assert.equal(outs["memberId"], made.outs["memberId"]);
         await controller.delete(made.id, outs).catch((error: unknown) => assert.ok(error instanceof RefusedError));

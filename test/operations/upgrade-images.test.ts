@@ -4,10 +4,10 @@ import { afterEach, describe, it } from "mocha";
 import { sendDiagnosticsTo } from "../../provider/basics/diagnostics";
 import type { RawObject } from "../../provider/model/raw-object";
 import { newRun } from "../world/support/provider";
-import { CORRUPT_BUNDLE } from "../world/sim/programs/material";
+import { CORRUPT_BUNDLE } from "../world/sim/scripts/managed-files";
 import { K0S_VERSION } from "../world/sim";
 import { addDaemonSet, syncSystemPods } from "../world/sim/k0s/system-pods";
-import { World } from "../world/support/interruption";
+import { TestCluster } from "../world/support/interruption";
 import { isRestart, NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 
 const IMAGES = "/var/lib/k0s/images";
@@ -15,12 +15,12 @@ const bundle = (name: string, content: string): RawObject => ({ files: { [`${IMA
 
 describe("image bundles in an upgrade", function () {
     this.timeout("3m");
-    let world: World;
+    let world: TestCluster;
     let nodes: Record<"c1" | "w1", { id: string; outs: RawObject }>;
     afterEach(() => world.close());
 
     async function start(): Promise<RawObject> {
-        world = await World.start(["w1"]);
+        world = await TestCluster.start(["w1"]);
         const create = async (name: string): Promise<{ id: string; outs: RawObject }> => {
             const { id, outs } = await world.create(name);
             return { id, outs: await world.update(name, id, outs, bundle("a.tar", "old")) };
@@ -41,7 +41,7 @@ describe("image bundles in an upgrade", function () {
     }
 
     function imagesOn(name: string): (string | undefined)[] {
-        const { files } = world.sim.find(name);
+        const { files } = world.sim.getHost(name);
         return files
             .list(IMAGES)
             .map((file) => files.text(`${IMAGES}/${file}`))
@@ -102,7 +102,7 @@ describe("image bundles in an upgrade", function () {
             const { sim } = world;
             await update("c1", target);
             addDaemonSet(sim.cluster, "kube-proxy");
-            sim.find("w1").missingImages.add("kube-proxy");
+            sim.getHost("w1").missingImages.add("kube-proxy");
             await assert.rejects(
                 update("w1", { ...target, ...bundle(name, "new"), timeouts: { ready: 2 } }),
                 (error: Error & { properties: RawObject }) => {
@@ -112,7 +112,7 @@ describe("image bundles in an upgrade", function () {
             );
             assert.deepEqual(imagesOn("w1"), ["new", "old"]);
 
-            sim.find("w1").missingImages.clear();
+            sim.getHost("w1").missingImages.clear();
             const hadOldBundle: boolean[] = [];
             sim.onEvent((event) => {
                 if (isRestart(event)) hadOldBundle.push(imagesOn("w1").includes("old"));
@@ -159,7 +159,7 @@ describe("image bundles in an upgrade", function () {
 
     it("restarts nothing after a failed transfer to a worker, and completes in the next run", async () => {
         const inputs = { ...(await start()), ...bundle("a.tar", "new") };
-        const { failing, address } = world.sim.find("w1");
+        const { failingScripts: failing, address } = world.sim.getHost("w1");
         failing.set("upload-finish", "No space left on device");
         await assert.rejects(updateController(inputs), {
             topic: "upgrade-refused",
@@ -176,7 +176,7 @@ describe("image bundles in an upgrade", function () {
     it("resumes a failed upgrade by copying the bundle with the missing image", async () => {
         const target = await start();
         const { sim } = world;
-        const w1 = sim.find("w1");
+        const w1 = sim.getHost("w1");
         await update("c1", target);
         addDaemonSet(sim.cluster, "kube-proxy");
         w1.missingImages.add("kube-proxy");

@@ -3,14 +3,14 @@ import { afterEach, describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
 import { driftOf } from "../../provider/model/drift";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
-import { linesOf, World } from "../world/support/interruption";
+import { captureLog, TestCluster } from "../world/support/interruption";
 import { newRun } from "../world/support/provider";
 import { isRestart, NEXT_PATCH, runningVersion, upgradeLeftovers, upgradeTo } from "../world/support/upgrade";
 
 const [V32, V33, V34, V37] = ["v1.32.3+k0s.0", "v1.33.13+k0s.1", "v1.34.10+k0s.0", "v1.37.0+k0s.0"];
 const CONFIG = "/etc/k0s/k0s.yaml";
 
-let world: World;
+let world: TestCluster;
 const states = new Map<string, { id: string; outs: RawObject }>();
 
 async function adopt(names: readonly string[], inputs: RawObject = {}): Promise<void> {
@@ -31,7 +31,7 @@ async function up(names: readonly string[], inputs: RawObject): Promise<void> {
     await Promise.all(updates);
 }
 
-const versionsOf = (...names: string[]): unknown[] => names.map((name) => runningVersion(world.sim.find(name)));
+const versionsOf = (...names: string[]): unknown[] => names.map((name) => runningVersion(world.sim.getHost(name)));
 
 describe("a minor upgrade", function () {
     this.timeout("2m");
@@ -44,7 +44,7 @@ describe("a minor upgrade", function () {
         [V37, "v1.38.0+k0s.0", { allowUnknownMinor: "1.38" }, " @long"],
     ] as const) {
         it(`takes a cluster from ${from} to ${to}, with a controller that joins at the target${mark}`, async () => {
-            world = await World.start(["c2", "w1"], 40, 0, from);
+            world = await TestCluster.start(["c2", "w1"], 40, 0, from);
             const target = upgradeTo(world.sim, to);
             const inputs = { ...target, k0s: { ...target.k0s, ...k0s } };
             await adopt(["c1", "c2", "w1"]);
@@ -57,9 +57,9 @@ describe("a minor upgrade", function () {
     }
 
     it("is refused for upgrades and joins if another member runs an older etcd than its k0s embeds", async () => {
-        world = await World.start(["c2"], 40, 0, V33);
+        world = await TestCluster.start(["c2"], 40, 0, V33);
         const { sim } = world;
-        Object.assign(sim.find("c2").options, { etcd: "3.5.21" });
+        Object.assign(sim.getHost("c2").options, { etcd: "3.5.21" });
         await adopt(["c1"]);
         const refusal = { topic: "upgrade-refused", message: /\.12: it runs etcd 3\.5\.21.*v1\.33\.13\+k0s\.1 first/ };
         await assert.rejects(up(["c1"], upgradeTo(sim, V34)), refusal);
@@ -69,26 +69,26 @@ describe("a minor upgrade", function () {
     });
 
     it("is refused until a removed etcd flag is deleted from another controller's k0s.yaml", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { sim } = world;
         const etcd = { extraArgs: { "experimental-memory-mlock": "true" } };
-        sim.addSettled("c2", "controller+worker", { spec: { storage: { etcd } } });
+        sim.addJoinedNode("c2", "controller+worker", { spec: { storage: { etcd } } });
         await adopt(["c1", "c2"]);
         const message = /\.12: etcd 3\.7 does not start with --experimental-memory-mlock.*\/etc\/k0s\/k0s\.yaml/;
         await assert.rejects(up(["c1"], upgradeTo(sim, V37)), { topic: "upgrade-refused", message });
         assert.deepEqual(sim.events.filter(isRestart), []);
-        const { files } = sim.find("c2");
+        const { files } = sim.getHost("c2");
         files.write(CONFIG, (files.text(CONFIG) ?? "").replace("experimental-", ""));
         await up(["c1", "c2"], upgradeTo(sim, V37));
         assert.deepEqual(versionsOf("c1", "c2"), [V37, V37]);
     });
 
     it("to 1.33 warns that a controller's kubelet may reach an older API server through the balancer", async () => {
-        world = await World.start(["c2"], 40, 0, V32);
+        world = await TestCluster.start(["c2"], 40, 0, V32);
         const k0sConfig = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
-        for (const name of ["c1", "c2"]) world.sim.find(name).files.write(CONFIG, JSON.stringify(k0sConfig));
+        for (const name of ["c1", "c2"]) world.sim.getHost(name).files.write(CONFIG, JSON.stringify(k0sConfig));
         await adopt(["c1"]);
-        const log = await linesOf(() => up(["c1"], upgradeTo(world.sim, V33)));
+        const log = await captureLog(() => up(["c1"], upgradeTo(world.sim, V33)));
         assert.match(log.join("\n"), /warning: until all controllers run .* older API server/);
     });
 });
@@ -116,7 +116,7 @@ describe("the hooks of an upgrade", function () {
     }
 
     it("run only in an upgrade, and a failing beforeUpgrade restarts nothing", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         await adopt(["c1"]);
         const seen = record();
         await up(["c1"], { hooks: hooked("echo after")["hooks"] });
@@ -129,8 +129,8 @@ describe("the hooks of an upgrade", function () {
 
     for (const role of ["controller+worker", "controller"] as const) {
         it(`hold other nodes back across runs until the afterUpgrade of a ${role} has passed`, async () => {
-            world = await World.start(["w1"]);
-            world.sim.addSettled("c2", role);
+            world = await TestCluster.start(["w1"]);
+            world.sim.addJoinedNode("c2", role);
             await Promise.all([adopt(["c1"]), adopt(["c2"], { role })]);
             const seen = record();
             const c2 = (hook: string): Promise<void> => up(["c2"], { role, ...hooked(hook) });
@@ -149,7 +149,7 @@ describe("the hooks of an upgrade", function () {
     }
 
     it("are not skipped if the run after a failing afterUpgrade also changes settings", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         await adopt(["c1"]);
         await assert.rejects(up(["c1"], hooked("exit 1")), /afterUpgrade\[0\] failed \(exit 1\)/);
         const changed = { ...hooked("exit 2"), installFlags: ["--debug"] };

@@ -4,8 +4,8 @@ import { closeAll } from "../../provider/adapters/ssh/pool";
 import type { RawObject } from "../../provider/model/raw-object";
 import { K0S_VERSION, RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import type { HostOptions } from "../world/sim/model/host";
-import { checked, created, programOf } from "../world/sim/program-of";
-import { linesOf, World } from "../world/support/interruption";
+import { checkedInputs, checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
+import { captureLog, TestCluster } from "../world/support/interruption";
 import { controller, newRun } from "../world/support/provider";
 import { isRestart, NEXT_PATCH, runningVersion, upgradeTo } from "../world/support/upgrade";
 
@@ -18,7 +18,7 @@ let sim: Simulation;
 
 async function start(hosts: Record<string, Partial<HostOptions>>, spec = {}, flags: string[] = []): Promise<void> {
     sim = await startSimulation({ speed: 40, wobble: false });
-    for (const [name, address] of Object.entries(ADDRESSES)) sim.host(name, { address, ...hosts[name] });
+    for (const [name, address] of Object.entries(ADDRESSES)) sim.addHost(name, { address, ...hosts[name] });
     sim.bootstrapController("c1", { spec }, { flags });
 }
 
@@ -41,18 +41,18 @@ function publish(name: string, { servers = [ADDRESSES["c1"]], kubelet = {} } = {
 }
 
 const create = (name: string, more: RawObject = {}): Promise<{ id: string; outs: RawObject }> =>
-    created(World.kindOf(name), programOf(sim, name, more));
+    checkAndCreate(TestCluster.providerFor(name), nodeInputsFor(sim, name, more));
 
 const warningsOf = async (action: () => Promise<unknown>): Promise<string> =>
-    (await linesOf(action)).filter((line) => line.includes("warning")).join("\n");
+    (await captureLog(action)).filter((line) => line.includes("warning")).join("\n");
 
 /** Adopts c1, and returns a function that upgrades it. */
 async function upgrader(version: string, more: RawObject = {}): Promise<(change?: RawObject) => Promise<unknown>> {
     const { id, outs } = await create("c1", more);
     return async (change = {}) => {
         newRun();
-        const program = programOf(sim, "c1", { ...more, ...upgradeTo(sim, version), ...change });
-        return controller.update(id, outs, await checked(controller, program));
+        const program = nodeInputsFor(sim, "c1", { ...more, ...upgradeTo(sim, version), ...change });
+        return controller.update(id, outs, await checkedInputs(controller, program));
     };
 }
 
@@ -71,7 +71,7 @@ describe("the checks of an upgrade", function () {
         await start({ c1: { diskFreeMiB: 5000, clockSkew: 600 } });
         const upgrade = await upgrader(NEXT_PATCH, { preflight: { minDiskMiB: 50_000, minCpus: 99 } });
         assert.match(await warningsOf(upgrade), /99 required[^]*50000 MiB required[^]*clock/);
-        assert.equal(runningVersion(sim.find("c1")), NEXT_PATCH);
+        assert.equal(runningVersion(sim.getHost("c1")), NEXT_PATCH);
     });
 
     it("refuses 1.35 on cgroup v1 until the node's worker profile allows it", async () => {
@@ -82,14 +82,14 @@ describe("the checks of an upgrade", function () {
         await assert.rejects(upgrade(), { topic: "upgrade-refused", message: /failCgroupV1: false.*"legacy"/ });
         publish("legacy-1.34", { kubelet: { failCgroupV1: false } });
         await upgrade();
-        assert.equal(runningVersion(sim.find("c1")), V35);
+        assert.equal(runningVersion(sim.getHost("c1")), V35);
     });
 
     it("warns of pinned images, an unmanaged containerd.toml and workers that fall two minor versions behind", async () => {
         const images = { kuberouter: { cni: { version: "v2.1.0" } }, coredns: { image: "mirror/coredns" } };
         await start({ c1: { k0s: V35 }, w1: { k0s: V34 } }, { images });
-        sim.addSettled("w1", "worker");
-        sim.find("c1").files.write("/etc/k0s/containerd.toml", "version = 2\n");
+        sim.addJoinedNode("w1", "worker");
+        sim.getHost("c1").files.write("/etc/k0s/containerd.toml", "version = 2\n");
         const warnings = await warningsOf(await upgrader(K0S_VERSION));
         assert.match(warnings, /pins kuberouter\.cni v2\.1\.0, which/);
         assert.match(warnings, /does not manage \/etc\/k0s\/containerd\.toml/);
@@ -102,7 +102,7 @@ describe("the checks of an upgrade", function () {
     ] as const) {
         it(`${warns ? "warns" : "does not warn"} of images if a cluster that never pulls has kube-proxy ${tag} for ${NEXT_PATCH}`, async () => {
             await start({}, { images: { default_pull_policy: "Never", pause: { version: "3.9" } } });
-            sim.find("c1").files.write("/var/lib/k0s/images/a.tar", `quay.io/k0sproject/kube-proxy:${tag}`);
+            sim.getHost("c1").files.write("/var/lib/k0s/images/a.tar", `quay.io/k0sproject/kube-proxy:${tag}`);
             const warnings = (await warningsOf(await upgrader(NEXT_PATCH))).split("\n");
             assert.match(warnings.pop() ?? "", /the Kubernetes API is unavailable until this controller has restarted/);
             assert.match(warnings.join("\n"), warns ? /^[^\n]*no kube-proxy image for k0s v1\.36\.4[^\n]*$/ : /^$/);
@@ -121,7 +121,7 @@ describe("a worker's ConfigMap", function () {
         await assert.rejects(create("w1", { k0s }), /without ConfigMap kube-system\/worker-config-default-1\.34/);
         publish("default-1.34", { servers: ["10.93.0.99"] });
         await assert.rejects(create("w1", { k0s }), /lists no current controller/);
-        assert.equal(sim.find("w1").files.exists("/etc/pulumi-mke/node.json"), false);
+        assert.equal(sim.getHost("w1").files.exists("/etc/pulumi-mke/node.json"), false);
         publish("default-1.34");
         assert.match(await warningsOf(() => create("w1", { k0s })), /more than one minor version behind/);
     });
@@ -138,8 +138,8 @@ describe("a worker's ConfigMap", function () {
 
     it("keeps the last controller that an older worker's load balancer knows from being removed", async () => {
         await start({ w1: { k0s: V35 } }, NODE_LOCAL);
-        sim.addSettled("c2", "controller+worker", { spec: NODE_LOCAL });
-        sim.addSettled("w1", "worker");
+        sim.addJoinedNode("c2", "controller+worker", { spec: NODE_LOCAL });
+        sim.addJoinedNode("w1", "worker");
         publish("default-1.35", { servers: [ADDRESSES["c2"]] });
         const { id, outs } = await create("c2", { allowStrandedWorkers: false });
         await assert.rejects(controller.delete(id, outs), {

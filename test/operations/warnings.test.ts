@@ -11,25 +11,25 @@ import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
 import { inputsFromOutputs } from "../../provider/state/outputs";
 import { RESOURCES } from "../world/sim";
-import { linesOf, World } from "../world/support/interruption";
+import { captureLog, TestCluster } from "../world/support/interruption";
 import { TestCa } from "../world/support/pki";
 import { isRestart, NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 
 describe("refresh and inspect", () => {
-    let world: World;
+    let world: TestCluster;
     afterEach(() => world.close());
 
     it("warn of expiring certificates and a full etcd, without drift or a restart", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { sim } = world;
         const c1 = await world.create("c1");
         const notAfter = new Date(Date.now() + 86_400_000);
         const { cert } = await (await TestCa.create()).issue("CN=kubernetes", [], { notAfter });
-        sim.find("c1").files.write("/var/lib/k0s/pki/server.crt", cert, 0o640);
+        sim.getHost("c1").files.write("/var/lib/k0s/pki/server.crt", cert, 0o640);
         sim.cluster.etcd.alarms = sim.cluster.etcd.members.map(({ id }) => ({ memberId: id, alarm: "NOSPACE" }));
         const both = /certificates expire on [^]*NOSPACE alarm/;
 
-        const log = await linesOf(async () => (c1.outs = await world.refresh("c1", c1)));
+        const log = await captureLog(async () => (c1.outs = await world.refresh("c1", c1)));
         assert.match(log.join("\n"), both);
         assert.deepEqual([c1.outs["status"], c1.outs["drift"], sim.events.filter(isRestart)], ["ready", [], []]);
 
@@ -41,38 +41,38 @@ describe("refresh and inspect", () => {
     });
 
     it("warn of an expiring etcd CA, and an update warns if its restart renewed nothing", async () => {
-        world = await World.start(["c2"]);
+        world = await TestCluster.start(["c2"]);
         const c2 = await world.create("c2");
-        const log = await linesOf(() => world.update("c2", c2.id, c2.outs, { restartTriggers: ["renew"] }));
+        const log = await captureLog(() => world.update("c2", c2.id, c2.outs, { restartTriggers: ["renew"] }));
         assert.match(log.join("\n"), /warning: The restart did not renew the controller's certificates/);
 
-        const { files } = world.sim.find("c2");
+        const { files } = world.sim.getHost("c2");
         const path = "/var/lib/k0s/pki/etcd/ca.crt";
         const { cert } = await (
             await TestCa.create()
         ).issue("CN=etcd-ca", [], { notAfter: new Date(Date.now() + 86_400_000) });
         files.write(path, cert, 0o640);
-        assert.match((await linesOf(() => world.refresh("c2", c2))).join("\n"), /warning: The etcd CA expires on /);
+        assert.match((await captureLog(() => world.refresh("c2", c2))).join("\n"), /warning: The etcd CA expires on /);
     });
 
     it("warn before etcd's database reaches its quota", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const c1 = await world.create("c1");
         world.sim.cluster.etcd.dbSize = 1700 * 1024 ** 2;
-        const log = await linesOf(() => world.refresh("c1", c1));
+        const log = await captureLog(() => world.refresh("c1", c1));
         assert.match(log.join("\n"), /warning: etcd's database uses 1700 MiB of its 2048 MiB quota/);
     });
 });
 
 describe("an operation", () => {
-    let world: World;
+    let world: TestCluster;
     afterEach(() => world.close());
 
     it("warns before it removes the controller that a DaemonSet uses as its API server", async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const { sim } = world;
         const containers = [
-            { name: "agent", env: [{ name: "KUBERNETES_SERVICE_HOST", value: sim.find("c3").address }] },
+            { name: "agent", env: [{ name: "KUBERNETES_SERVICE_HOST", value: sim.getHost("c3").address }] },
         ];
         const spec = { template: { spec: { nodeSelector: { nowhere: "true" }, containers } } };
         const { id, outs } = await world.create("c3", { backup: { skip: true } });
@@ -80,7 +80,7 @@ describe("an operation", () => {
             metadata: { name: "cilium", namespace: "kube-system" },
             spec,
         });
-        const log = await linesOf(() => World.kindOf("c3").delete(id, outs));
+        const log = await captureLog(() => TestCluster.providerFor("c3").delete(id, outs));
         assert.match(
             log.join("\n"),
             /warning: .* still used by DaemonSet cilium \(KUBERNETES_SERVICE_HOST\)[^]*leaving etcd/,
@@ -88,16 +88,16 @@ describe("an operation", () => {
     });
 
     it("names the ways out if a vanished worker of no resource defers its upgrade @long", async () => {
-        world = await World.start(["w1"], 100);
+        world = await TestCluster.start(["w1"], 100);
         const { sim } = world;
-        sim.host("w2", { address: sim.find("w1").address.replace(/31$/, "32") });
+        sim.addHost("w2", { address: sim.getHost("w1").address.replace(/31$/, "32") });
         const [c1, w1] = [await world.create("c1"), await world.create("w1")];
         const upgrade = upgradeTo(sim, NEXT_PATCH);
         await world.update("c1", c1.id, c1.outs, upgrade);
-        sim.addSettled("w2", "worker");
-        sim.find("w2").powerOff();
-        await sim.pass(200);
-        const log = await linesOf(() => world.update("w1", w1.id, w1.outs, upgrade));
+        sim.addJoinedNode("w2", "worker");
+        sim.getHost("w2").powerOff();
+        await sim.runFor(200);
+        const log = await captureLog(() => world.update("w1", w1.id, w1.outs, upgrade));
         assert.match(log.join("\n"), /upgrade deferred: .*maxNotReadyWorkers.*kubectl delete node w2/);
     }).timeout("2m");
 });

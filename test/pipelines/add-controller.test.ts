@@ -5,10 +5,10 @@ import { CommandError, RefusedError } from "../../provider/basics/errors";
 import type { EtcdMemberObject } from "../../provider/model/cluster";
 import { addController, resumeControllerJoin } from "../../provider/pipelines/add-controller";
 import { blankHost, cluster, controllerHost, etcdMember, member, memberId } from "../decide/build";
-import { only } from "../world/support/fake-calls";
-import { listed } from "../world/support/fake-etcd";
+import { callsStartingWith } from "../world/support/fake-calls";
+import { memberListEntry } from "../world/support/fake-etcd";
 import { ownServers, type Scene, type SceneOptions, stagesOf } from "../world/support/fake-operation";
-import { freePort } from "../world/support/program";
+import { freePort } from "../world/support/server-process";
 import { joining } from "./joining";
 
 const two = cluster({}, ["c1", "c2"]);
@@ -128,20 +128,20 @@ describe("adding a controller", () => {
             "deleting the stale EtcdMember",
             "pre-operation backup",
         ]);
-        assert.deepEqual(only(world.calls, "kube deleteEtcdMember"), ["kube deleteEtcdMember c3 old"]);
+        assert.deepEqual(callsStartingWith(world.calls, "kube deleteEtcdMember"), ["kube deleteEtcdMember c3 old"]);
     });
 
     it("does not start k0s when the members changed since the decision, and retires the token", async () => {
         const world: Scene = joining({
             target: {
                 installService: async () => {
-                    world.etcd.members = [...world.etcd.members, listed(member("c9"))];
+                    world.etcd.members = [...world.etcd.members, memberListEntry(member("c9"))];
                 },
             },
         });
         await assert.rejects(add(world), /the etcd members changed since the operation was planned/);
-        assert.deepEqual(only(world.calls, "c3 service "), []);
-        assert.deepEqual(only(world.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
+        assert.deepEqual(callsStartingWith(world.calls, "c3 service "), []);
+        assert.deepEqual(callsStartingWith(world.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
     });
 
     it("does not start k0s when a member is not healthy any more", async () => {
@@ -151,14 +151,14 @@ describe("adding a controller", () => {
             others: { isReady: async () => healthy },
         });
         await assert.rejects(add(world), { name: "RefusedError", topic: "quorum" });
-        assert.deepEqual(only(world.calls, "c3 service "), []);
+        assert.deepEqual(callsStartingWith(world.calls, "c3 service "), []);
     });
 
     it("does not start k0s without the lock", async () => {
         const world: Scene = joining({ target: { installService: async () => world.loseLock() } });
         await assert.rejects(add(world), { name: "LockError" });
-        assert.deepEqual(only(world.calls, "c3 service "), []);
-        assert.deepEqual(only(world.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
+        assert.deepEqual(callsStartingWith(world.calls, "c3 service "), []);
+        assert.deepEqual(callsStartingWith(world.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
     });
 
     it("starts no further stage when the engine is gone, and retires the token", async () => {
@@ -167,7 +167,7 @@ describe("adding a controller", () => {
         const world = joining({ target: { installService: async () => void (process.argv = dead) } });
         await assert.rejects(add(world), EngineGoneError);
         assert.equal(stagesOf(world).at(-1), "installing k0s");
-        assert.deepEqual(only(world.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
+        assert.deepEqual(callsStartingWith(world.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
     });
 
     it("that fails in the join retires the token and leaves the record on the host", async () => {
@@ -178,21 +178,21 @@ describe("adding a controller", () => {
             "c1 invalidateJoinToken abcdef",
             "c3 writeFile /etc/k0s/k0stoken 600",
         ]);
-        assert.deepEqual(only(world.calls, "c3 writeMarker"), ["c3 writeMarker controller add"]);
+        assert.deepEqual(callsStartingWith(world.calls, "c3 writeMarker"), ["c3 writeMarker controller add"]);
     });
 
     it("marks nothing when the new etcd serves another cluster", async () => {
         const world = joining();
         ownServers(world, { clusterId: 0xbadn });
         await assert.rejects(add(world), RefusedError);
-        assert.deepEqual(only(world.calls, "kube annotate", "c3 writeMarker controller settled"), []);
+        assert.deepEqual(callsStartingWith(world.calls, "kube annotate", "c3 writeMarker controller settled"), []);
     });
 
     it("touches no Node where the controller runs no kubelet", async () => {
         const world = joining({ inputs: { role: "controller" } });
         await add(world);
-        assert.deepEqual(only(world.calls, "kube annotate", "kube label", "kube node "), []);
-        assert.equal(only(world.calls, "c3 writeMarker controller settled").length, 1);
+        assert.deepEqual(callsStartingWith(world.calls, "kube annotate", "kube label", "kube node "), []);
+        assert.equal(callsStartingWith(world.calls, "c3 writeMarker controller settled").length, 1);
     });
 });
 
@@ -211,7 +211,7 @@ describe("going on with an interrupted join", () => {
             "c3 service enable controller",
             "c3 service start controller",
         ]);
-        assert.deepEqual(only(world.calls, "c1 createJoinToken", "c3 installService"), []);
+        assert.deepEqual(callsStartingWith(world.calls, "c1 createJoinToken", "c3 installService"), []);
     });
 
     it("blanks the token that the interrupted one left", async () => {

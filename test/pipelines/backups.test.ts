@@ -6,9 +6,9 @@ import { CommandError } from "../../provider/basics/errors";
 import { addController, resumeControllerJoin } from "../../provider/pipelines/add-controller";
 import { backUpAfter, backUpBefore } from "../../provider/stages/membership/backup";
 import { cluster, member, memberId, record } from "../decide/build";
-import { only } from "../world/support/fake-calls";
+import { callsStartingWith } from "../world/support/fake-calls";
 import { type Scene, type SceneOptions, scene, stagesOf } from "../world/support/fake-operation";
-import { freePort } from "../world/support/program";
+import { freePort } from "../world/support/server-process";
 import { joining } from "./joining";
 import { leave, leaving, removeC3 } from "./leaving";
 import { LEFT_ALREADY } from "./scenes";
@@ -31,7 +31,8 @@ function failing(after = 0): NonNullable<SceneOptions["helper"]> {
     };
 }
 
-const backups = ({ calls }: Scene): string[] => only(calls, "c1 backUp").map((call) => call.slice("c1 backUp ".length));
+const backups = ({ calls }: Scene): string[] =>
+    callsStartingWith(calls, "c1 backUp").map((call) => call.slice("c1 backUp ".length));
 
 const add = ({ operation }: Scene): Promise<void> => addController(operation, [operation.cluster.helperController]);
 
@@ -147,6 +148,6 @@ describe("the backups of an operation", () => {
             cluster: { ...world.operation.cluster, helperController: world.operation.target },
         };
         await backUpBefore(own, "remove");
-        assert.deepEqual(only(world.calls, "c3 backUp"), ["c3 backUp c3-before-remove 5"]);
+        assert.deepEqual(callsStartingWith(world.calls, "c3 backUp"), ["c3 backUp c3-before-remove 5"]);
     });
 });

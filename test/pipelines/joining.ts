@@ -1,5 +1,5 @@
 import { cluster, controlNode, etcdMember, member, node } from "../decide/build";
-import { listed } from "../world/support/fake-etcd";
+import { memberListEntry } from "../world/support/fake-etcd";
 import { ownServers, type Scene, type SceneOptions, scene } from "../world/support/fake-operation";
 
 /** A blank c3 beside c1 and c2; it becomes a member and a Node as soon as its service starts. */
@@ -19,7 +19,7 @@ export function joining(options: SceneOptions = {}): Scene {
 }
 
 function appear({ etcd, kube }: Scene): void {
-    etcd.members = [...etcd.members.filter(({ name }) => name !== "c3" && name !== ""), listed(member("c3"))];
+    etcd.members = [...etcd.members.filter(({ name }) => name !== "c3" && name !== ""), memberListEntry(member("c3"))];
     kube.etcdMembers = [...kube.etcdMembers, etcdMember("c3")];
     kube.controlNodes = [...kube.controlNodes, controlNode("c3")];
     kube.nodes = [...kube.nodes, node("c3")];

@@ -5,7 +5,7 @@ import { dryRunMkeRegistration } from "../../provider/stages/mke/update-mke-conf
 import { reconcileNode } from "../../provider/pipelines/reconcile-node";
 import { removeWorker } from "../../provider/pipelines/remove-worker";
 import { cluster, controllerHost, marker, memberId, node, record } from "../decide/build";
-import { only } from "../world/support/fake-calls";
+import { callsStartingWith } from "../world/support/fake-calls";
 import { fakeMke, mkeConfig, workload } from "../world/support/fake-mke";
 import { type Scene, scene, type SceneOptions, stagesOf } from "../world/support/fake-operation";
 import { HAPPY_WORKER, workerScene } from "./scenes";
@@ -46,7 +46,7 @@ describe("MKE's side of an add and a removal", () => {
         const world = withMke(scene({ ...mkeCluster(), inputs: { mke } }));
         await registerWithMke(world.operation, { membershipChanged: true });
         assert.deepEqual(stagesOf(world), [...PATCH, "waiting for the add-ons"]);
-        assert.deepEqual(only(world.calls, "mke restart"), []);
+        assert.deepEqual(callsStartingWith(world.calls, "mke restart"), []);
     });
 
     it("is only the entry for a worker", async () => {
@@ -59,7 +59,7 @@ describe("MKE's side of an add and a removal", () => {
         const listed = withMke(scene(mkeCluster()), [entry("10.0.0.3", "controller+worker")]);
         await registerWithMke(listed.operation, { membershipChanged: false });
         assert.deepEqual(stagesOf(listed), PATCH);
-        assert.deepEqual(only(listed.calls, "mke patchConfig"), []);
+        assert.deepEqual(callsStartingWith(listed.calls, "mke patchConfig"), []);
         const unlisted = withMke(scene(mkeCluster()));
         await registerWithMke(unlisted.operation, { membershipChanged: false });
         assert.deepEqual(stagesOf(unlisted), [...PATCH, "waiting for the add-ons"]);
@@ -86,7 +86,7 @@ describe("removing a worker whose host is blank already", () => {
         const world = withMke(workerScene(options), [entry("10.0.0.11", "worker")]);
         const steps = { ...HAPPY_WORKER, drain: false, hostCleanup: "none" as const };
         await removeWorker(world.operation, { steps, node: undefined, host: world.operation });
-        assert.deepEqual(only(world.calls, "w1", "kube", "mke patch"), [
+        assert.deepEqual(callsStartingWith(world.calls, "w1", "kube", "mke patch"), [
             "mke patchConfig 10 remove /spec/hosts/1",
             "w1 removeMarker",
         ]);
@@ -102,7 +102,7 @@ describe("removing a worker whose host is blank already", () => {
             host: undefined,
             nodeReusingAddress: node("w9"),
         });
-        assert.deepEqual(only(world.calls, "mke patch"), []);
+        assert.deepEqual(callsStartingWith(world.calls, "mke patch"), []);
         assert.ok(world.lines.some((line) => line.includes("it is Node w9 on another machine now")));
     });
 });

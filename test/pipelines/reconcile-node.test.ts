@@ -6,13 +6,13 @@ import { registerExistingNode, reconcileNode, repairNode } from "../../provider/
 import { undoJoin } from "../../provider/pipelines/undo-join";
 import type { RepairAction } from "../../provider/decide/tables/repair-actions";
 import { cluster, controllerHost, etcdMember, member, node, workerHost } from "../decide/build";
-import { only } from "../world/support/fake-calls";
+import { callsStartingWith } from "../world/support/fake-calls";
 import { type Scene, scene, stagesOf } from "../world/support/fake-operation";
 
 const world = (): Scene => scene({ hostFacts: controllerHost("c3") });
 /** What touches the machine or the membership. */
 const touching = ({ calls }: Scene): string[] =>
-    only(
+    callsStartingWith(
         calls,
         "c3 service ",
         "c3 reset",
@@ -80,7 +80,7 @@ describe("a node that is what it should be", () => {
         });
         for (const mending of ["wait-ready", "restart"] as const)
             await assert.rejects(reconcileNode(operation, mending), /is not registered/);
-        assert.deepEqual(only(calls, "c3 writeMarker", "kube annotate"), []);
+        assert.deepEqual(callsStartingWith(calls, "c3 writeMarker", "kube annotate"), []);
     });
 
     it("gets the labels of the program and loses those of before", async () => {
@@ -141,7 +141,7 @@ describe("taking back an interrupted join", () => {
         const node = world();
         await undoJoin(node.operation, { resetHost: true });
         assert.deepEqual(touching(node), [...STOP, ...RESET]);
-        assert.deepEqual(only(node.calls, "etcd"), []);
+        assert.deepEqual(callsStartingWith(node.calls, "etcd"), []);
     });
 
     it("neither removes nor resets when the lock was lost, or the members are others", async () => {
@@ -154,6 +154,6 @@ describe("taking back an interrupted join", () => {
         const undo = { member: unstarted, resetHost: true };
         await assert.rejects(undoJoin(changed.operation, undo), /the etcd members changed/);
         for (const { calls } of [lost, changed])
-            assert.deepEqual(only(calls, "etcd remove", "c3 reset", "c3 cleanUp"), []);
+            assert.deepEqual(callsStartingWith(calls, "etcd remove", "c3 reset", "c3 cleanUp"), []);
     });
 });

@@ -8,9 +8,9 @@ import type { HostOperation } from "../../provider/stages/operation";
 import { reconfigureNode } from "../../provider/pipelines/reconfigure-node";
 import type { ReconfigurePlan } from "../../provider/stages/service/plan-reconfigure";
 import { cluster, controllerHost, node, stopped, workerHost } from "../decide/build";
-import { only } from "../world/support/fake-calls";
+import { callsStartingWith } from "../world/support/fake-calls";
 import { ownServers, type Scene, scene, stagesOf } from "../world/support/fake-operation";
-import { freePort } from "../world/support/program";
+import { freePort } from "../world/support/server-process";
 
 const UNIT = "/etc/systemd/system/k0scontroller.service";
 const plan: ReconfigurePlan = {
@@ -52,7 +52,7 @@ describe("a restart of a controller with other settings", () => {
             "waiting for k0s",
         ]);
         assert.equal(world.files.get(UNIT), "old");
-        assert.equal(only(world.calls, "c3 service restart").length, 2);
+        assert.equal(callsStartingWith(world.calls, "c3 service restart").length, 2);
     });
 
     it("is put back where the restart itself did not end, but not while k0s answers and another member is not healthy", async () => {
@@ -81,13 +81,17 @@ describe("a restart of a controller with other settings", () => {
                     service: async (action) => {
                         if (action !== "restart" || isSick) return;
                         isSick = sick;
-                        if (only(world.calls, "c3 service restart").length === 1) throw stuck;
+                        if (callsStartingWith(world.calls, "c3 service restart").length === 1) throw stuck;
                     },
                 },
             });
             world.files.set(UNIT, "old");
             await assert.rejects(reconfigureNode(quick(world), plan, { stopped: false }), told);
-            assert.equal(only(world.calls, "c3 service restart").length, restarts, `${members.join()}, ${sick}`);
+            assert.equal(
+                callsStartingWith(world.calls, "c3 service restart").length,
+                restarts,
+                `${members.join()}, ${sick}`,
+            );
         }
     });
 });
@@ -134,7 +138,7 @@ describe("a restart of a worker with other settings", () => {
         assert.match(said, rollbackFiles);
         for (const world of [silent, deaf]) {
             assert.equal(world.files.get(unit), "old");
-            assert.equal(only(world.calls, "w1 service restart").length, 2);
+            assert.equal(callsStartingWith(world.calls, "w1 service restart").length, 2);
             assert.deepEqual(stagesOf(world).slice(-3), [
                 "restoring the old settings",
                 "waiting for k0s",

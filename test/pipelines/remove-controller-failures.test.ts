@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { ConnectionError } from "../../provider/basics/errors";
 import { address, cluster, node, record } from "../decide/build";
-import { only } from "../world/support/fake-calls";
-import { listed } from "../world/support/fake-etcd";
+import { callsStartingWith } from "../world/support/fake-calls";
+import { memberListEntry } from "../world/support/fake-etcd";
 import type { Scene, SceneOptions } from "../world/support/fake-operation";
 import { LEASE, leaving, NODE, OBJECT, removeC3 } from "./leaving";
 import { LEFT_ALREADY } from "./scenes";
@@ -19,7 +19,10 @@ describe("a controller's removal that goes wrong", () => {
             },
         });
         await assert.rejects(removeC3(world), /the etcd members changed since the operation was planned/);
-        assert.deepEqual(only(world.calls, "kube patch", "etcd removeMember", "kube delete", ...HOST_GONE), []);
+        assert.deepEqual(
+            callsStartingWith(world.calls, "kube patch", "etcd removeMember", "kube delete", ...HOST_GONE),
+            [],
+        );
     });
 
     it("touches neither etcd nor the host when another controller died during the drain", async () => {
@@ -30,7 +33,10 @@ describe("a controller's removal that goes wrong", () => {
                 others: { isReady: async () => alive },
             });
             await assert.rejects(removeC3(world, { leaveMethod }), { name: "RefusedError", topic: "quorum" });
-            assert.deepEqual(only(world.calls, "kube patch", "etcd removeMember", "kube delete", ...HOST_GONE), []);
+            assert.deepEqual(
+                callsStartingWith(world.calls, "kube patch", "etcd removeMember", "kube delete", ...HOST_GONE),
+                [],
+            );
         }
     });
 
@@ -48,21 +54,27 @@ describe("a controller's removal that goes wrong", () => {
             const bySpec = leaveMethod === "spec-leave";
             const why = bySpec ? /etcd could not commit the removal if it stopped first/ : /verifying etcd on .*c4/;
             await assert.rejects(removeC3(world, { leaveMethod }), why);
-            assert.deepEqual(only(world.calls, "etcd removeMember"), bySpec ? [] : ["etcd removeMember f03"]);
-            if (bySpec) assert.deepEqual(only(world.calls, "kube patch", ...HOST_GONE), []);
+            assert.deepEqual(
+                callsStartingWith(world.calls, "etcd removeMember"),
+                bySpec ? [] : ["etcd removeMember f03"],
+            );
+            if (bySpec) assert.deepEqual(callsStartingWith(world.calls, "kube patch", ...HOST_GONE), []);
         }
     });
 
     it("touches neither etcd nor the host when the lock was lost", async () => {
         const world: Scene = leaving({ kube: { setUnschedulable: async () => world.loseLock() } });
         await assert.rejects(removeC3(world), { name: "LockError" });
-        assert.deepEqual(only(world.calls, "kube patch", "etcd removeMember", "kube delete", ...HOST_GONE), []);
+        assert.deepEqual(
+            callsStartingWith(world.calls, "kube patch", "etcd removeMember", "kube delete", ...HOST_GONE),
+            [],
+        );
     });
 
     it("resets nothing when the lock was lost after the leave", async () => {
         const world: Scene = leaving({ kube: { deleteControlNode: async () => world.loseLock() } });
         await assert.rejects(removeC3(world), { name: "LockError" });
-        assert.deepEqual(only(world.calls, "c3 reset", "c3 cleanUp"), []);
+        assert.deepEqual(callsStartingWith(world.calls, "c3 reset", "c3 cleanUp"), []);
     });
 
     for (const [what, kept, before] of [
@@ -82,7 +94,7 @@ describe("a controller's removal that goes wrong", () => {
         it(`deletes ${what} when the lock was lost just before`, async () => {
             const world: Scene = leaving(before(() => world.loseLock()));
             await assert.rejects(removeC3(world), { name: "LockError" });
-            assert.deepEqual(only(world.calls, kept, "c3 reset", "c3 cleanUp"), []);
+            assert.deepEqual(callsStartingWith(world.calls, kept, "c3 reset", "c3 cleanUp"), []);
         });
     }
 
@@ -96,7 +108,7 @@ describe("a controller's removal that goes wrong", () => {
             },
         });
         await assert.rejects(removeC3(world), { name: "LockError" });
-        assert.deepEqual(only(world.calls, "c3 cleanUp", "c3 removeMarker"), []);
+        assert.deepEqual(callsStartingWith(world.calls, "c3 cleanUp", "c3 removeMarker"), []);
     });
 
     it("is not ended by an API that is away for a moment after the leave", async () => {
@@ -113,7 +125,7 @@ describe("a controller's removal that goes wrong", () => {
 
     it("does not stop, delete or reset anything while the member is in etcd after all", async () => {
         let looks = 0;
-        const listing = cluster().members.map((one) => listed(one));
+        const listing = cluster().members.map((one) => memberListEntry(one));
         const world = leaving({
             etcd: {
                 // gone when the leave is watched, and there again when it is proven
@@ -124,7 +136,7 @@ describe("a controller's removal that goes wrong", () => {
             },
         });
         await assert.rejects(removeC3(world), /member f03 is still in etcd; resetting its host would leave a ghost/);
-        assert.deepEqual(only(world.calls, "kube delete", ...HOST_GONE), []);
+        assert.deepEqual(callsStartingWith(world.calls, "kube delete", ...HOST_GONE), []);
     });
 
     it("does not delete the object of a member that left for other reasons before k0s says so", async () => {
@@ -133,12 +145,15 @@ describe("a controller's removal that goes wrong", () => {
         const waiting = { member: undefined, steps: { ...LEFT_ALREADY, leave: "wait-joined-false" as const } };
         const world = leaving(options);
         await assert.rejects(removeC3(world, waiting), { name: "TimeoutError" });
-        assert.deepEqual(only(world.calls, "kube deleteEtcdMember", "c3 reset"), []);
+        assert.deepEqual(callsStartingWith(world.calls, "kube deleteEtcdMember", "c3 reset"), []);
 
         const ours = leaving(options);
         ours.etcd.members = ours.etcd.members.slice(0, 2);
         await assert.rejects(removeC3(ours, { ...waiting, resumedOperation: record("remove") }), /verifying etcd/);
-        assert.deepEqual(only(ours.calls, "kube deleteEtcdMember", "c3 reset"), [OBJECT, "c3 reset /var/lib/k0s"]);
+        assert.deepEqual(callsStartingWith(ours.calls, "kube deleteEtcdMember", "c3 reset"), [
+            OBJECT,
+            "c3 reset /var/lib/k0s",
+        ]);
     });
 
     it("fails in the end when a bystander is not healthy any more", async () => {

@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import type { LeaseObject, PodObject } from "../../provider/adapters/kube";
 import { parseRemovedControllers } from "../../provider/cluster/removed-controllers";
 import { BRIDGE, cluster, controllerHost, etcdMember, member, memberId, node, NOW, record } from "../decide/build";
-import { only } from "../world/support/fake-calls";
+import { callsStartingWith } from "../world/support/fake-calls";
 import { type Scene, type SceneOptions, stagesOf } from "../world/support/fake-operation";
 import { DELETED, LEASE, leave, leaving, NODE, OBJECT, removeC3, RESET } from "./leaving";
 import { HAPPY_CONTROLLER, LEFT_ALREADY } from "./scenes";
@@ -98,7 +98,7 @@ describe("removing a controller", () => {
             },
         });
         await removeC3(world);
-        assert.deepEqual(only(world.calls, "c3 removeMarker", OBJECT), ["c3 removeMarker", OBJECT]);
+        assert.deepEqual(callsStartingWith(world.calls, "c3 removeMarker", OBJECT), ["c3 removeMarker", OBJECT]);
     });
 
     it("leaves etcd before it drains a broken host", async () => {
@@ -136,7 +136,7 @@ describe("removing a controller", () => {
         }
         const alive = await drained([renewed(0), renewed(20_000)]);
         assert.deepEqual(order(alive), ["draining", "leaving etcd"]);
-        assert.deepEqual(only(alive.calls, "etcd removeMember"), []);
+        assert.deepEqual(callsStartingWith(alive.calls, "etcd removeMember"), []);
         // One that was not heard before the drain either has not ended in it.
         const unheard = await drained([], { cluster: cluster({ heartbeats: {} }) });
         assert.deepEqual(order(unheard), ["draining", "leaving etcd"]);
@@ -154,7 +154,7 @@ describe("removing a controller", () => {
         });
         await removeC3(world);
         assert.ok(!asked.includes("kube-node-lease"));
-        assert.deepEqual(only(world.calls, "etcd removeMember"), []);
+        assert.deepEqual(callsStartingWith(world.calls, "etcd removeMember"), []);
     });
 
     it("moves leadership away before it leaves", async () => {
@@ -179,7 +179,7 @@ describe("removing a controller", () => {
     it("goes by ID where the decision says so, and where there is no object to ask", async () => {
         const byId = leaving();
         await removeC3(byId, { leaveMethod: "member-remove" });
-        assert.deepEqual(only(byId.calls, "etcd removeMember", "kube patch"), [
+        assert.deepEqual(callsStartingWith(byId.calls, "etcd removeMember", "kube patch"), [
             ANNOTATED,
             "etcd removeMember f03",
             ASKED,
@@ -187,8 +187,10 @@ describe("removing a controller", () => {
         const noObject = leaving();
         noObject.kube.etcdMembers = noObject.kube.etcdMembers.filter(({ name }) => name !== "c3");
         await removeC3(noObject, { etcdMember: undefined });
-        assert.deepEqual(only(noObject.calls, "etcd removeMember", "kube patch"), ["etcd removeMember f03"]);
-        assert.deepEqual(only(noObject.calls, OBJECT), []);
+        assert.deepEqual(callsStartingWith(noObject.calls, "etcd removeMember", "kube patch"), [
+            "etcd removeMember f03",
+        ]);
+        assert.deepEqual(callsStartingWith(noObject.calls, OBJECT), []);
     });
 
     it("only waits for a leave that was asked for before", async () => {
@@ -196,14 +198,14 @@ describe("removing a controller", () => {
         leave(world);
         await removeC3(world, { steps: { ...HAPPY_CONTROLLER, leave: "wait-left" } });
         assert.ok(stagesOf(world).includes("waiting for the member to leave"));
-        assert.deepEqual(only(world.calls, "etcd removeMember", "kube patch"), []);
+        assert.deepEqual(callsStartingWith(world.calls, "etcd removeMember", "kube patch"), []);
     });
 
     it("asks nothing of etcd where there is no member", async () => {
         const world = leaving({ cluster: cluster({ members: ["c1", "c2"].map((name) => member(name)) }) });
         leave(world);
         await removeC3(world, { member: undefined, steps: LEFT_ALREADY });
-        assert.deepEqual(only(world.calls, "etcd removeMember", "kube patch", "etcd move"), []);
+        assert.deepEqual(callsStartingWith(world.calls, "etcd removeMember", "kube patch", "etcd move"), []);
         // The object goes first: it tells of a member that is no more, whatever comes of the rest.
         const gone = steps(world);
         assert.ok(gone.indexOf(OBJECT) < gone.indexOf(DRAINED[0] ?? ""));
@@ -228,7 +230,7 @@ describe("removing a controller", () => {
         const { members } = world.operation.clusterFacts;
         const dead = members.find(({ name }) => name === "c3");
         await removeC3(world, { member: dead, leaveMethod: "member-remove", host: undefined });
-        assert.deepEqual(only(world.calls, "etcd removeMember", NODE), ["etcd removeMember f03", NODE]);
+        assert.deepEqual(callsStartingWith(world.calls, "etcd removeMember", NODE), ["etcd removeMember f03", NODE]);
     });
 
     it("finishes what an interrupted run began while another one is dead, but nothing else", async () => {
@@ -241,7 +243,7 @@ describe("removing a controller", () => {
         const world = leaving(twoDead(left));
         leave(world);
         await removeC3(world, begun);
-        assert.deepEqual(only(world.calls, NODE), [NODE]);
+        assert.deepEqual(callsStartingWith(world.calls, NODE), [NODE]);
         const unexplained = leaving(twoDead(left));
         await assert.rejects(removeC3(unexplained, { member: undefined, steps: LEFT_ALREADY }), {
             topic: "unhealthy-bystander",
@@ -260,7 +262,7 @@ describe("removing a controller", () => {
         const world = leaving(options);
         leave(world);
         await removeC3(world, begun);
-        assert.deepEqual(only(world.calls, NODE), [NODE]);
+        assert.deepEqual(callsStartingWith(world.calls, NODE), [NODE]);
         // A rest that is not of our own removal, and another member's.
         const others = {
             ...record("remove", { removing: "f03" }),
@@ -301,7 +303,7 @@ describe("removing a controller", () => {
         const world = leaving({ cluster: { ...facts, members: [...facts.members, namesake] } });
         await removeC3(world);
         assert.deepEqual(
-            only(world.calls, "kube delete"),
+            callsStartingWith(world.calls, "kube delete"),
             DELETED.filter((call) => call !== LEASE),
         );
     });
@@ -329,8 +331,8 @@ describe("removing a controller", () => {
     it("does only the cluster's side without a host", async () => {
         const world = leaving();
         await removeC3(world, { host: undefined });
-        assert.deepEqual(only(world.calls, "c3"), []);
-        assert.deepEqual([...only(world.calls, "kube delete")].sort(), [...DELETED].sort());
+        assert.deepEqual(callsStartingWith(world.calls, "c3"), []);
+        assert.deepEqual([...callsStartingWith(world.calls, "kube delete")].sort(), [...DELETED].sort());
         assert.deepEqual(stagesOf(world).slice(-3), [
             "verifying etcd",
             "recording the removal",
@@ -338,6 +340,6 @@ describe("removing a controller", () => {
         ]);
         const removed = JSON.stringify([{ addresses: ["10.0.0.3"], memberId: "f03", etcdClusterId: "abc" }]);
         const noted = JSON.stringify({ "pulumi-mke/removed-controllers": removed });
-        assert.deepEqual(only(world.calls, "kube annotateCluster"), [`kube annotateCluster ${noted}`]);
+        assert.deepEqual(callsStartingWith(world.calls, "kube annotateCluster"), [`kube annotateCluster ${noted}`]);
     });
 });

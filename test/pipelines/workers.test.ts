@@ -7,9 +7,9 @@ import { addWorker } from "../../provider/pipelines/add-worker";
 import { removeWorker } from "../../provider/pipelines/remove-worker";
 import type { Operation } from "../../provider/stages/operation";
 import { blankHost, node } from "../decide/build";
-import { only } from "../world/support/fake-calls";
+import { callsStartingWith } from "../world/support/fake-calls";
 import { type Scene, stagesOf } from "../world/support/fake-operation";
-import { freePort } from "../world/support/program";
+import { freePort } from "../world/support/server-process";
 import type { Removal } from "../../provider/pipelines/removal-checks";
 
 const argv = process.argv;
@@ -37,7 +37,7 @@ describe("adding a worker", () => {
             "un-cordoning",
             "marking the node",
         ]);
-        assert.deepEqual(only(world.calls, "c1 invalidate", "lock record", "w1 writeMarker"), [
+        assert.deepEqual(callsStartingWith(world.calls, "c1 invalidate", "lock record", "w1 writeMarker"), [
             "lock record add",
             "w1 writeMarker worker add",
             "c1 invalidateJoinToken abcdef",
@@ -61,7 +61,7 @@ describe("adding a worker", () => {
         });
         await assert.rejects(addWorker(world.operation), EngineGoneError);
         assert.match(world.lines.at(-1) ?? "", /^waiting for the Node … w1 is Ready/);
-        assert.deepEqual(only(world.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
+        assert.deepEqual(callsStartingWith(world.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
     });
 
     it("only looks at etcd", async () => {
@@ -69,7 +69,7 @@ describe("adding a worker", () => {
         // Recent facts would be reused without any request.
         const { clusterFacts } = world.operation;
         await addWorker({ ...world.operation, clusterFacts: { ...clusterFacts, now: clusterFacts.now - 60_000 } });
-        assert.deepEqual([...new Set(only(world.calls, "etcd"))].sort(), [
+        assert.deepEqual([...new Set(callsStartingWith(world.calls, "etcd"))].sort(), [
             "etcd alarms",
             "etcd members",
             "etcd status",
@@ -80,7 +80,7 @@ describe("adding a worker", () => {
         const world = workerScene({ joins: true, hostFacts: blankHost("w1", { apiServer: "https://10.0.0.1:6443" }) });
         await addWorker(world.operation);
         assert.match(
-            only(world.calls, "kube annotateNode w1").join(),
+            callsStartingWith(world.calls, "kube annotateNode w1").join(),
             /"pulumi-mke\/api-server":"https:\/\/10\.0\.0\.1:6443"/,
         );
     });
@@ -134,8 +134,8 @@ describe("removing a worker", () => {
     it("does only the cluster's side without a host", async () => {
         const world = workerScene();
         await remove(world, { host: undefined });
-        assert.deepEqual(only(world.calls, "w1"), []);
-        assert.deepEqual(only(world.calls, "kube delete"), ["kube deleteNode w1 uid-node-w1"]);
+        assert.deepEqual(callsStartingWith(world.calls, "w1"), []);
+        assert.deepEqual(callsStartingWith(world.calls, "kube delete"), ["kube deleteNode w1 uid-node-w1"]);
     });
 
     it("drains nothing that has no Node, and nothing where the program or the matrix says so", async () => {
@@ -144,22 +144,23 @@ describe("removing a worker", () => {
         await remove(worlds[0], { node: undefined });
         await remove(worlds[1], { steps: { ...HAPPY_WORKER, drain: false } });
         await remove(worlds[2]);
-        for (const world of worlds) assert.deepEqual(only(world.calls, "kube setUnschedulable", "kube podsOn"), []);
+        for (const world of worlds)
+            assert.deepEqual(callsStartingWith(world.calls, "kube setUnschedulable", "kube podsOn"), []);
     });
 
     it("resets only as far as the matrix says", async () => {
         const folders = workerScene();
         await remove(folders, { steps: { ...HAPPY_WORKER, hostCleanup: "folders" } });
-        assert.deepEqual(only(folders.calls, "w1 reset", "w1 cleanUp"), ["w1 cleanUp /var/lib/k0s"]);
+        assert.deepEqual(callsStartingWith(folders.calls, "w1 reset", "w1 cleanUp"), ["w1 cleanUp /var/lib/k0s"]);
         const none = workerScene();
         await remove(none, { steps: { ...HAPPY_WORKER, hostCleanup: "none" } });
-        assert.deepEqual(only(none.calls, "w1 reset", "w1 cleanUp"), []);
+        assert.deepEqual(callsStartingWith(none.calls, "w1 reset", "w1 cleanUp"), []);
     });
 
     it("resets nothing when the lock was lost", async () => {
         const world: Scene = workerScene({ kube: { deleteNode: async () => world.loseLock() } });
         await assert.rejects(remove(world), { name: "LockError" });
-        assert.deepEqual(only(world.calls, "w1 reset", "w1 cleanUp"), []);
+        assert.deepEqual(callsStartingWith(world.calls, "w1 reset", "w1 cleanUp"), []);
     });
 
     describe("with a drain that must succeed and does not", () => {
@@ -182,7 +183,7 @@ describe("removing a worker", () => {
                 assert.match(error.message, /Node w1 is schedulable again, because the operation stopped there\.$/);
                 return true;
             });
-            assert.deepEqual(only(world.calls, "w1 service", "kube delete", "w1 reset"), []);
+            assert.deepEqual(callsStartingWith(world.calls, "w1 service", "kube delete", "w1 reset"), []);
             assert.deepEqual([w1(world)?.unschedulable, w1(world)?.annotations], [false, {}]);
             assert.deepEqual(stagesOf(world).slice(-3), ["cordoning", "draining", "un-cordoning"]);
         });
@@ -209,7 +210,7 @@ describe("removing a worker", () => {
             });
             await assert.rejects(remove(world), EngineGoneError);
             assert.deepEqual([w1(world)?.unschedulable, w1(world)?.annotations], [false, {}]);
-            assert.deepEqual(only(world.calls, "w1 service", "kube delete", "w1 reset"), []);
+            assert.deepEqual(callsStartingWith(world.calls, "w1 service", "kube delete", "w1 reset"), []);
         });
 
         it("does nothing more once the lock is lost", async () => {
@@ -217,8 +218,8 @@ describe("removing a worker", () => {
             world.loseLock();
             const writes = world.calls.length;
             await assert.rejects(remove(world), { name: "LockError" });
-            assert.deepEqual(only(world.calls.slice(writes), "w1 service", "kube delete", "w1 reset"), []);
-            assert.deepEqual(only(world.calls, "kube setUnschedulable w1 false"), []);
+            assert.deepEqual(callsStartingWith(world.calls.slice(writes), "w1 service", "kube delete", "w1 reset"), []);
+            assert.deepEqual(callsStartingWith(world.calls, "kube setUnschedulable w1 false"), []);
             assert.match(world.lines.join("\n"), /w1 could not be returned to service: holding the lock/);
         });
     });

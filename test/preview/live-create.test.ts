@@ -8,7 +8,7 @@ describe("the live preview of a new node", () => {
 
     it("reports whether the host joins or is adopted", async () => {
         ["w1", "w2"].forEach((name) => scene.host(name));
-        scene.sim.addSettled("w2", "worker");
+        scene.sim.addJoinedNode("w2", "worker");
         assert.equal(await scene.preview("w1", { labels: UNKNOWN }), "w1: live: joins the cluster as w1");
         assert.equal(await scene.preview("w2"), "w2: live: adopts the running node w2");
     });
@@ -21,7 +21,7 @@ describe("the live preview of a new node", () => {
 
     it("fails for another owner's node, a wrong role and a foreign cluster", async () => {
         await scene.adopt(["w1"]);
-        const other = { host: scene.sim.find("w1").address };
+        const other = { host: scene.sim.getHost("w1").address };
         ["w2", "c2", "c3"].forEach((name) => scene.host(name));
         await assert.rejects(scene.preview("w2", other), { topic: "other-owner" });
         await assert.rejects(scene.preview("c2", other), { topic: "wrong-role" });
@@ -47,7 +47,7 @@ describe("the live preview of a new node", () => {
 
     it("only warns of files, which another resource of the run may provide", async () => {
         scene.host("w1");
-        scene.sim.find("w1").files.write("/etc/motd", "theirs");
+        scene.sim.getHost("w1").files.write("/etc/motd", "theirs");
         const files = { "/etc/motd": { content: "ours" } };
         assert.match(await scene.preview("w1", { files }), /^w1: warning: .* would overwrite .*\/etc\/motd/);
         scene.newRun();
@@ -73,7 +73,7 @@ describe("the live preview of a new node", () => {
 
     it("names what it cannot check, without a warning", async () => {
         ["w1", "w2"].forEach((name) => scene.host(name));
-        scene.sim.find("w2").powerOff();
+        scene.sim.getHost("w2").powerOff();
         assert.match(
             await scene.preview("w1", { host: UNKNOWN }),
             /^w1: live: the join was not checked: `host` not known/,
@@ -103,7 +103,7 @@ describe("the live preview of a new node", () => {
     it("warns of a broken bystander, unless an earlier step repairs a node", async () => {
         await scene.adopt(["w1"]);
         scene.host("w2");
-        scene.sim.find("w1").stopService();
+        scene.sim.getHost("w1").stopService();
         scene.sim.advance(300);
         assert.match(await scene.preview("w2"), /^w2: warning: the join would be refused: .*w1/);
         assert.match(await scene.preview("w1"), /^w1: live: repairs w1: k0sworker is not running/);
@@ -112,7 +112,7 @@ describe("the live preview of a new node", () => {
 
     it("waits for unreachable controllers only once @long", async () => {
         ["w1", "w2"].forEach((name) => scene.host(name));
-        scene.sim.find("c1").powerOff();
+        scene.sim.getHost("c1").powerOff();
         assert.match(await scene.preview("w1"), /^w1: live: the join was not checked: finding a helper/);
         assert.equal(
             await scene.preview("w2"),

@@ -81,7 +81,7 @@ describe("the live preview of a replacement", () => {
 
     it("assumes that a dead predecessor leaves first, if the program permits that @long", async () => {
         await scene.adopt(["c1", "c2", "c3"]);
-        scene.sim.find("c3").powerOff();
+        scene.sim.getHost("c3").powerOff();
         scene.sim.advance(300);
         const host = scene.host("c4");
         assert.match(
@@ -110,7 +110,7 @@ describe("the live preview of an update", () => {
 
     it("warns that a controller cannot restart beside a stopped one, unless the change needs no restart", async () => {
         await scene.adopt(["c1", "c2", "c3"]);
-        scene.sim.find("c3").stopService();
+        scene.sim.getHost("c3").stopService();
         scene.sim.advance(120);
         const output = await scene.preview("c1", { installFlags: ["--debug"] });
         assert.match(output, /^c1: warning: the update would be refused: etcd member c3 .* healthy/);
@@ -156,7 +156,7 @@ describe("the live preview of an update", () => {
 
     it("warns of an unreachable host, unless no change needs the host", async () => {
         await scene.adopt(["w1"]);
-        scene.sim.find("w1").powerOff();
+        scene.sim.getHost("w1").powerOff();
         assert.match(await scene.preview("w1", { labels: { a: "b" } }), /^w1: warning: the update would be refused/);
         assert.match(await scene.preview("w1", { adopt: "never" }), /^w1: live: .* settings are only stored$/);
     });
@@ -199,7 +199,7 @@ describe("the live preview of a delete", () => {
 
     it("reports a dead node whose removal is not permitted", async () => {
         await scene.adopt(["c1", "w1"]);
-        scene.sim.find("w1").powerOff();
+        scene.sim.getHost("w1").powerOff();
         scene.sim.advance(300);
         assert.match(
             await scene.previewDelete("w1"),

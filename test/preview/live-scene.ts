@@ -11,15 +11,15 @@ import { computeDiff } from "../../provider/state/diff";
 import { readNodeOutputs } from "../../provider/state/outputs";
 import { RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import type { HostOptions } from "../world/sim/model/host";
-import { created, programOf } from "../world/sim/program-of";
-import { LOOKING } from "../world/support/looking";
+import { checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
+import { READ_ONLY_SCRIPTS } from "../world/support/read-only-scripts";
 import { controller, newRun, worker } from "../world/support/provider";
 
 /** Everything that clients wrote to hosts, the Kubernetes API or etcd since that event. */
 export function writesSince(sim: Simulation, since: number): string[] {
     return sim.events
         .slice(since)
-        .filter(({ kind, what }) => kind.endsWith("-write") || (kind === "program" && !LOOKING.has(what)))
+        .filter(({ kind, what }) => kind.endsWith("-write") || (kind === "program" && !READ_ONLY_SCRIPTS.has(what)))
         .map(({ kind, what }) => `${kind} ${what}`);
 }
 
@@ -64,18 +64,18 @@ export class LiveScene {
     /** c2 gets the address 10.77.0.12, and w1 10.77.0.21. */
     host(name: string, options: Partial<HostOptions> = {}): string {
         const address = `10.77.0.${name.startsWith("c") ? 1 : 2}${name.slice(1)}`;
-        return this.sim.host(name, { address, ...options }).address;
+        return this.sim.addHost(name, { address, ...options }).address;
     }
 
     /** Adds running nodes to the cluster and the state, then starts a new run. */
     async adopt(names: readonly string[], more: RawObject = {}, hosts: Partial<HostOptions> = {}): Promise<void> {
         for (const name of names.filter((one) => one !== "c1")) {
             this.host(name, hosts);
-            this.sim.addSettled(name, kindOf(name) === "worker" ? "worker" : "controller+worker");
+            this.sim.addJoinedNode(name, kindOf(name) === "worker" ? "worker" : "controller+worker");
         }
         for (const name of names) {
             const provider = kindOf(name) === "worker" ? worker : controller;
-            this.state.set(name, (await created(provider, this.program(name, more))).outs);
+            this.state.set(name, (await checkAndCreate(provider, this.program(name, more))).outs);
         }
         this.newRun();
     }
@@ -85,7 +85,7 @@ export class LiveScene {
     }
 
     program(name: string, more: RawObject = {}): RawObject {
-        return programOf(this.sim, name, { timeouts: { connect: 2 }, ...more });
+        return nodeInputsFor(this.sim, name, { timeouts: { connect: 2 }, ...more });
     }
 
     /** Previews the resource with these inputs as the provider would, and returns what it printed. */

@@ -14,8 +14,8 @@ import {
     MkeWorkerPool,
     type MkeWorkerPoolArgs,
 } from "../../sdk";
-import { known, startMocks } from "../world/support/mocks";
-import { stored } from "../world/support/node-bags";
+import { resolveOutput, startMocks } from "../world/support/mocks";
+import { storedOutputs } from "../world/support/node-builders";
 
 const C = ["10.0.1.1", "10.0.1.2", "10.0.1.3"];
 const W = ["10.0.2.1", "10.0.2.2"];
@@ -34,7 +34,7 @@ const program =
 
 async function registrations(declare: Declare) {
     const registered = startMocks(true);
-    await Promise.all(declare().map(({ urn }) => known(urn)));
+    await Promise.all(declare().map(({ urn }) => resolveOutput(urn)));
     return registered
         .filter(({ type }) => type.endsWith("Node"))
         .map(
@@ -52,7 +52,7 @@ async function stateOf(declare: Declare, found = {}): Promise<State> {
         const host = String(inputs["host"]);
         const { [MANIFEST_INPUT]: _, ...echoed } = inputs;
         const own = { token: name, nodeName: host, peerAddress: host, machineId: host };
-        state.set(name, { inputs, outs: stored(echoed, { ...own, ...found }) });
+        state.set(name, { inputs, outs: storedOutputs(echoed, { ...own, ...found }) });
     }
     return state;
 }

@@ -7,7 +7,7 @@ import { parseDrift } from "../../provider/model/drift";
 import { UNKNOWN } from "../../provider/model/raw-object";
 import { CallError, DynamicProvider, type Properties } from "../world/support/dynamic-provider";
 import { LOADED_SCRIPTS } from "../world/support/loaded-scripts";
-import { checked, PROGRAM, stored } from "../world/support/node-bags";
+import { checkedInputs, MINIMAL_INPUTS, storedOutputs } from "../world/support/node-builders";
 import { root } from "../world/support/root";
 import { stubText } from "../world/support/stub-text";
 
@@ -31,31 +31,31 @@ describe("the dynamic-provider process", () => {
     const handler = (methods: string): string => `exports.handler = () => (${methods});`;
 
     it("finds this package in a clone of its repository, and checks", async () => {
-        const { inputs, failures } = await process.check({}, withText(PROGRAM));
+        const { inputs, failures } = await process.check({}, withText(MINIMAL_INPUTS));
         assert.deepEqual(failures, []);
-        assert.deepEqual(inputs, withText(checked()));
+        assert.deepEqual(inputs, withText(checkedInputs()));
     });
 
     it("keeps controllers and workers apart", async () => {
-        const worker = await process.check({}, withText(PROGRAM, texts.worker));
+        const worker = await process.check({}, withText(MINIMAL_INPUTS, texts.worker));
         assert.equal(worker.inputs["role"], "worker");
     });
 
     it("reports failures by property", async () => {
-        const { failures } = await process.check({}, withText({ ...PROGRAM, connection: { prt: 22 } }));
+        const { failures } = await process.check({}, withText({ ...MINIMAL_INPUTS, connection: { prt: 22 } }));
         assert.deepEqual(failures, [["connection.prt", "is not an input; did you mean port?"]]);
     });
 
     it("lets unknown values through check and diff", async () => {
-        const { inputs } = await process.check({}, withText({ ...PROGRAM, host: UNKNOWN }));
+        const { inputs } = await process.check({}, withText({ ...MINIMAL_INPUTS, host: UNKNOWN }));
         assert.equal(inputs["host"], UNKNOWN);
-        assert.deepEqual((await process.diff(withText(stored()), inputs)).replaces, ["host"]);
+        assert.deepEqual((await process.diff(withText(storedOutputs()), inputs)).replaces, ["host"]);
     });
 
     it("answers diff", async () => {
-        const olds = withText(stored());
-        assert.equal((await process.diff(olds, withText(checked()))).changes, "none");
-        assert.deepEqual(await process.diff(olds, withText(checked({ role: "controller" }))), {
+        const olds = withText(storedOutputs());
+        assert.equal((await process.diff(olds, withText(checkedInputs()))).changes, "none");
+        assert.deepEqual(await process.diff(olds, withText(checkedInputs({ role: "controller" }))), {
             changes: "some",
             replaces: ["role"],
             deleteFirst: true,
@@ -64,17 +64,17 @@ describe("the dynamic-provider process", () => {
 
     it("prints why a node with drift is updated", async () => {
         const olds = withText(
-            stored(checked(), { status: "degraded", drift: parseDrift(["k0scontroller is stopped"]) }),
+            storedOutputs(checkedInputs(), { status: "degraded", drift: parseDrift(["k0scontroller is stopped"]) }),
         );
         const another = await DynamicProvider.start();
-        const { changes } = await another.diff(olds, withText(checked())).finally(() => another.stop());
+        const { changes } = await another.diff(olds, withText(checkedInputs())).finally(() => another.stop());
         assert.equal(changes, "some");
         assert.deepEqual(another.output, ["n: drift: k0scontroller is stopped"]);
     });
 
     it("loads neither SSH, Kubernetes nor etcd for check and diff", async () => {
-        await process.check({}, withText(PROGRAM));
-        await process.diff(withText(stored()), withText(checked()));
+        await process.check({}, withText(MINIMAL_INPUTS));
+        await process.diff(withText(storedOutputs()), withText(checkedInputs()));
         const list = handler(`{ check: async () => ({ inputs: { loaded: ${LOADED_SCRIPTS} } }) }`);
         const loaded = (await process.check({}, { __provider: list })).inputs["loaded"] as string[];
         const ours = loaded.filter((file) => file.includes("/dist/provider/"));
@@ -98,19 +98,19 @@ describe("the dynamic-provider process", () => {
             const outs = buildNodeOutputs(inputs, found);
             throw new InitFailure({ id: "cluster/c2", inputs, outs, error: new Error("joining etcd on 10.0.0.12: stuck") });
         } }`);
-        const error = await process.create(withText(checked(), failing)).catch((thrown: unknown) => thrown);
+        const error = await process.create(withText(checkedInputs(), failing)).catch((thrown: unknown) => thrown);
         assert.ok(error instanceof CallError && error.initFailure);
         const { id, properties, reasons } = error.initFailure;
         assert.deepEqual([id, reasons], ["cluster/c2", ["joining etcd on 10.0.0.12: stuck"]]);
         assert.equal(properties["__provider"], failing);
         assert.equal(properties["host"], "10.0.0.12");
-        assert.equal((await process.diff(withText(properties), withText(checked()))).changes, "some");
+        assert.equal((await process.diff(withText(properties), withText(checkedInputs()))).changes, "some");
     });
 
     it("refuses to act on state of a later version, which a refresh leaves as it is", async () => {
-        const later = withText({ ...stored(), schemaVersion: 1000 });
+        const later = withText({ ...storedOutputs(), schemaVersion: 1000 });
         await assert.rejects(process.delete("id", later), /later version of pulumi-mke/);
-        await assert.rejects(process.update("id", later, withText(checked())), /later version of pulumi-mke/);
+        await assert.rejects(process.update("id", later, withText(checkedInputs())), /later version of pulumi-mke/);
         assert.deepEqual(await process.read("id", later), { id: "id", properties: later });
     });
 
@@ -118,7 +118,10 @@ describe("the dynamic-provider process", () => {
         const folder = await mkdtemp(join(tmpdir(), "pulumi-mke-"));
         const elsewhere = await DynamicProvider.start(folder);
         try {
-            await assert.rejects(elsewhere.check({}, withText(PROGRAM)), /Cannot find module 'pulumi-mke\/provider'/);
+            await assert.rejects(
+                elsewhere.check({}, withText(MINIMAL_INPUTS)),
+                /Cannot find module 'pulumi-mke\/provider'/,
+            );
         } finally {
             await elsewhere.stop();
             await rm(folder, { recursive: true });

@@ -5,8 +5,8 @@ import { type NodeProvider, createNodeProvider } from "../../provider/node-provi
 import { RefusedError } from "../../provider/basics/errors";
 import { Run } from "../../provider/run/run";
 import { SCHEMA_VERSION } from "../../provider/state/migrations";
-import { logAt } from "../world/support/log-level";
-import { checked, FOUND, stored } from "../world/support/node-bags";
+import { setLogLevel } from "../world/support/log-level";
+import { checkedInputs, OBSERVED_OUTPUTS, storedOutputs } from "../world/support/node-builders";
 
 /** What the action answers, and the lines about node n that Pulumi shows meanwhile. */
 async function heard<T>(action: () => Promise<T>): Promise<{ readonly result: T; readonly lines: string[] }> {
@@ -28,7 +28,7 @@ describe("the entry of the provider", () => {
     let controller: NodeProvider;
     let worker: NodeProvider;
     const calls: unknown[][] = [];
-    const made = { ...stored(), memberId: undefined };
+    const made = { ...storedOutputs(), memberId: undefined };
     let found: { id?: string; props?: object } = { id: "c/c2", props: made };
 
     const operations: Record<string, object> = {
@@ -64,8 +64,8 @@ describe("the entry of the provider", () => {
     });
 
     it("hands every operation on, with the bag as it came and what the process remembers", async () => {
-        const inputs = { ...checked(), __provider: "text" };
-        const outs = { ...stored(), __provider: "text" };
+        const inputs = { ...checkedInputs(), __provider: "text" };
+        const outs = { ...storedOutputs(), __provider: "text" };
         await controller.create(inputs);
         await worker.read("id", outs);
         await controller.update("id", outs, inputs);
@@ -79,35 +79,38 @@ describe("the entry of the provider", () => {
     });
 
     it("returns outputs without undefined, which would lose a node that was made", async () => {
-        const results = [await controller.create(checked()), await controller.update("id", stored(), checked())];
+        const results = [
+            await controller.create(checkedInputs()),
+            await controller.update("id", storedOutputs(), checkedInputs()),
+        ];
         for (const { outs } of results) assert.equal("memberId" in outs, false);
-        const { id, props } = await controller.read("id", stored());
+        const { id, props } = await controller.read("id", storedOutputs());
         assert.deepEqual([id, props && "memberId" in props], ["c/c2", false]);
     });
 
     it("answers nothing for a node that is gone", async () => {
         found = {};
-        assert.deepEqual(await controller.read("id", stored()), {});
+        assert.deepEqual(await controller.read("id", storedOutputs()), {});
     });
 
     it("leaves the state of a later version as it is in a refresh, and says so; update and delete refuse it", async () => {
-        const outs = { ...stored(), schemaVersion: SCHEMA_VERSION + 1, __provider: "text" };
+        const outs = { ...storedOutputs(), schemaVersion: SCHEMA_VERSION + 1, __provider: "text" };
         const { result, lines } = await heard(() => controller.read("id", outs));
         assert.deepEqual(result, { id: "id", props: outs });
         assert.deepEqual(lines, ["n: its state was written by a later version of pulumi-mke and is left unchanged"]);
-        await assert.rejects(controller.update("id", outs, checked()), RefusedError);
+        await assert.rejects(controller.update("id", outs, checkedInputs()), RefusedError);
         await assert.rejects(controller.delete("id", outs), RefusedError);
         assert.deepEqual(calls, []);
     });
 
     it("says of each change that it has ended, also where the log is quiet, and nothing of a look", async () => {
-        const back = logAt("quiet");
+        const back = setLogLevel("quiet");
         try {
             const { lines } = await heard(async () => {
-                await controller.create(checked());
-                await controller.read("id", stored());
-                await controller.update("id", stored(), checked());
-                await controller.delete("id", stored());
+                await controller.create(checkedInputs());
+                await controller.read("id", storedOutputs());
+                await controller.update("id", storedOutputs(), checkedInputs());
+                await controller.delete("id", storedOutputs());
             });
             const withoutTimes = lines.map((line) => line.replace(/ \d+\.\d s$/, ""));
             assert.deepEqual(withoutTimes, ["n: created after", "n: updated after", "n: deleted after"]);
@@ -117,18 +120,19 @@ describe("the entry of the provider", () => {
     });
 
     it("remembers the tokens of resources in the state", async () => {
-        await controller.diff("id", { ...stored(), token: "of a resource" }, checked());
-        await controller.delete("id", { ...stored(), token: "of one that goes" });
+        await controller.diff("id", { ...storedOutputs(), token: "of a resource" }, checkedInputs());
+        await controller.delete("id", { ...storedOutputs(), token: "of one that goes" });
         const tokens = [...run.tokens];
         assert.ok(tokens.includes("of a resource") && tokens.includes("of one that goes"));
     });
 
     it("remembers the controllers of every bag that it sees", async () => {
-        const through = (host: string) => checked({ cluster: { controllers: [{ host }], id: FOUND.clusterId } });
+        const through = (host: string) =>
+            checkedInputs({ cluster: { controllers: [{ host }], id: OBSERVED_OUTPUTS.clusterId } });
         await controller.create(through("10.0.0.1"));
-        await controller.diff("id", stored(through("10.0.0.2")), through("10.0.0.3"));
-        await controller.delete("id", stored(through("10.0.0.4")));
-        const hosts = run.controllers.findLinked(FOUND.clusterId, ["10.0.0.12"]).map(({ host }) => host);
+        await controller.diff("id", storedOutputs(through("10.0.0.2")), through("10.0.0.3"));
+        await controller.delete("id", storedOutputs(through("10.0.0.4")));
+        const hosts = run.controllers.findLinked(OBSERVED_OUTPUTS.clusterId, ["10.0.0.12"]).map(({ host }) => host);
         assert.deepEqual(hosts.sort(), ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"]);
     });
 });

@@ -1,8 +1,8 @@
 import { createServer, type Server } from "node:net";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { DynamicProvider } from "../world/support/dynamic-provider";
-import { PROGRAM } from "../world/support/node-bags";
-import { freePort } from "../world/support/program";
+import { MINIMAL_INPUTS } from "../world/support/node-builders";
+import { freePort } from "../world/support/server-process";
 import { stubText } from "../world/support/stub-text";
 
 describe("a provider process that has nothing to do", () => {
@@ -20,8 +20,8 @@ describe("a provider process that has nothing to do", () => {
 
     it("ends by itself when its engine has gone", async () => {
         const __provider = await stubText("controller");
-        await provider.check({}, { ...PROGRAM, __provider });
+        await provider.check({}, { ...MINIMAL_INPUTS, __provider });
         await new Promise<void>((resolve) => void engine.close(() => resolve()));
-        await provider.ended();
+        await provider.exited();
     });
 });

@@ -5,7 +5,7 @@ import { type Simulation, startSimulation } from "../world/sim";
 import { enableSandboxes, rangesOn, ROUTER_CONFIG } from "../world/sim/k0s/pod-network";
 import { addDaemonSet, syncSystemPods } from "../world/sim/k0s/system-pods";
 import { RESOURCES } from "../world/sim/model/store";
-import { checked, created, programOf } from "../world/sim/program-of";
+import { checkedInputs, checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
 import { StatusError } from "../world/sim/servers/api-request";
 import { controller, newRun, worker } from "../world/support/provider";
 
@@ -17,8 +17,8 @@ describe("a worker's pod network", () => {
     beforeEach(async () => {
         newRun();
         sim = await startSimulation({ speed: 100, wobble: false });
-        sim.host("c1", { address: "10.77.0.11" });
-        sim.host("w1", { address: "10.77.0.31" });
+        sim.addHost("c1", { address: "10.77.0.11" });
+        sim.addHost("w1", { address: "10.77.0.31" });
         sim.bootstrapController("c1");
         enableSandboxes(sim.cluster);
     });
@@ -31,14 +31,17 @@ describe("a worker's pod network", () => {
         readonly id: string;
         readonly outs: RawObject;
     }
-    const join = (more: RawObject = {}): Promise<Resource> => created(worker, programOf(sim, "w1", more));
+    const join = (more: RawObject = {}): Promise<Resource> => checkAndCreate(worker, nodeInputsFor(sim, "w1", more));
     const refresh = async ({ id, outs }: Resource): Promise<Resource> => {
         newRun();
         return { id, outs: (await worker.read(id, outs)).props ?? {} };
     };
     const up = async ({ id, outs }: Resource, more: RawObject = {}): Promise<Resource> => {
         newRun();
-        return { id, outs: (await worker.update(id, outs, await checked(worker, programOf(sim, "w1", more)))).outs };
+        return {
+            id,
+            outs: (await worker.update(id, outs, await checkedInputs(worker, nodeInputsFor(sim, "w1", more)))).outs,
+        };
     };
     const probes = (): string[] =>
         sim.cluster.store
@@ -48,7 +51,10 @@ describe("a worker's pod network", () => {
         sim.events.flatMap(({ kind, what }) => (kind === "api-write" && what.includes("/pods") ? what : []));
     const assertRange = (cidr: string): void => {
         assert.equal(sim.cluster.store.get(RESOURCES.nodes, "w1")?.spec?.["podCIDR"], cidr);
-        assert.deepEqual([rangesOn(sim.find("w1")), sim.find("w1").gateways], [[cidr], [cidr.replace(".0/", ".1/")]]);
+        assert.deepEqual(
+            [rangesOn(sim.getHost("w1")), sim.getHost("w1").gateways],
+            [[cidr], [cidr.replace(".0/", ".1/")]],
+        );
     };
 
     it("is proven by a pod that is deleted afterwards, along with that of a killed run", async () => {
@@ -68,7 +74,7 @@ describe("a worker's pod network", () => {
     });
 
     it("fails a join with the CNI's error if a pod gets no address", async () => {
-        sim.find("w1").cniError = "no IP ranges specified";
+        sim.getHost("w1").cniError = "no IP ranges specified";
         await assert.rejects(
             join(QUICK),
             /gets no address on Node w1; .*CreatePodSandboxError: .*no IP ranges specified/,
@@ -80,20 +86,20 @@ describe("a worker's pod network", () => {
         addDaemonSet(sim.cluster, "kube-router");
         sim.cluster.watchers.push((_, { metadata }, change) => {
             if (!metadata.name.includes("probe") || change !== "deleted") return;
-            sim.find("w1").missingImages.add("kube-router");
-            syncSystemPods(sim.cluster, sim.find("w1"), "w1");
+            sim.getHost("w1").missingImages.add("kube-router");
+            syncSystemPods(sim.cluster, sim.getHost("w1"), "w1");
         });
         await assert.rejects(join(QUICK), /pod kube-router-w1 is not Ready/);
     });
 
     it('is not probed with waitFor: "registered"', async () => {
-        sim.find("w1").cniError = "no IP ranges specified";
+        sim.getHost("w1").cniError = "no IP ranges specified";
         await join({ ...QUICK, waitFor: "registered" });
         assert.deepEqual(podWrites(), []);
     });
 
     it("does not fail a join if admission forbids the pod", async () => {
-        sim.find("w1").cniError = "no IP ranges specified";
+        sim.getHost("w1").cniError = "no IP ranges specified";
         const { store } = sim.cluster;
         const create = store.create.bind(store);
         let refusals = 0;
@@ -110,16 +116,16 @@ describe("a worker's pod network", () => {
         const joined = await join();
         sim.onEvent(({ what, values }) => {
             if (what === "service" && values?.["ACTION"] === "restart")
-                sim.find("w1").cniError = sim.find("w1").cniError === undefined ? "broken" : undefined;
+                sim.getHost("w1").cniError = sim.getHost("w1").cniError === undefined ? "broken" : undefined;
         });
         await assert.rejects(up(joined, NEW_FLAG), /gets no address[^]*Its old settings were restored/);
     });
 
     it("completes a settings change if pods got no address before", async () => {
         const joined = await join();
-        sim.find("w1").cniError = "broken";
+        sim.getHost("w1").cniError = "broken";
         await up(joined, NEW_FLAG);
-        assert.match(sim.find("w1").files.text("/etc/systemd/system/k0sworker.service") ?? "", /--debug/);
+        assert.match(sim.getHost("w1").files.text("/etc/systemd/system/k0sworker.service") ?? "", /--debug/);
     });
 
     it("moves to the new pod CIDR when a deleted Node is repaired", async () => {
@@ -133,34 +139,34 @@ describe("a worker's pod network", () => {
 
     it("is drift if a route to another node shadows it, and up deletes only that route", async () => {
         const joined = await join();
-        sim.find("w1").routes = ["10.244.0.0/24", "10.244.1.0/24"];
+        sim.getHost("w1").routes = ["10.244.0.0/24", "10.244.1.0/24"];
         const drifted = await refresh(joined);
         assert.deepEqual(drifted.outs["drift"], [
             "the host routes the pod CIDR 10.244.1.0/24 of its own Node w1 to another node",
         ]);
         await up(drifted);
-        assert.deepEqual(sim.find("w1").routes, ["10.244.0.0/24"]);
+        assert.deepEqual(sim.getHost("w1").routes, ["10.244.0.0/24"]);
         assert.ok(!sim.events.some(({ what }) => what === "release-pod-addresses"));
     });
 
     for (const [kind, provider] of Object.entries({ worker, controller })) {
         it(`loses the route that shadows it when a host that was reset joins as a ${kind}`, async () => {
-            sim.find("w1").routes = ["10.244.0.0/24", "10.244.1.0/24"];
-            await created(provider, programOf(sim, "w1", { timeouts: { ready: 30 } }));
-            assert.deepEqual(sim.find("w1").routes, ["10.244.0.0/24"]);
+            sim.getHost("w1").routes = ["10.244.0.0/24", "10.244.1.0/24"];
+            await checkAndCreate(provider, nodeInputsFor(sim, "w1", { timeouts: { ready: 30 } }));
+            assert.deepEqual(sim.getHost("w1").routes, ["10.244.0.0/24"]);
         });
     }
 
     it("fails a join if the host cannot reach its own pod", async () => {
         sim.onEvent(() => {
-            sim.find("w1").routes = ["10.244.1.0/24"];
+            sim.getHost("w1").routes = ["10.244.1.0/24"];
         });
         await assert.rejects(join(QUICK), /cannot reach a pod on its own Node/);
     });
 
     it("is drift if it disagrees with the Node, and up restarts only kube-router and the pods", async () => {
         const joined = await join();
-        const host = sim.find("w1");
+        const host = sim.getHost("w1");
         host.files.write(ROUTER_CONFIG, host.files.text(ROUTER_CONFIG)?.replace("244.1.", "244.7.") ?? "");
         host.gateways = ["10.244.7.1/24"];
         addDaemonSet(sim.cluster, "kube-router");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import * as pulumi from "@pulumi/pulumi";
 import { describe, it } from "mocha";
 import { getCluster, getClusterOutput, getKubeconfig, getKubeconfigOutput } from "../../sdk";
-import { known } from "../world/support/mocks";
+import { resolveOutput } from "../world/support/mocks";
 
 const cluster = { controllers: [{ host: "10.0.0.11" }] };
 const ANSWERS: Readonly<Record<string, object>> = {
@@ -30,8 +30,8 @@ describe("the functions in a test with mocks", () => {
 
     it("are answered by `call`, and contact nobody", async () => {
         assert.equal((await getCluster({ cluster })).id, "cluster-1");
-        assert.equal(await known(getClusterOutput({ cluster: pulumi.output(cluster) }).id), "cluster-1");
-        assert.equal(await known(getKubeconfigOutput({ cluster, user: "alice" })), "apiVersion: v1");
+        assert.equal(await resolveOutput(getClusterOutput({ cluster: pulumi.output(cluster) }).id), "cluster-1");
+        assert.equal(await resolveOutput(getKubeconfigOutput({ cluster, user: "alice" })), "apiVersion: v1");
         assert.deepEqual(asked.at(-1), { token: "mke:index:getKubeconfig", inputs: { cluster, user: "alice" } });
     });
 

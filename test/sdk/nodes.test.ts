@@ -7,13 +7,13 @@ import { omitUndefined } from "../../provider/basics/omit-undefined";
 import { InputError } from "../../provider/basics/errors";
 import { MkeControllerNode, MkeWorkerNode, type ConnectionArgs, type MkeControllerNodeArgs } from "../../sdk";
 import { buildNodeProperties } from "../../sdk/properties";
-import { isMarkedSecret, known, type Registered, startMocks } from "../world/support/mocks";
+import { isMarkedSecret, resolveOutput, type RegisteredResource, startMocks } from "../world/support/mocks";
 import { root } from "../world/support/root";
 
 const CLUSTER = { controllers: [{ host: "10.0.0.11" }] };
 
 describe("the resource classes", () => {
-    let registered: Registered[];
+    let registered: RegisteredResource[];
 
     beforeEach(() => {
         registered = startMocks();
@@ -36,7 +36,7 @@ describe("the resource classes", () => {
             new MkeControllerNode("c2", { host: "10.0.0.12", cluster: CLUSTER }),
             new MkeWorkerNode("w1", { host: "10.0.0.21", cluster: CLUSTER }),
         ];
-        await Promise.all(nodes.map((node) => known(node.urn)));
+        await Promise.all(nodes.map((node) => resolveOutput(node.urn)));
         const texts = ["controller", "worker"].map((kind) =>
             readFileSync(join(root, `test/sdk/stub.${kind}.txt`), "utf8"),
         );
@@ -50,10 +50,10 @@ describe("the resource classes", () => {
     it("give outputs that were found, not only those that were asked for", async () => {
         const controller = new MkeControllerNode("c2", { host: "10.0.0.12", cluster: CLUSTER });
         const worker = new MkeWorkerNode("w1", { host: "10.0.0.21", cluster: CLUSTER });
-        assert.equal(await known(controller.nodeName), "c2");
-        assert.equal(await known(controller.memberId), "1f");
-        assert.equal(await known(controller.status), "ready");
-        assert.equal(await known(worker.apiServer), "https://a:6443");
+        assert.equal(await resolveOutput(controller.nodeName), "c2");
+        assert.equal(await resolveOutput(controller.memberId), "1f");
+        assert.equal(await resolveOutput(controller.status), "ready");
+        assert.equal(await resolveOutput(worker.apiServer), "https://a:6443");
         for (const name of ["drift", "k0sVersion", "clusterId", "requestedNodeName", "timeouts"] as const) {
             assert.ok(pulumi.Output.isInstance(worker[name]), name);
         }
@@ -63,13 +63,13 @@ describe("the resource classes", () => {
         const missing = pulumi.output(undefined as unknown as string);
         const cluster = { controllers: ["10.0.0.11", missing, { host: missing }] };
         const { controllers } = new MkeWorkerNode("w1", { host: "10.0.0.21", cluster });
-        assert.deepEqual(await known(controllers), ["10.0.0.11"]);
+        assert.deepEqual(await resolveOutput(controllers), ["10.0.0.11"]);
     });
 
     it("pass the owner, and leave host a plain output beside a secret connection", async () => {
         const connection = { privateKey: "key", user: "root" };
         const node = new MkeControllerNode("c2", { host: "10.0.0.12", cluster: CLUSTER, connection });
-        assert.equal(await known(node.host), "10.0.0.12");
+        assert.equal(await resolveOutput(node.host), "10.0.0.12");
         assert.equal(await pulumi.isSecret(node.host), false);
         assert.equal(await pulumi.isSecret(node.connection), true);
         const { inputs } = only(registered);
@@ -79,7 +79,7 @@ describe("the resource classes", () => {
         // It has the resource's own key, because the program gives none for the cluster.
         assert.equal(isMarkedSecret(inputs["cluster"]), true);
         assert.deepEqual(
-            [await known(node.controllers), await pulumi.isSecret(node.controllers)],
+            [await resolveOutput(node.controllers), await pulumi.isSecret(node.controllers)],
             [["10.0.0.11"], false],
         );
     });
@@ -93,8 +93,8 @@ describe("the resource classes", () => {
         const nodes = pools.map(
             (parent, i) => new MkeWorkerNode("w1", { host: `10.0.2.${i}`, cluster: CLUSTER }, { parent }),
         );
-        const urns = await Promise.all(nodes.map((node) => known(node.urn)));
-        const owners = await Promise.all(nodes.map((node) => known(node.owner)));
+        const urns = await Promise.all(nodes.map((node) => resolveOutput(node.urn)));
+        const owners = await Promise.all(nodes.map((node) => resolveOutput(node.owner)));
         assert.deepEqual(owners, [
             "acme/mke/test/acme:index:Pool::w1",
             "acme/mke/test/acme:index:Region$acme:index:Pool::w1",
@@ -111,7 +111,7 @@ describe("the resource classes", () => {
 });
 
 describe("secrets in arguments", () => {
-    let registered: Registered[];
+    let registered: RegisteredResource[];
 
     beforeEach(() => {
         registered = startMocks();
@@ -139,7 +139,7 @@ describe("secrets in arguments", () => {
         new MkeWorkerNode("w2", { host: "10.0.0.22", cluster, files: pulumi.output({ "/b": { source } }) });
         const given = buildNodeProperties("w3", { host: "10.0.0.23", cluster, files })["files"] as typeof files;
         assert.deepEqual(await secretsOf(given["/a"]), ["content"]);
-        assert.deepEqual(await known(pulumi.output(given["/b"])), { source, sha256 });
+        assert.deepEqual(await resolveOutput(pulumi.output(given["/b"])), { source, sha256 });
         const missing = { "/a": { source: "/no/such/file" } };
         assert.throws(() => new MkeWorkerNode("w4", { host: "10.0.0.24", cluster, files: missing }), {
             message: /^validating the Pulumi program: files\["\/a"\]\.source cannot be read: ENOENT/,
@@ -197,7 +197,7 @@ describe("secrets in arguments", () => {
     it("are marked where a part is an output", async () => {
         const connection: pulumi.Output<ConnectionArgs> = pulumi.output({ password: "w" });
         const cluster = pulumi.output({ controllers: [{ host: "a", connection: { password: "w" } }] });
-        await known(new MkeWorkerNode("w1", { host: "10.0.0.12", connection, cluster }).urn);
+        await resolveOutput(new MkeWorkerNode("w1", { host: "10.0.0.12", connection, cluster }).urn);
         const { inputs } = only(registered);
         assert.equal(isMarkedSecret(inputs["connection"]), true);
         assert.equal(isMarkedSecret(inputs["cluster"]), true);
@@ -258,7 +258,7 @@ describe("two resources with one host", () => {
 
 describe("a controller whose removal would be skipped", () => {
     const args = { host: "10.0.0.12", cluster: CLUSTER };
-    let registered: Registered[];
+    let registered: RegisteredResource[];
 
     beforeEach(() => {
         registered = startMocks();
@@ -270,7 +270,7 @@ describe("a controller whose removal would be skipped", () => {
             assert.throws(() => new MkeControllerNode("c2", args, opts), /skips its removal from etcd/);
         }
         const node = new MkeControllerNode("c2", { ...args, allowSkippedRemoval: true }, { deletedWith: parent });
-        await known(node.urn);
+        await resolveOutput(node.urn);
         assert.equal("allowSkippedRemoval" in (registered.at(-1)?.inputs ?? {}), false);
     });
 
@@ -307,18 +307,18 @@ describe("a node that is to be imported", () => {
 
 describe("a program under test", () => {
     it("needs mocks for a project and a stack only", async () => {
-        const registered: Registered[] = [];
+        const registered: RegisteredResource[] = [];
         const newResource: pulumi.runtime.Mocks["newResource"] = ({ type, name, inputs }) => {
             registered.push({ type, name, inputs: inputs as Record<string, unknown> });
             return { id: name, state: inputs as object };
         };
         void pulumi.runtime.setMocks({ newResource, call: () => ({}) }, "mke", "test", false);
-        await known(new MkeWorkerNode("w1", { host: "10.0.0.21", cluster: CLUSTER }).urn);
+        await resolveOutput(new MkeWorkerNode("w1", { host: "10.0.0.21", cluster: CLUSTER }).urn);
         assert.equal(only(registered).inputs["owner"], "organization/mke/test/w1");
     });
 });
 
-function only(registered: readonly Registered[]): Registered {
+function only(registered: readonly RegisteredResource[]): RegisteredResource {
     const [first, ...more] = registered;
     assert.ok(first !== undefined && more.length === 0);
     return first;

@@ -4,7 +4,7 @@ import { RefusedError } from "../../provider/basics/errors";
 import { silentLog } from "../../provider/basics/log";
 import { type DefragReport, defragmentMembers, type MemberClient } from "../../provider/stages/defragment";
 import { EtcdCluster } from "../world/support/etcd-server";
-import { skipWithout } from "../world/support/real-parts";
+import { skipWithout } from "../world/support/prerequisites";
 
 const QUOTA = 4 * 1024 ** 2;
 const VALUE = "x".repeat(100_000);

@@ -9,7 +9,7 @@ import {
     runBeforeRemove,
     describeSkippedHooks,
 } from "../../provider/stages/hooks";
-import { only } from "../world/support/fake-calls";
+import { callsStartingWith } from "../world/support/fake-calls";
 import { scene, type Scene, type SceneOptions } from "../world/support/fake-operation";
 
 const NONE: HookInputs = { beforeAdd: [], afterAdd: [], beforeRemove: [], afterRemove: [] };
@@ -25,7 +25,7 @@ describe("hook commands", () => {
             { target: { runCommand: async () => ({ exitCode: 0, output: `by ${environment.HTTP_PROXY}\n\n` }) } },
         );
         await runBeforeAdd(operation);
-        assert.deepEqual(only(calls, "w1 runCommand"), ["w1 runCommand curl a", "w1 runCommand b"]);
+        assert.deepEqual(callsStartingWith(calls, "w1 runCommand"), ["w1 runCommand curl a", "w1 runCommand b"]);
         assert.deepEqual(
             lines.map((line) => line.replace(/[\d.]+ s$/, "0 s")),
             [
@@ -65,7 +65,7 @@ describe("hook commands", () => {
                 assert.doesNotMatch(error.message, /k3y/);
                 return true;
             });
-            assert.equal(only(calls, "w1 runCommand").length, 2);
+            assert.equal(callsStartingWith(calls, "w1 runCommand").length, 2);
         });
     }
 

@@ -15,9 +15,9 @@ import {
     recordReconfigure,
 } from "../../provider/stages/record-operation";
 import { blankHost, cluster, CLUSTER_ID, memberId, NOW, TOKEN } from "../decide/build";
-import { only } from "../world/support/fake-calls";
+import { callsStartingWith } from "../world/support/fake-calls";
 import { type Scene, type SceneOptions, scene } from "../world/support/fake-operation";
-import { endOf } from "../world/support/outcome";
+import { stageOutcome } from "../world/support/outcome";
 
 const soon = (): Deadline => Deadline.after(5000);
 const OWNER = "organization/mke/test/n";
@@ -157,7 +157,7 @@ describe("a host's marker", () => {
 
 describe("marking a Node", () => {
     const owner = { "pulumi-mke/owner": OWNER, "pulumi-mke/token": TOKEN, "pulumi-mke/pool": null };
-    const changes = ({ calls }: Scene): string[] => only(calls, "kube annotate", "kube label");
+    const changes = ({ calls }: Scene): string[] => callsStartingWith(calls, "kube annotate", "kube label");
     const annotated = (node: string, annotations: object): string =>
         `kube annotateNode ${node} ${JSON.stringify(annotations)}`;
 
@@ -207,7 +207,10 @@ describe("marking a Node", () => {
             'kube labelNode c3 {"disk":null,"zone":"b"}',
             annotated("c3", { "pulumi-mke/labels": "zone" }),
         ]);
-        assert.deepEqual(await endOf(scene(), (operation) => reconcileLabels(operation, {})), nothingToDo("no labels"));
+        assert.deepEqual(
+            await stageOutcome(scene(), (operation) => reconcileLabels(operation, {})),
+            nothingToDo("no labels"),
+        );
     });
 
     it("drops managed labels that only the Node's annotation records", async () => {
@@ -241,9 +244,9 @@ describe("pre-flight", () => {
         await assert.rejects(preflight(slow.operation), /its clock is \d+ s behind the API server's/);
         const checks = { ...slow.operation.inputs.preflight, maxClockSkew: false } as const;
         const off = { ...slow.operation, inputs: { ...slow.operation.inputs, preflight: checks } };
-        const looks = only(slow.calls, "c3 probe").length;
+        const looks = callsStartingWith(slow.calls, "c3 probe").length;
         await preflight(off);
-        assert.equal(only(slow.calls, "c3 probe").length, looks);
+        assert.equal(callsStartingWith(slow.calls, "c3 probe").length, looks);
     });
 
     it("compares the host's clock with the API server's before and after the host was asked", async () => {

@@ -4,7 +4,7 @@ import { awaitWithDeadline, type Deadline } from "../../provider/basics/deadline
 import { ConnectionError, TimeoutError } from "../../provider/basics/errors";
 import { type TimeLimit, stage, type StageContext } from "../../provider/stages/stage";
 import { scene } from "../world/support/fake-operation";
-import { within } from "../world/support/outcome";
+import { withTimeouts } from "../world/support/outcome";
 
 const DETAILS = { stage: "working", what: "no response" };
 const RESET: TimeLimit = ({ timeouts }) => timeouts.reset;
@@ -12,7 +12,7 @@ const RESET: TimeLimit = ({ timeouts }) => timeouts.reset;
 function timeOut(limit: TimeLimit, error: Error): Promise<void> {
     const hang = (_: StageContext, deadline: Deadline) =>
         awaitWithDeadline(deadline, new Promise<void>(() => undefined), () => error);
-    return stage("working", limit, hang)(within(scene().operation, 0.01));
+    return stage("working", limit, hang)(withTimeouts(scene().operation, 0.01));
 }
 
 describe("a stage that runs out of time", () => {

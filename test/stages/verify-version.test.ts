@@ -4,7 +4,7 @@ import type { Upgrade } from "../../provider/decide/plans/plan-upgrade";
 import { verifyVersion } from "../../provider/stages/upgrade/progress";
 import { cluster, node, workerHost } from "../decide/build";
 import { scene } from "../world/support/fake-operation";
-import { within } from "../world/support/outcome";
+import { withTimeouts } from "../world/support/outcome";
 
 describe("verifying the version after an upgrade", () => {
     const to = "v1.36.4+k0s.1";
@@ -18,7 +18,7 @@ describe("verifying the version after an upgrade", () => {
         const hostFacts = { ...host, status: { ...host.status, version: to } };
         const nodes = [node("w1", { kubeletVersion })];
         return verifyVersion(
-            within(scene({ name: "w1", hostFacts, cluster: cluster({ nodes }) }).operation, 0),
+            withTimeouts(scene({ name: "w1", hostFacts, cluster: cluster({ nodes }) }).operation, 0),
             upgrade,
         );
     };

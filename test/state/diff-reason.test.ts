@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { textLog } from "../../provider/basics/log";
 import { diff } from "../../provider/state/diff";
 import { type RawObject, UNKNOWN } from "../../provider/model/raw-object";
-import { checked, stored } from "../world/support/node-bags";
+import { checkedInputs, storedOutputs } from "../world/support/node-builders";
 
 const LETTERS = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
 
@@ -11,7 +11,7 @@ describe("the reason of a change", () => {
     function reason(before: RawObject, news: RawObject): string {
         const lines: string[] = [];
         diff(
-            stored(checked(before)),
+            storedOutputs(checkedInputs(before)),
             news,
             textLog((text) => lines.push(text)),
         );
@@ -38,22 +38,22 @@ describe("the reason of a change", () => {
     for (const [before, after, expected] of reasons) {
         it(`is ${JSON.stringify(expected)} for ${JSON.stringify(after)} after ${JSON.stringify(before)}`, () => {
             const sorted = (line: string): string[] => line.split(/[ ,]+/).sort();
-            assert.deepEqual(sorted(reason(before, checked(after))), sorted(expected));
+            assert.deepEqual(sorted(reason(before, checkedInputs(after))), sorted(expected));
         });
     }
 
     it("tells what is not known yet from what changed", () => {
-        assert.equal(reason({}, { ...checked(), host: UNKNOWN }), "will be replaced: host not known yet");
+        assert.equal(reason({}, { ...checkedInputs(), host: UNKNOWN }), "will be replaced: host not known yet");
         assert.equal(
-            reason({}, { ...checked({ labels: { zone: "a" } }), drain: UNKNOWN }),
+            reason({}, { ...checkedInputs({ labels: { zone: "a" } }), drain: UNKNOWN }),
             "will be updated: labels.zone changed; drain not known yet",
         );
     });
 
     it("never has a value in it", () => {
         const secrets = { registry: { username: "reader", password: "planted-1" }, labels: { zone: "planted-2" } };
-        const line = reason({ triggers: ["planted-3"] }, checked(secrets));
+        const line = reason({ triggers: ["planted-3"] }, checkedInputs(secrets));
         assert.equal(line, "will be replaced: triggers changed");
-        assert.doesNotMatch(reason({}, checked(secrets)), /planted/);
+        assert.doesNotMatch(reason({}, checkedInputs(secrets)), /planted/);
     });
 });

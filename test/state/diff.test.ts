@@ -8,7 +8,7 @@ import { NODE_FIELDS } from "../../provider/inputs/schema";
 import { parseDrift } from "../../provider/model/drift";
 import { type RawObject, isObject, UNKNOWN } from "../../provider/model/raw-object";
 import type { ObservedOutputs } from "../../provider/state/outputs";
-import { checked, stored } from "../world/support/node-bags";
+import { checkedInputs, storedOutputs } from "../world/support/node-builders";
 import { root } from "../world/support/root";
 import { newSshKey } from "../world/support/ssh-key";
 
@@ -17,7 +17,7 @@ const UPDATE = { changes: true, replaces: [], deleteBeforeReplace: false };
 
 function compare(before: RawObject, after: RawObject, found: Partial<ObservedOutputs> = {}): ReturnType<typeof diff> {
     const kind = "pool" in after ? "worker" : "controller";
-    return diff(stored(checked(before, kind), found), checked(after, kind), silentLog);
+    return diff(storedOutputs(checkedInputs(before, kind), found), checkedInputs(after, kind), silentLog);
 }
 
 const EFFECTS = Object.fromEntries(Object.entries(NODE_FIELDS.controller).map(([name, { effect }]) => [name, effect]));
@@ -69,8 +69,8 @@ describe("diff", () => {
     });
 
     it("takes inputs of an earlier version for what they mean today, as at the end of a refresh", () => {
-        const { backup: _, lock: __, ...older } = checked({});
-        assert.deepEqual(diff(stored(checked({})), older, silentLog), NOTHING);
+        const { backup: _, lock: __, ...older } = checkedInputs({});
+        assert.deepEqual(diff(storedOutputs(checkedInputs({})), older, silentLog), NOTHING);
     });
 
     it("takes an earlier default for today's, and a program that names it by its word", () => {
@@ -112,32 +112,32 @@ describe("diff", () => {
         });
 
         it(`answers the same for ${name} while its value is not known`, () => {
-            const result = diff(stored(), { ...checked(), [name]: UNKNOWN }, silentLog);
+            const result = diff(storedOutputs(), { ...checkedInputs(), [name]: UNKNOWN }, silentLog);
             assert.deepEqual(result.replaces, effect === "replace" ? [name] : []);
             assert.equal(result.changes, true);
         });
     }
 
     it("treats a value that is unknown deep inside as a change of its input", () => {
-        const triggers = diff(stored(), { ...checked(), triggers: [{ id: UNKNOWN }] }, silentLog);
+        const triggers = diff(storedOutputs(), { ...checkedInputs(), triggers: [{ id: UNKNOWN }] }, silentLog);
         assert.deepEqual(triggers.replaces, ["triggers"]);
-        const connection = { ...(checked()["connection"] as RawObject), privateKey: UNKNOWN };
-        assert.deepEqual(diff(stored(), { ...checked(), connection }, silentLog), UPDATE);
+        const connection = { ...(checkedInputs()["connection"] as RawObject), privateKey: UNKNOWN };
+        assert.deepEqual(diff(storedOutputs(), { ...checkedInputs(), connection }, silentLog), UPDATE);
     });
 
     it("never replaces for a property that nobody thought of", () => {
-        assert.deepEqual(diff(stored(), { ...checked(), invented: "x" }, silentLog), UPDATE);
+        assert.deepEqual(diff(storedOutputs(), { ...checkedInputs(), invented: "x" }, silentLog), UPDATE);
     });
 
     it("does not mind the text of the stub, or outputs of another version", () => {
-        const olds = { ...stored(), __provider: "old text", leftover: 1 };
-        assert.deepEqual(diff(olds, { ...checked(), __provider: "new text" }, silentLog), NOTHING);
+        const olds = { ...storedOutputs(), __provider: "old text", leftover: 1 };
+        assert.deepEqual(diff(olds, { ...checkedInputs(), __provider: "new text" }, silentLog), NOTHING);
     });
 
     it("takes --flag and --flag=true for the same, and a flag that is not known yet for a change", () => {
         assert.deepEqual(compare({ installFlags: ["--debug"] }, { installFlags: ["--debug=true"] }), NOTHING);
         assert.deepEqual(compare({ installFlags: ["--debug"] }, { installFlags: ["--debug=false"] }), UPDATE);
-        const unknown = diff(stored(), { ...checked(), installFlags: [UNKNOWN] }, silentLog);
+        const unknown = diff(storedOutputs(), { ...checkedInputs(), installFlags: [UNKNOWN] }, silentLog);
         assert.deepEqual(unknown, UPDATE);
     });
 
@@ -156,8 +156,8 @@ describe("diff of names and addresses", () => {
     });
 
     it("keeps a worker whatever address is named for it, and a controller to whose address a second one comes", () => {
-        const named = checked({ privateAddress: "10.9.0.12" }, "worker");
-        assert.deepEqual(diff(stored(checked({}, "worker")), named, silentLog), UPDATE);
+        const named = checkedInputs({ privateAddress: "10.9.0.12" }, "worker");
+        assert.deepEqual(diff(storedOutputs(checkedInputs({}, "worker")), named, silentLog), UPDATE);
         assert.deepEqual(compare({}, { privateAddress: "10.9.0.12" }).replaces, ["privateAddress"]);
         assert.deepEqual(compare({}, { privateAddress: "10.0.0.12,fd00::12" }), UPDATE);
         assert.deepEqual(compare({}, { privateAddress: "fd00::12,10.0.0.12" }).replaces, ["privateAddress"]);
@@ -209,8 +209,8 @@ describe("diff of names and addresses", () => {
 
     it("creates first on a host that is not known yet", () => {
         const result = diff(
-            stored(),
-            { ...checked(), host: UNKNOWN, privateAddress: UNKNOWN, nodeName: UNKNOWN },
+            storedOutputs(),
+            { ...checkedInputs(), host: UNKNOWN, privateAddress: UNKNOWN, nodeName: UNKNOWN },
             silentLog,
         );
         assert.equal(result.deleteBeforeReplace, false);
@@ -224,7 +224,7 @@ describe("diff of what was found", () => {
     ): { result: ReturnType<typeof diff>; lines: string[] } {
         const lines: string[] = [];
         const log: Log = textLog((text) => lines.push(text));
-        return { result: diff(stored(checked(), found), checked(after), log), lines };
+        return { result: diff(storedOutputs(checkedInputs(), found), checkedInputs(after), log), lines };
     }
 
     for (const status of ["joining", "degraded", "unreachable"] as const) {
@@ -262,8 +262,8 @@ describe("diff of what was found", () => {
     });
 
     it("does not mind state of a version without an input that has a default", () => {
-        const { preflight: _, ...older } = stored();
-        assert.deepEqual(diff(older, checked(), silentLog), NOTHING);
+        const { preflight: _, ...older } = storedOutputs();
+        assert.deepEqual(diff(older, checkedInputs(), silentLog), NOTHING);
     });
 });
 
@@ -275,25 +275,27 @@ describe("diff never", () => {
             { connection: 5, cluster: [], drift: "x", role: {} },
             { __provider: 1 },
         ]) {
-            assert.equal(diff(olds, checked(), silentLog).changes, true);
-            assert.doesNotThrow(() => diff(stored(), olds, silentLog));
-            assert.doesNotThrow(() => diff(stored(), { ...olds, host: { toString: 3 } }));
+            assert.equal(diff(olds, checkedInputs(), silentLog).changes, true);
+            assert.doesNotThrow(() => diff(storedOutputs(), olds, silentLog));
+            assert.doesNotThrow(() => diff(storedOutputs(), { ...olds, host: { toString: 3 } }));
         }
-        const broken = Object.defineProperty({ ...stored() }, "drift", {
+        const broken = Object.defineProperty({ ...storedOutputs() }, "drift", {
             get: () => {
                 throw new Error("broken");
             },
         });
-        assert.deepEqual(diff(broken, checked(), silentLog), UPDATE);
+        assert.deepEqual(diff(broken, checkedInputs(), silentLog), UPDATE);
     });
 
     it("logs a value of the state other than drift and status", () => {
         const lines: string[] = [];
         const secret = newSshKey();
-        const olds = stored(checked({ connection: { privateKey: secret } }), { drift: parseDrift(["k0s is stopped"]) });
+        const olds = storedOutputs(checkedInputs({ connection: { privateKey: secret } }), {
+            drift: parseDrift(["k0s is stopped"]),
+        });
         diff(
             olds,
-            checked(),
+            checkedInputs(),
             textLog((text) => lines.push(text)),
         );
         assert.equal(lines.length, 1);
@@ -303,15 +305,15 @@ describe("diff never", () => {
 
 describe("changed inputs", () => {
     it("tell an update what there is to do", () => {
-        const olds = stored();
-        assert.deepEqual(changedInputs(olds, checked({ labels: { a: "b" }, drain: { timeout: 1 } })).sort(), [
+        const olds = storedOutputs();
+        assert.deepEqual(changedInputs(olds, checkedInputs({ labels: { a: "b" }, drain: { timeout: 1 } })).sort(), [
             "drain",
             "labels",
         ]);
-        assert.equal(isStateOnlyChange(changedInputs(olds, checked({ k0s: { version: "v1.37.0" } }))), true);
-        assert.equal(isStateOnlyChange(changedInputs(olds, checked({ labels: { a: "b" } }))), false);
+        assert.equal(isStateOnlyChange(changedInputs(olds, checkedInputs({ k0s: { version: "v1.37.0" } }))), true);
+        assert.equal(isStateOnlyChange(changedInputs(olds, checkedInputs({ labels: { a: "b" } }))), false);
         assert.equal(isStateOnlyChange(["invented"]), false);
-        assert.equal(computeDiff(olds, checked()).reason, undefined);
+        assert.equal(computeDiff(olds, checkedInputs()).reason, undefined);
     });
 });
 
@@ -328,7 +330,7 @@ describe("docs/inputs.md", () => {
     });
 
     it("has every default as the code has it", () => {
-        const { host: _h, owner: _o, cluster, ...inputs } = checked();
+        const { host: _h, owner: _o, cluster, ...inputs } = checkedInputs();
         const { controllers: _, connection: __, ...limits } = cluster as RawObject;
         for (const [name, value] of leaves({ ...inputs, cluster: limits })) {
             const cell = typeof value === "string" ? value : JSON.stringify(value);

@@ -12,7 +12,7 @@ import {
     summarizeDrift,
 } from "../../provider/model/drift";
 import { encodeOutputs, readNodeOutputs } from "../../provider/state/outputs";
-import { stored } from "../world/support/node-bags";
+import { storedOutputs } from "../world/support/node-builders";
 
 /** What releases have stored, with the first release that did. Only ever add to this list. */
 const RELEASED: readonly (readonly [release: string, sentence: string, kind: DriftKind])[] = [
@@ -49,7 +49,7 @@ describe("stored drift", () => {
 
     it("is written back unchanged, including sentences that are not recognised", () => {
         const unknown = ["k0sworker is not running", "maintenance pending for a reason from a later release"];
-        const outs = { ...stored(), state: "rebuild: all of it", drift: [...unknown, ...SENTENCES] };
+        const outs = { ...storedOutputs(), state: "rebuild: all of it", drift: [...unknown, ...SENTENCES] };
         const node = readNodeOutputs(outs);
         assert.deepEqual(
             node.drift.filter(({ kind }) => kind === "other").map(({ message }) => message),

@@ -13,7 +13,7 @@ import {
     schemaVersionOf,
 } from "../../provider/state/migrations";
 import type { RawObject } from "../../provider/model/raw-object";
-import { checked, stored } from "../world/support/node-bags";
+import { checkedInputs, storedOutputs } from "../world/support/node-builders";
 
 /** Two renames, as later versions might make them. */
 const RENAMES: readonly Migration[] = [
@@ -47,19 +47,23 @@ describe("outputs of an earlier version", () => {
 
     it("are no reason to touch a node", () => {
         for (const schemaVersion of [0, 1]) {
-            assert.equal(diff({ ...stored(), schemaVersion }, checked(), silentLog).changes, false);
+            assert.equal(diff({ ...storedOutputs(), schemaVersion }, checkedInputs(), silentLog).changes, false);
         }
-        const { schemaVersion: _, ...without } = stored();
-        assert.equal(diff(without, checked(), silentLog).changes, false);
+        const { schemaVersion: _, ...without } = storedOutputs();
+        assert.equal(diff(without, checkedInputs(), silentLog).changes, false);
     });
 });
 
 describe("outputs of a later version", () => {
-    const later = (more: RawObject = {}): RawObject => ({ ...stored(), schemaVersion: SCHEMA_VERSION + 1, ...more });
+    const later = (more: RawObject = {}): RawObject => ({
+        ...storedOutputs(),
+        schemaVersion: SCHEMA_VERSION + 1,
+        ...more,
+    });
 
     it("are refused, with what to install", () => {
-        assert.equal(stored()["schemaVersion"], SCHEMA_VERSION);
-        for (const readable of [stored(), {}]) assert.doesNotThrow(() => assertSupportedSchema(readable));
+        assert.equal(storedOutputs()["schemaVersion"], SCHEMA_VERSION);
+        for (const readable of [storedOutputs(), {}]) assert.doesNotThrow(() => assertSupportedSchema(readable));
         assert.throws(
             () => assertSupportedSchema(later()),
             (error: unknown) => {
@@ -68,7 +72,7 @@ describe("outputs of a later version", () => {
                 return true;
             },
         );
-        assert.equal(hasNewerSchema(stored()), false);
+        assert.equal(hasNewerSchema(storedOutputs()), false);
     });
 
     it("stay as they are", () => {
@@ -80,7 +84,7 @@ describe("outputs of a later version", () => {
         const lines: string[] = [];
         const result = diff(
             later({ host: "moved elsewhere" }),
-            checked(),
+            checkedInputs(),
             textLog((text) => lines.push(text)),
         );
         assert.deepEqual(result, { changes: true, replaces: [], deleteBeforeReplace: false });

@@ -9,13 +9,13 @@ import {
     buildNodeOutputs,
     resourceName,
 } from "../../provider/state/outputs";
-import { checked, FOUND, stored } from "../world/support/node-bags";
+import { checkedInputs, OBSERVED_OUTPUTS, storedOutputs } from "../world/support/node-builders";
 
 describe("outputs", () => {
     it("echo the inputs, tell the requested name from the found one, and lead back to the inputs", () => {
         for (const given of [{}, { nodeName: "c2", privateAddress: "10.0.0.12", k0sConfig: { spec: { a: [1] } } }]) {
-            const inputs = checked(given);
-            const outs = stored(inputs);
+            const inputs = checkedInputs(given);
+            const outs = storedOutputs(inputs);
             for (const [name, value] of Object.entries(inputs)) assert.deepEqual(outs[name], value);
             assert.equal(outs["nodeName"], "c2");
             assert.equal(outs["requestedNodeName"], inputs["nodeName"]);
@@ -24,8 +24,8 @@ describe("outputs", () => {
     });
 
     it("of workers lead back to inputs of workers", () => {
-        const inputs = checked({}, "worker");
-        assert.deepEqual(inputsFromOutputs(stored(inputs)), expandControllers(inputs));
+        const inputs = checkedInputs({}, "worker");
+        assert.deepEqual(inputsFromOutputs(storedOutputs(inputs)), expandControllers(inputs));
     });
 
     it("of an older shape are completed with defaults", () => {
@@ -54,16 +54,18 @@ describe("encoded outputs", () => {
     });
 
     it("drop found values that are not there yet", () => {
-        const inputs = checked() as unknown as NodeInputs;
-        const outs = encodeOutputs(buildNodeOutputs(inputs, { ...FOUND, memberId: undefined, clusterId: undefined }));
+        const inputs = checkedInputs() as unknown as NodeInputs;
+        const outs = encodeOutputs(
+            buildNodeOutputs(inputs, { ...OBSERVED_OUTPUTS, memberId: undefined, clusterId: undefined }),
+        );
         assert.equal("memberId" in outs || "clusterId" in outs || "requestedNodeName" in outs, false);
     });
 });
 
 describe("an init failure", () => {
-    const inputs: RawObject = { ...checked(), __provider: "the text" };
-    const found = { ...FOUND, status: "joining", memberId: undefined } as const;
-    const outs = buildNodeOutputs(checked() as unknown as NodeInputs, found);
+    const inputs: RawObject = { ...checkedInputs(), __provider: "the text" };
+    const found = { ...OBSERVED_OUTPUTS, status: "joining", memberId: undefined } as const;
+    const outs = buildNodeOutputs(checkedInputs() as unknown as NodeInputs, found);
 
     it("keeps id, outputs and the stored text, and gives the error as the reason", () => {
         const failure = new InitFailure({
@@ -75,7 +77,7 @@ describe("an init failure", () => {
         assert.equal(failure.id, "c/c2");
         assert.deepEqual(failure.reasons, ["joining etcd on 10.0.0.12: no voter"]);
         assert.equal(failure.properties["__provider"], "the text");
-        assert.deepEqual(inputsFromOutputs(failure.properties), expandControllers(checked()));
+        assert.deepEqual(inputsFromOutputs(failure.properties), expandControllers(checkedInputs()));
         assert.deepEqual(failure.properties, JSON.parse(JSON.stringify(failure.properties)));
     });
 

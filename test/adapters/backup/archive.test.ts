@@ -14,7 +14,7 @@ import { ScratchFile } from "../../../provider/adapters/backup/scratch-file";
 import { type TarEntry, packTarGz } from "../../../provider/adapters/backup/tar";
 import { encryptWithPassphrase } from "../../../provider/adapters/local/age";
 import { etcdSnapshot } from "../../world/support/etcd-snapshot";
-import { temporaryFolder } from "../../world/support/program";
+import { temporaryFolder } from "../../world/support/server-process";
 import { entriesOf } from "../../world/support/unpack";
 
 const KEY = "/etc/k0s/encryption.yaml";

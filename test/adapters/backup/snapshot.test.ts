@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { after, before, describe, it } from "mocha";
 import { readSnapshot, withRevisionBump } from "../../../provider/adapters/backup/snapshot";
 import { etcdSnapshot } from "../../world/support/etcd-snapshot";
-import { findProgram, freePorts, RunningProgram, temporaryFolder } from "../../world/support/program";
-import { skipWithout } from "../../world/support/real-parts";
+import { findBinary, freePorts, ServerProcess, temporaryFolder } from "../../world/support/server-process";
+import { skipWithout } from "../../world/support/prerequisites";
 
 const CONTROL_NODE = "/registry/autopilot.k0sproject.io/controlnodes/";
 const running = (k0sVersion: string): string => JSON.stringify({ status: { k0sVersion } });
@@ -52,11 +52,11 @@ describe("an etcd snapshot", () => {
 describe("a snapshot of a real etcd", function () {
     this.timeout("1m");
     const folder = temporaryFolder("snapshot");
-    let etcd: RunningProgram | undefined;
+    let etcd: ServerProcess | undefined;
     let ports: number[];
     const url = (index: number): string => `http://127.0.0.1:${ports[index]}`;
     const etcdctl = (...args: string[]): string =>
-        execFileSync(findProgram("etcdctl") ?? "etcdctl", [`--endpoints=${url(0)}`, ...args], {
+        execFileSync(findBinary("etcdctl") ?? "etcdctl", [`--endpoints=${url(0)}`, ...args], {
             encoding: "utf8",
             stdio: "pipe",
             timeout: 10_000,
@@ -65,12 +65,12 @@ describe("a snapshot of a real etcd", function () {
         (JSON.parse(etcdctl("get", "none", "-w", "json")) as { header: { revision: number } }).header.revision;
 
     async function start(): Promise<void> {
-        etcd = new RunningProgram(findProgram("etcd") ?? "etcd", [
+        etcd = new ServerProcess(findBinary("etcd") ?? "etcd", [
             ...[`--data-dir=${join(folder.path, "data")}`, "--name=c1", `--initial-cluster=c1=${url(1)}`],
             ...[`--listen-client-urls=${url(0)}`, `--advertise-client-urls=${url(0)}`],
             ...[`--listen-peer-urls=${url(1)}`, `--initial-advertise-peer-urls=${url(1)}`],
         ]);
-        await etcd.until(async () => revision() > 0, 30_000);
+        await etcd.waitUntil(async () => revision() > 0, 30_000);
     }
 
     before(async function () {

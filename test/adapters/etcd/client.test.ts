@@ -11,8 +11,8 @@ import { ApiError, ConnectionError, type MkeError } from "../../../provider/basi
 import { EtcdCluster, type EtcdServer } from "../../world/support/etcd-server";
 import { loopbackHost } from "../../world/support/loopback-host";
 import { TestCa } from "../../world/support/pki";
-import { freePort } from "../../world/support/program";
-import { skipWithout } from "../../world/support/real-parts";
+import { freePort } from "../../world/support/server-process";
+import { skipWithout } from "../../world/support/prerequisites";
 import { withEnvironment } from "../../world/support/ssh-agent";
 
 const NO_MEMBER = 0x1234n;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "mocha";
 import { parseBackupOutput } from "../../../provider/adapters/host/backup-script";
-import { describeHosts, inNamespace } from "../../world/support/namespace";
+import { describeWithBothToolsets, runInNamespace } from "../../world/support/namespace";
 
 const DIRECTORY = "/var/lib/pulumi-mke/backups";
 const VALUES = {
@@ -38,11 +38,11 @@ const LIST = `cd ${DIRECTORY}; ls -A`;
 const OWN = /^\d{8}T\d{6}Z-c3-before-add\.tar\.gz$/;
 
 function backUp(values: Partial<typeof VALUES>, prepare: string, look: string) {
-    const { said, ...rest } = inNamespace("backup", { ...VALUES, ...values }, CONTROLLER + prepare, look);
+    const { stdout: said, ...rest } = runInNamespace("backup", { ...VALUES, ...values }, CONTROLLER + prepare, look);
     return { ...rest, archive: parseBackupOutput(said) };
 }
 
-describeHosts("the backup script", () => {
+describeWithBothToolsets("the backup script", () => {
     it("stores a timestamped archive that only root can read, and leaves no other files", () => {
         const { archive, seen, stderr } = backUp(
             {},

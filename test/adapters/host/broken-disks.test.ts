@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import type { ScriptName, ScriptVariables } from "../../../provider/adapters/host/script-protocol";
-import { describeHosts, inTurn } from "../../world/support/namespace";
+import { describeWithBothToolsets, runStepsInNamespace } from "../../world/support/namespace";
 
 const CONTENT = "x".repeat(20_000);
 const WRITING: readonly (readonly [ScriptName, ScriptVariables, (directory: string) => ScriptVariables])[] = [
@@ -42,13 +42,13 @@ dd if=/dev/zero of="$2" bs=1000 count=20
 EOT
 chmod +x /run/fake/k0s /run/fake/curl`;
 
-describeHosts("a disk that rejects writes", () => {
+describeWithBothToolsets("a disk that rejects writes", () => {
     for (const [kind, [breaks, mends, told]] of Object.entries(BROKEN)) {
         it(`fails every writing script cleanly while it is ${kind}, and works after a repair`, () => {
             for (const [name, values, at] of WRITING) {
                 const step = [name, { ...values, ...at("/srv/disk/there") }] as const;
                 const look = "ls -A /srv/disk/there";
-                const [, broken, left, , again, done] = inTurn([
+                const [, broken, left, , again, done] = runStepsInNamespace([
                     PREPARE + "\n" + breaks,
                     step,
                     look,
@@ -58,9 +58,9 @@ describeHosts("a disk that rejects writes", () => {
                 ]);
                 assert.notEqual(broken?.exitCode, 0, name);
                 assert.match(broken?.stderr ?? "", told, name);
-                assert.equal(left?.said, "", name);
+                assert.equal(left?.stdout, "", name);
                 assert.equal(again?.exitCode, 0, `${name}: ${again?.stderr ?? ""}`);
-                assert.equal(done?.said.trim().split("\n").length, 1, name);
+                assert.equal(done?.stdout.trim().split("\n").length, 1, name);
             }
         });
     }

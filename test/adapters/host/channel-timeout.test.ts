@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { RootShell, type ScriptOutcome } from "../../../provider/adapters/host/root-shell";
 import { SshPool } from "../../../provider/adapters/ssh/endpoint";
-import { skipWithout } from "../../world/support/real-parts";
-import { SSHD_PARTS, TestSshd } from "../../world/support/sshd";
+import { skipWithout } from "../../world/support/prerequisites";
+import { SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { soon } from "./over-sshd";
 
 async function runWith(channelTimeout: number, command: string): Promise<ScriptOutcome> {
@@ -27,13 +27,13 @@ async function runWith(channelTimeout: number, command: string): Promise<ScriptO
 
 describe("a silent command on an sshd with ChannelTimeout @long", () => {
     it("outlasts the timeout, with its output unchanged", async function () {
-        skipWithout(this, ...SSHD_PARTS);
+        skipWithout(this, ...SSHD_PREREQUISITES);
         const { stdout, stderr } = await runWith(6, "sleep 9; echo done");
         assert.deepEqual([stdout.toString(), stderr], ["0\ndone\n", ""]);
     });
 
     it("fails with an error that names the setting if the timeout is shorter than the heartbeat", async function () {
-        skipWithout(this, ...SSHD_PARTS);
+        skipWithout(this, ...SSHD_PREREQUISITES);
         await assert.rejects(runWith(1, "sleep 5"), { name: "ConnectionError", message: /ChannelTimeout/ });
     });
 });

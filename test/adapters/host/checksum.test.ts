@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { it } from "mocha";
-import { describeHosts, inNamespace } from "../../world/support/namespace";
+import { describeWithBothToolsets, runInNamespace } from "../../world/support/namespace";
 
-describeHosts("the checksum of a file", () => {
+describeWithBothToolsets("the checksum of a file", () => {
     const checksum = (prepare: string) =>
-        inNamespace("sha256", { FILE: "/run/file" }, `printf k0s >/run/file; ${prepare}`, "").said.trim();
+        runInNamespace("sha256", { FILE: "/run/file" }, `printf k0s >/run/file; ${prepare}`, "").stdout.trim();
 
     it("is the same with a working and with a broken openssl", () => {
         const broken =

@@ -10,8 +10,8 @@ import { after, afterEach, before, describe, it } from "mocha";
 import type { Host } from "../../../provider/adapters/host";
 import { createHostPool } from "../../../provider/adapters/ssh/pool";
 import { parseProxySettings } from "../../../provider/model/proxy";
-import { skipWithout } from "../../world/support/real-parts";
-import { SSHD_PARTS, TestSshd } from "../../world/support/sshd";
+import { skipWithout } from "../../world/support/prerequisites";
+import { SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { ANY_MACHINE, HOST, soon } from "./over-sshd";
 
 const CONTENT = "the binary";
@@ -51,7 +51,7 @@ for (const tool of ["curl", "wget"] as const) {
         let stop = (): void => undefined;
 
         before(async function () {
-            skipWithout(this, ...SSHD_PARTS, tool);
+            skipWithout(this, ...SSHD_PREREQUISITES, tool);
             const directory = mkdtempSync(join(tmpdir(), "mke-download-"));
             const bin = join(directory, "bin");
             file = join(directory, "k0s");

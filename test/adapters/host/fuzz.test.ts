@@ -17,9 +17,9 @@ import { buildScriptBody } from "../../../provider/adapters/host/scripts";
 import { CommandError } from "../../../provider/basics/errors";
 import type { HostFacts } from "../../../provider/model/host";
 import { etcdLog } from "../../world/sim/k0s/etcd-log";
-import { encodeResult } from "../../world/sim/servers/wire";
+import { encodeResult } from "../../world/sim/servers/command-decoder";
 import { textFixture } from "../../world/support/fixtures";
-import { altered, damaged, FEWER, FUZZ } from "../../world/support/fuzz";
+import { mutatedDocument, corruptedText, FEWER_RUNS, FUZZ_SETTINGS } from "../../world/support/fuzz";
 
 /** Of a controller with workloads. */
 const PROBE = textFixture("probe-controller.txt");
@@ -73,7 +73,7 @@ while [ "$index" -lt ${answers.length} ]; do status; echo; index=$((index + 1));
     }
 }
 
-describe(`corrupted host output (${FUZZ})`, () => {
+describe(`corrupted host output (${FUZZ_SETTINGS})`, () => {
     it("yields no script result without the end marker, whatever surrounds it", () => {
         const noise = fc.constantFrom("", "Welcome!\n", "===== ", "\n\n", "\0\u001b[2J");
         const code = fc.nat(255);
@@ -128,7 +128,7 @@ describe(`corrupted host output (${FUZZ})`, () => {
 
     it("yields a k0s status only if that is complete", async () => {
         const status = textFixture("status-controller-worker.json");
-        const some = Math.ceil(FEWER.numRuns / 2);
+        const some = Math.ceil(FEWER_RUNS.numRuns / 2);
         // Half of a directory is another one.
         const halves = ['"DataDir": "/var', '"KubeletRootDir": "/var'].map(
             (text) => status.indexOf(text) + text.length,
@@ -139,14 +139,14 @@ describe(`corrupted host output (${FUZZ})`, () => {
         for (const [index, found] of cutOff.entries()) {
             assert.equal(found?.state, "unresponsive", `cut at ${cuts[index]}`);
         }
-        const others = await statusesOf(fc.sample(damaged(status), some));
+        const others = await statusesOf(fc.sample(corruptedText(status), some));
         for (const found of others) {
             if (found?.state === "responding") assert.deepEqual([found.role, found.workloads], ["controller", true]);
         }
     });
 
     it("makes a probe fail only with a regular error", () => {
-        fc.assert(fc.property(damaged(PROBE), (answer) => void readOrFail(answer)));
+        fc.assert(fc.property(corruptedText(PROBE), (answer) => void readOrFail(answer)));
     });
 
     it("is not accepted as a marker if its content is invalid", () => {
@@ -160,7 +160,7 @@ describe(`corrupted host output (${FUZZ})`, () => {
             }),
         );
         fc.assert(
-            fc.property(altered(TRUE.marker), (changed) => {
+            fc.property(mutatedDocument(TRUE.marker), (changed) => {
                 const { operation, put } = readOrFail(withMarker(JSON.stringify(changed)))?.marker ?? {};
                 for (const id of [...(operation?.baseline ?? []), operation?.removing ?? "0"]) BigInt(`0x${id}`);
                 for (const path of [...(put?.files ?? []), ...(put?.directories ?? [])]) assert.match(path, /^\//);
@@ -203,7 +203,7 @@ describe(`corrupted host output (${FUZZ})`, () => {
                 return undefined;
             }
         };
-        fc.assert(fc.property(damaged(token), (text) => assert.ok([undefined, "abcdef"].includes(idOf(text)))));
+        fc.assert(fc.property(corruptedText(token), (text) => assert.ok([undefined, "abcdef"].includes(idOf(text)))));
         const endless = `${" ".repeat(2_000_000)}\n${kubeconfig}`;
         assert.equal(idOf(gzipSync(endless).toString("base64")), undefined, "it unpacks to more than anybody sends");
     });
@@ -211,7 +211,7 @@ describe(`corrupted host output (${FUZZ})`, () => {
     it("never yields a backup that does not exist", () => {
         const answer = `archive /var/lib/k0s-backups/a.tar.gz\nsize 123\nsha256 ${"ab".repeat(32)}\nwithout /etc/x y\n`;
         fc.assert(
-            fc.property(damaged(answer), (text) => {
+            fc.property(corruptedText(answer), (text) => {
                 const backup = parseBackupOutput(text);
                 assert.ok(backup === undefined || (backup.path.startsWith("/") && Number.isInteger(backup.size)));
             }),

@@ -8,8 +8,8 @@ import { Deadline } from "../../../provider/basics/deadline";
 import { CommandError, ConnectionError, TimeoutError } from "../../../provider/basics/errors";
 import type { Connection } from "../../../provider/model/inputs";
 import { runExclusively } from "../../../provider/stages/hooks";
-import { skipWithout } from "../../world/support/real-parts";
-import { TestUser, type TestUserOptions, USER_PARTS } from "../../world/support/sshd";
+import { skipWithout } from "../../world/support/prerequisites";
+import { TestUser, type TestUserOptions, USER_PREREQUISITES } from "../../world/support/sshd";
 import { ANY_MACHINE, describeOverSshd, HOST, soon } from "./over-sshd";
 
 const BASH = { shell: "/bin/bash", sudo: "nopasswd" } as const;
@@ -20,7 +20,7 @@ describeOverSshd("a login over a real sshd", (scene) => {
     let users: TestUser[] = [];
 
     before(function () {
-        skipWithout(this, ...USER_PARTS);
+        skipWithout(this, ...USER_PREREQUISITES);
     });
     after(() => users.forEach((user) => user.remove()));
 

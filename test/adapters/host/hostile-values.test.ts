@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "mocha";
 import { SCRIPT_NAMES, type ScriptName, type ScriptVariables } from "../../../provider/adapters/host/script-protocol";
-import { describeHosts, inTurn } from "../../world/support/namespace";
+import { describeWithBothToolsets, runStepsInNamespace } from "../../world/support/namespace";
 import { root } from "../../world/support/root";
 
 /** Where a shell, or what a program of ours starts, takes one of them for more than a text, that file is there. */
@@ -60,7 +60,7 @@ function valuesOf(name: ScriptName): string[] {
     return [...new Set(head.match(/\b[A-Z][A-Z0-9_]+\b/g) ?? [])].filter((value) => value !== "TAB");
 }
 
-describeHosts("script variables @long", () => {
+describeWithBothToolsets("script variables @long", () => {
     it("are never executed by a shell, whatever they contain", () => {
         // It is a command, and meant to run.
         const programs = SCRIPT_NAMES.filter((name) => name !== "run-command");
@@ -76,13 +76,13 @@ describeHosts("script variables @long", () => {
             );
         });
         assert.ok(tried.length > 200);
-        const answers = inTurn([
+        const answers = runStepsInNamespace([
             PREPARE,
             ...tried.flatMap((one) => [one, `cat ${OWNED} 2>/dev/null || true; rm -f ${OWNED}`]),
         ]);
         tried.forEach(([name, values], index) => {
             const [answer, owned] = answers.slice(1 + 2 * index);
-            assert.equal(owned?.said, "", `${name} ran a value: ${JSON.stringify(values)}`);
+            assert.equal(owned?.stdout, "", `${name} ran a value: ${JSON.stringify(values)}`);
             assert.doesNotMatch(answer?.stderr ?? "", /parameter not set/, `${name} needs more than it says`);
         });
     });

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { SshHostAssets } from "../../../provider/adapters/host/ssh-host-assets";
 import { Deadline } from "../../../provider/basics/deadline";
-import { describeHosts, inNamespace } from "../../world/support/namespace";
+import { describeWithBothToolsets, runInNamespace } from "../../world/support/namespace";
 
 const row = (sources: Record<string, string>): string =>
     "quay.io/k0sproject/pause:3.10 application/vnd.oci.image.index.v1+json sha256:ee65 312.9 KiB linux/amd64 " +
     `io.cri-containerd.image=managed,io.cri-containerd.pinned=pinned,io.k0sproject.ocibundle-paths=${JSON.stringify(sources)} `;
 
-describeHosts("image bundles on a host", () => {
+describeWithBothToolsets("image bundles on a host", () => {
     it("counts a bundle as imported only if an image's label has its current modification time", async () => {
         const setup = `for name in 'a b' replaced new; do touch -d '2026-01-01T10:00:00Z' "/run/$name.tar"; done
 cat >/run/fake/k0s <<'END OF K0S'
@@ -19,7 +19,7 @@ echo '${row({ "/run/a b.tar": "2026-01-01T12:00:00.987654321+02:00", "/run/repla
 END OF K0S
 chmod +x /run/fake/k0s`;
         const material = new SshHostAssets("host", async (name, values) =>
-            Buffer.from(inNamespace(name, values, setup, ":").said),
+            Buffer.from(runInNamespace(name, values, setup, ":").stdout),
         );
         const paths = ["/run/replaced.tar", "/run/a b.tar", "/run/new.tar"];
         assert.deepEqual(await material.listImages("/run/fake/k0s", paths, Deadline.after(1000)), {
@@ -31,7 +31,7 @@ chmod +x /run/fake/k0s`;
     it("uploads into the directory for partial files, and removes what a killed upload left there", () => {
         const partial = "/run/images/.pulumi-mke-partial";
         const setup = `mkdir -p ${partial}; : >${partial}/.pulumi-mke-upload-killed`;
-        const { said, seen } = inNamespace(
+        const { stdout: said, seen } = runInNamespace(
             "upload-begin",
             { FILE: "/run/images/a.tar" },
             setup,

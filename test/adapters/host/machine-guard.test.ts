@@ -9,7 +9,7 @@ import { Deadline } from "../../../provider/basics/deadline";
 import { OtherMachineError } from "../../../provider/basics/errors";
 import type { HostMarker } from "../../../provider/model/host";
 import { MARKER_PATH } from "../../../provider/adapters/host/probe";
-import { describeHosts, inNamespace } from "../../world/support/namespace";
+import { describeWithBothToolsets, runInNamespace } from "../../world/support/namespace";
 
 const OUR_MARKER = JSON.stringify(
     { version: 1, owner: 'a "token": "x"', token: "t1", put: { token: "t9" } },
@@ -74,11 +74,15 @@ const CASES: readonly {
     { title: "a helper, whoever marked it", id: "m1", marker: OUR_MARKER, machine: { machineId: "m1" }, runs: true },
 ];
 
-describeHosts("a script that changes a host", () => {
+describeWithBothToolsets("a script that changes a host", () => {
     for (const { title, id, marker, machine, runs } of CASES) {
         it(`${runs ? "runs on" : "does nothing on"} ${title}`, () => {
             const guard = new MachineGuard(machine);
-            const { exitCode, said, seen } = inNamespace(
+            const {
+                exitCode,
+                stdout: said,
+                seen,
+            } = runInNamespace(
                 "make-directories",
                 { DIRECTORIES: "0755 /var/lib/made", ...guard.scriptVariables },
                 `rm -f /etc/machine-id /var/lib/dbus/machine-id; mkdir -p /etc/pulumi-mke
@@ -100,7 +104,7 @@ describeHosts("a script that changes a host", () => {
 
     it("does not overwrite a marker that appeared after the probe, even just before the write", () => {
         const other = OUR_MARKER.replace("t1", "theirs");
-        const { exitCode, seen } = inNamespace(
+        const { exitCode, seen } = runInNamespace(
             "write-file",
             {
                 ...{ FILE: MARKER_PATH, MODE: "0600", CONTENT: Buffer.from("ours").toString("base64"), SIZE: "4" },
@@ -182,7 +186,7 @@ describe("the guard of an operation", () => {
     });
 });
 
-describeHosts("the ownership marker", () => {
+describeWithBothToolsets("the ownership marker", () => {
     it("is readable only by root, and is written under the guard", async () => {
         const sent: ScriptVariables[] = [];
         const shell = {
@@ -201,7 +205,7 @@ describeHosts("the ownership marker", () => {
     });
 
     it("is unchanged if its replacement arrives incomplete", () => {
-        const { exitCode, stderr, seen } = inNamespace(
+        const { exitCode, stderr, seen } = runInNamespace(
             "write-file",
             { FILE: MARKER_PATH, MODE: "0600", CONTENT: Buffer.from("hal").toString("base64"), SIZE: "4" },
             `mkdir -p /etc/pulumi-mke; printf whole >${MARKER_PATH}`,

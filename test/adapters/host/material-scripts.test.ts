@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { describeHosts, inNamespace } from "../../world/support/namespace";
+import { describeWithBothToolsets, runInNamespace } from "../../world/support/namespace";
 
 /** A `semanage` with its local rules in a file, as `fcontext -l -C -n` and `fcontext -E` show them (3.4). */
 const SEMANAGE = `cat >/run/fake/semanage <<'END OF SEMANAGE'
@@ -37,7 +37,7 @@ touch /run/installed
 END OF K0S
 chmod +x /run/fake/k0s`;
 
-describeHosts("the check of k0s's flags", () => {
+describeWithBothToolsets("the check of k0s's flags", () => {
     for (const [flags, said] of [
         [["--debug"], ""],
         [["--debug", "--typo"], "Error: unknown flag: --typo\n"],
@@ -46,15 +46,15 @@ describeHosts("the check of k0s's flags", () => {
     ] as const) {
         it(`installs nothing with ${flags.join(" ")}`, () => {
             const values = { K0S: "/run/fake/k0s", ROLE: "worker", FLAGS: flags.join("\n") };
-            const answer = inNamespace("check-flags", values, K0S, "ls /run/installed 2>/dev/null || true");
-            assert.deepEqual([answer.exitCode, answer.said, answer.seen], [0, said, []]);
+            const answer = runInNamespace("check-flags", values, K0S, "ls /run/installed 2>/dev/null || true");
+            assert.deepEqual([answer.exitCode, answer.stdout, answer.seen], [0, said, []]);
         });
     }
 });
 
-describeHosts("the scripts for SELinux labels and services", () => {
+describeWithBothToolsets("the scripts for SELinux labels and services", () => {
     it("read all locally added label rules", () => {
-        const { exitCode, said } = inNamespace(
+        const { exitCode, stdout: said } = runInNamespace(
             "selinux-rules",
             {},
             `${SEMANAGE}
@@ -70,14 +70,14 @@ END`,
     });
 
     it("name the package where semanage is missing", () => {
-        const { exitCode, stderr } = inNamespace("selinux-rules", {}, "PATH=/usr/bin:/bin", ":");
+        const { exitCode, stderr } = runInNamespace("selinux-rules", {}, "PATH=/usr/bin:/bin", ":");
         assert.equal(exitCode, 1);
         assert.match(stderr, /install policycoreutils-python-utils/);
     });
 
     it("change rules in one transaction, and relabel only existing paths", () => {
         const CHANGES = "fcontext -a -f a -t container_file_t '/etc/cni/.*'\nfcontext -d -f a '/opt/cni/.*'";
-        const { exitCode, seen } = inNamespace(
+        const { exitCode, seen } = runInNamespace(
             "selinux-label",
             { CHANGES, PATHS: "/etc/systemd\n/nowhere" },
             SEMANAGE,
@@ -89,13 +89,13 @@ END`,
 
     it("name the package to install if the policy lacks a type", () => {
         const CHANGES = "fcontext -a -f a -t nonsense_t '/x'";
-        const { exitCode, stderr } = inNamespace("selinux-label", { CHANGES, PATHS: "/etc/systemd" }, SEMANAGE, ":");
+        const { exitCode, stderr } = runInNamespace("selinux-label", { CHANGES, PATHS: "/etc/systemd" }, SEMANAGE, ":");
         assert.equal(exitCode, 1);
         assert.match(stderr, /nonsense_t is invalid.*container-selinux/);
     });
 
     it("find the units that run a program, with their drop-ins, and no others", () => {
-        const { said } = inNamespace(
+        const { stdout: said } = runInNamespace(
             "find-units",
             { PROGRAM: "/usr/local/bin/etcd-maintenance" },
             `${SYSTEMCTL}
@@ -114,7 +114,7 @@ END`,
 
     it("enable and start a unit, stop and disable it, and take an absent one as down", () => {
         const run = (ACTION: string, load: string): string[] =>
-            inNamespace(
+            runInNamespace(
                 "unit",
                 { ACTION, UNIT: "x.service" },
                 `${SYSTEMCTL}; echo ${load} >/run/load; : >/run/said`,

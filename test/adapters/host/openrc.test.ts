@@ -4,9 +4,9 @@ import { before, describe, it } from "mocha";
 import { parseHostProbe } from "../../../provider/adapters/host/probe";
 import type { ScriptVariables } from "../../../provider/adapters/host/script-protocol";
 import { resetScriptVariables } from "../../../provider/adapters/host/script-variables";
-import { inTurn } from "../../world/support/namespace";
-import { findProgram } from "../../world/support/program";
-import { skipWithout } from "../../world/support/real-parts";
+import { runStepsInNamespace } from "../../world/support/namespace";
+import { findBinary } from "../../world/support/server-process";
+import { skipWithout } from "../../world/support/prerequisites";
 
 const K0S = "/var/lib/bin/k0s";
 const DIRS = resetScriptVariables({ dataDir: "/var/lib/k0s" }, "here");
@@ -57,14 +57,14 @@ describe("a host with OpenRC", () => {
     });
 
     it("has k0s installed, started with just these flags, restarted, stopped and removed @long", () => {
-        const folder = join(findProgram("openrc/sbin/openrc-run") ?? "", "../..");
+        const folder = join(findBinary("openrc/sbin/openrc-run") ?? "", "../..");
         const service = (ACTION: string) => ["service", { ACTION, SERVICE: "k0sworker" }] as const;
         const state = ["service-state", { SERVICE: "k0sworker" }] as const;
         const paths: ScriptVariables = { DATA_DIR: "/var/lib/k0s", K0S, KUBELET_ROOT_DIR: "", MARKER: "/none" };
         const argv = `tries=300
             until [ -e /run/argv ] || [ $tries = 0 ]; do sleep 0.1; tries=$((tries - 1)); done
             cat /run/argv; rm /run/argv`;
-        const answers = inTurn([
+        const answers = runStepsInNamespace([
             boot(folder) + "\n" + PROGRAM,
             ["install-service", { K0S, ROLE: "worker", FLAGS: FLAGS.join("\n") }],
             ...[
@@ -93,12 +93,12 @@ describe("a host with OpenRC", () => {
             codes.every((code) => code === 0),
             answers.map(({ stderr }) => stderr).join("\n"),
         );
-        const said = answers.map((answer) => answer.said.trimEnd());
+        const said = answers.map((answer) => answer.stdout.trimEnd());
         const running = ["worker", ...FLAGS].join("\n");
         assert.deepEqual([said[6], said[10]], [running, running]);
         assert.deepEqual([said[7], said[13]], ["active running 0", "inactive dead 0"]);
         assert.deepEqual([said[16], said[17]], ["", ""], "nothing is left, and nothing else was run");
-        const { init, units } = parseHostProbe(answers[8]?.said ?? "", "10.0.0.1", "/var/lib/k0s");
+        const { init, units } = parseHostProbe(answers[8]?.stdout ?? "", "10.0.0.1", "/var/lib/k0s");
         const unit = { enabled: true, activeState: "active", subState: "running", restarts: 0 };
         assert.deepEqual([init, units.worker], ["openrc", { ...unit, args: [K0S, "worker", ...FLAGS] }]);
     });

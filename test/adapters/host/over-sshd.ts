@@ -5,8 +5,8 @@ import { after, afterEach, before, describe } from "mocha";
 import type { Host } from "../../../provider/adapters/host";
 import { openHost } from "../../../provider/adapters/ssh/pool";
 import { Deadline } from "../../../provider/basics/deadline";
-import { skipWithout } from "../../world/support/real-parts";
-import { SSHD_PARTS, TestSshd } from "../../world/support/sshd";
+import { skipWithout } from "../../world/support/prerequisites";
+import { SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 
 export const HOST = "127.0.0.1";
 export const PATHS = { dataDir: "/var/lib/k0s", k0sPath: "/usr/local/bin/k0s" };
@@ -31,7 +31,7 @@ export function describeOverSshd(title: string, tests: (scene: OverSshd) => void
         const clean: (() => void)[] = [];
 
         before(async function () {
-            skipWithout(this, ...SSHD_PARTS);
+            skipWithout(this, ...SSHD_PREREQUISITES);
             scene.directory = mkdtempSync(join(tmpdir(), "mke-host-"));
             clean.push(() => rmSync(scene.directory, { recursive: true, force: true }));
             scene.sshd = await TestSshd.start();

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { describeHosts, inNamespace } from "../../world/support/namespace";
+import { describeWithBothToolsets, runInNamespace } from "../../world/support/namespace";
 
-describeHosts("releasing a host's pod addresses", () => {
+describeWithBothToolsets("releasing a host's pod addresses", () => {
     it("removes the given addresses from the bridge, also if one is gone already", () => {
         const setup = `cat >/run/fake/ip <<'END OF IP'
 #!/bin/sh
@@ -13,12 +13,12 @@ esac
 END OF IP
 chmod +x /run/fake/ip`;
         const values = { ALLOCATIONS: "/run/none", BRIDGE: "kube-bridge", GATEWAYS: "10.244.1.1/24\nfd00::1/117" };
-        const { seen } = inNamespace("release-pod-addresses", values, setup, "cat /run/calls");
+        const { seen } = runInNamespace("release-pod-addresses", values, setup, "cat /run/calls");
         assert.deepEqual(seen, ["addr del 10.244.1.1/24 dev kube-bridge"]);
     });
 });
 
-describeHosts("probing a host's pod routes", () => {
+describeWithBothToolsets("probing a host's pod routes", () => {
     for (const [file, isReported] of [
         ["10-kuberouter.conflist", true],
         ["", true],
@@ -33,9 +33,9 @@ chmod +x /run/fake/ip
 mkdir -p /etc/cni/net.d
 ${file && `echo {} >/etc/cni/net.d/${file}`}`;
             const values = { DATA_DIR: "/var/lib/k0s", K0S: "/run/none", KUBELET_ROOT_DIR: "", MARKER: "/run/none" };
-            const { said, exitCode, stderr } = inNamespace("probe", values, setup, "");
+            const { stdout, exitCode, stderr } = runInNamespace("probe", values, setup, "");
             assert.equal(exitCode, 0, stderr);
-            assert.equal(said.includes("router-route\t10.244.3.0/24\n"), isReported);
+            assert.equal(stdout.includes("router-route\t10.244.3.0/24\n"), isReported);
         });
     }
 });

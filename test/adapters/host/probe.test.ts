@@ -11,8 +11,8 @@ import { CommandError } from "../../../provider/basics/errors";
 import { caFingerprint, parseHostProbe } from "../../../provider/adapters/host/probe";
 import type { HostFacts } from "../../../provider/model/host";
 import { splitCommandLine } from "../../../provider/adapters/host/unit-command";
-import { inTurn } from "../../world/support/namespace";
-import { type RealPart, skipWithout } from "../../world/support/real-parts";
+import { runStepsInNamespace } from "../../world/support/namespace";
+import { type Prerequisite, skipWithout } from "../../world/support/prerequisites";
 import { answer, base64 } from "../../world/support/probe-answer";
 import { etcdLog } from "../../world/sim/k0s/etcd-log";
 
@@ -184,7 +184,7 @@ describe("the host probe's parser", () => {
     });
 });
 
-const SHELLS: readonly (readonly [RealPart, readonly string[]])[] = [
+const SHELLS: readonly (readonly [Prerequisite, readonly string[]])[] = [
     ["dash", []],
     ["bash", ["--posix"]],
     ["busybox", ["sh"]],
@@ -269,7 +269,7 @@ describe("the host probe, run on this machine", () => {
 text=$(cat)
 [ "$text" != 'the CA' ] || : >/srv/kubelet.conf
 printf %s "$text" | /usr/bin/base64 "$@"`;
-        const [, answer] = inTurn([
+        const [, answer] = runStepsInNamespace([
             `mkdir -p /run/k0s/kubelet /srv; printf 'the CA' >/run/k0s/kubelet/ca.crt
             cat >/run/fake/base64 <<'EOT'\n${whenCaIsRead}\nEOT
             chmod +x /run/fake/base64`,
@@ -279,7 +279,7 @@ printf %s "$text" | /usr/bin/base64 "$@"`;
             ],
         ]);
         assert.deepEqual([answer?.exitCode, answer?.stderr], [0, ""]);
-        assert.match(answer?.said ?? "", /^kubelet-conf\tno$[^]*^api-server\t$/m, "it came in between");
+        assert.match(answer?.stdout ?? "", /^kubelet-conf\tno$[^]*^api-server\t$/m, "it came in between");
     });
 
     it("works with the tools of busybox alone", function () {

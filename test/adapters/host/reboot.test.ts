@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { buildScriptBody } from "../../../provider/adapters/host/scripts";
-import { temporaryFolder } from "../../world/support/program";
+import { temporaryFolder } from "../../world/support/server-process";
 
 describe("the script that asks whether a reboot is required", () => {
     let folder: ReturnType<typeof temporaryFolder>;

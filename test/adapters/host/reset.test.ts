@@ -4,8 +4,8 @@ import type { DirsToEmpty } from "../../../provider/adapters/host";
 import type { ScriptName } from "../../../provider/adapters/host/script-protocol";
 import { type ResetReport, extractResetReport } from "../../../provider/adapters/host/reset-report";
 import { resetScriptVariables } from "../../../provider/adapters/host/script-variables";
-import { describeHosts, inNamespace } from "../../world/support/namespace";
-import { skipWithout } from "../../world/support/real-parts";
+import { describeWithBothToolsets, runInNamespace } from "../../world/support/namespace";
+import { skipWithout } from "../../world/support/prerequisites";
 
 const POD = "0b5e1c1e-7d3a-4c56-9f10-2a6c8e4d7b90";
 const STORE = "/var/lib/pulumi-mke/preserved";
@@ -32,7 +32,7 @@ interface Scene {
 /** Runs the script on a node with a mounted volume, and asserts that the volume's data survives. */
 function run(script: ScriptName, scene: Scene): { report: ResetReport; rest: string; seen: string[]; stderr: string } {
     const dirs = { dataDir: "/var/lib/k0s", ...scene.dirs };
-    const { said, seen, stderr } = inNamespace(
+    const { stdout, seen, stderr } = runInNamespace(
         script,
         { K0S: script === "reset" ? "/run/fake/k0s" : "", ...resetScriptVariables(dirs, "here") },
         `${CARELESS_K0S}
@@ -48,7 +48,7 @@ function run(script: ScriptName, scene: Scene): { report: ResetReport; rest: str
         ${scene.check ?? `find /srv /var/lib -name 'kubelet.*'; grep ${POD} /proc/self/mountinfo || true`}`,
     );
     assert.equal(seen[0], "precious");
-    return { ...extractResetReport(said), seen: seen.slice(1), stderr };
+    return { ...extractResetReport(stdout), seen: seen.slice(1), stderr };
 }
 
 const LINKED = "rmdir /var/lib/k0s; mkdir '/srv/my k0s'; ln -s '/srv/my k0s' /var/lib/k0s";
@@ -81,7 +81,7 @@ const SCENES: Readonly<Record<string, Scene>> = {
 };
 
 for (const script of ["reset", "clean-up"] as const) {
-    describeHosts(`volume data and the ${script} script${script === "reset" ? "" : " @long"}`, () => {
+    describeWithBothToolsets(`volume data and the ${script} script${script === "reset" ? "" : " @long"}`, () => {
         for (const [title, scene] of Object.entries(SCENES)) {
             it(`keeps the volume and deletes the credentials when ${title}`, () => {
                 const { report, seen, stderr } = run(script, scene);
@@ -167,7 +167,7 @@ for (const script of ["reset", "clean-up"] as const) {
     });
 }
 
-describeHosts("the reset script", () => {
+describeWithBothToolsets("the reset script", () => {
     it("passes the resolved directories and the CRI socket to k0s", () => {
         const { rest } = run("reset", { layout: LINKED, dirs: { ...SEPARATE, criSocket: "remote:/run/cri.sock" } });
         assert.equal(

@@ -6,8 +6,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { it } from "mocha";
 import { buildScriptBody } from "../../../provider/adapters/host/scripts";
-import { temporaryFolder } from "../../world/support/program";
-import { skipWithout } from "../../world/support/real-parts";
+import { temporaryFolder } from "../../world/support/server-process";
+import { skipWithout } from "../../world/support/prerequisites";
 
 it("a command never runs beside another one, but does beside a daemon that one has started", async function () {
     skipWithout(this, "flock");

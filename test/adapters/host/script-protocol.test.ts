@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { describe, it } from "mocha";
 import { SCRIPT_NAMES, decodeResult, encodeScript } from "../../../provider/adapters/host/script-protocol";
-import { decodeCommand, decodeProgram, encodeResult } from "../../world/sim/servers/wire";
+import { decodeCommand, decodeScript, encodeResult } from "../../world/sim/servers/command-decoder";
 import { buildCommandLine, type RootAccess } from "../../../provider/adapters/host/command-line";
 import { buildScriptBody } from "../../../provider/adapters/host/scripts";
-import { type RealPart, skipWithout } from "../../world/support/real-parts";
+import { type Prerequisite, skipWithout } from "../../world/support/prerequisites";
 
 const NASTY = "it's '\\'' $HOME `id` \\ \"x\"\n# end of values\nEVIL='1'\n";
 
-const SHELLS: readonly (readonly [RealPart, readonly string[]])[] = [
+const SHELLS: readonly (readonly [Prerequisite, readonly string[]])[] = [
     ["dash", []],
     ["bash", []],
     ["busybox", ["sh"]],
@@ -18,7 +18,7 @@ const SHELLS: readonly (readonly [RealPart, readonly string[]])[] = [
 describe("the wire format of remote scripts", () => {
     it("round-trips every value", () => {
         const values = { A: "", B: "plain", C: NASTY, D: "'", E: "''", F: "ends with quote'" };
-        const decoded = decodeProgram(encodeScript("exists", values, "true"));
+        const decoded = decodeScript(encodeScript("exists", values, "true"));
         assert.equal(decoded.name, "exists");
         assert.deepEqual(decoded.values, values);
     });
@@ -29,9 +29,9 @@ describe("the wire format of remote scripts", () => {
     });
 
     it("refuses to read what is not a program", () => {
-        assert.throws(() => decodeProgram("echo hello\n"), /not a pulumi-mke program/);
-        assert.throws(() => decodeProgram("# pulumi-mke:x\nrm -rf /\n"), /must be lines/);
-        assert.throws(() => decodeProgram("# pulumi-mke:x\nA='b' rm\n# end of values\n"), /not quoted/);
+        assert.throws(() => decodeScript("echo hello\n"), /not a pulumi-mke program/);
+        assert.throws(() => decodeScript("# pulumi-mke:x\nrm -rf /\n"), /must be lines/);
+        assert.throws(() => decodeScript("# pulumi-mke:x\nA='b' rm\n# end of values\n"), /not quoted/);
     });
 
     it("finds the result between a noisy profile and a noisy logout", () => {

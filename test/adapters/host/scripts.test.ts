@@ -5,16 +5,20 @@ import { resetScriptVariables } from "../../../provider/adapters/host/script-var
 import { parseHostProbe } from "../../../provider/adapters/host/probe";
 import { environmentHash } from "../../../provider/model/environment";
 import { marker } from "../../decide/build";
-import { describeHosts, inNamespace } from "../../world/support/namespace";
+import { describeWithBothToolsets, runInNamespace } from "../../world/support/namespace";
 
 const DIRS = {
     K0S: "",
     ...resetScriptVariables({ dataDir: "/var/lib/k0s", disposable: ["/var/lib/k0s/ours/file"] }, "here"),
 };
 
-describeHosts("the cleanup and probe scripts", () => {
+describeWithBothToolsets("the cleanup and probe scripts", () => {
     it("remove what k0s left, and nothing behind a mount or a link", () => {
-        const { exitCode, said, seen } = inNamespace(
+        const {
+            exitCode,
+            stdout: said,
+            seen,
+        } = runInNamespace(
             "clean-up",
             DIRS,
             `mkdir -p /var/lib/user/data "/var/lib/k0s/kubelet/pods/x/volumes/a b" /var/lib/k0s/etcd/member
@@ -30,7 +34,11 @@ describeHosts("the cleanup and probe scripts", () => {
     });
 
     it("detach a volume that a process is using, keep its data, and remove the rest", () => {
-        const { exitCode, said, seen } = inNamespace(
+        const {
+            exitCode,
+            stdout: said,
+            seen,
+        } = runInNamespace(
             "clean-up",
             DIRS,
             `mkdir -p /srv/user /var/lib/k0s/kubelet/pods/x/volumes/v /var/lib/k0s/bin
@@ -47,17 +55,17 @@ describeHosts("the cleanup and probe scripts", () => {
     });
 
     it("empty a data directory that is a mount point", () => {
-        const mounted = inNamespace(
+        const mounted = runInNamespace(
             "clean-up",
             DIRS,
             "mount -t tmpfs tmpfs /var/lib/k0s; mkdir /var/lib/k0s/pki; : >/var/lib/k0s/.pulumi-mke-1",
             "ls -A /var/lib/k0s; grep -c ' /var/lib/k0s ' /proc/self/mountinfo",
         );
-        assert.deepEqual([mounted.said, mounted.seen], ["", ["1"]]);
+        assert.deepEqual([mounted.stdout, mounted.seen], ["", ["1"]]);
     });
 
     it("remove services, configuration and logs of k0s, and keep files of others", () => {
-        const { said, seen } = inNamespace(
+        const { stdout: said, seen } = runInNamespace(
             "clean-up",
             { ...DIRS, K0S: "/var/lib/k0s-program" },
             `: >/var/lib/k0s-program
@@ -96,14 +104,14 @@ describeHosts("the cleanup and probe scripts", () => {
             "/var/lib/k0s/",
             "",
         ]) {
-            const { exitCode, stderr } = inNamespace("clean-up", { ...DIRS, DATA_DIR }, ":", ":");
+            const { exitCode, stderr } = runInNamespace("clean-up", { ...DIRS, DATA_DIR }, ":", ":");
             assert.equal(exitCode, 1, DATA_DIR);
             assert.match(stderr, /refusing to clean/);
         }
     });
 
     it("refuse to clean up while k0s is running", () => {
-        const { exitCode, stderr } = inNamespace(
+        const { exitCode, stderr } = runInNamespace(
             "clean-up",
             DIRS,
             "mkdir /run/k0s; flock /run/k0s/k0s.yaml.lock sleep 300 & until grep -q FLOCK /proc/locks; do :; done",
@@ -120,7 +128,7 @@ describeHosts("the cleanup and probe scripts", () => {
             ['"controller" "--profile=a"', "/etc/k0s/k0s.yaml"],
         ] as const) {
             for (const hasDatabase of [false, true]) {
-                const { said } = inNamespace(
+                const { stdout: said } = runInNamespace(
                     "probe",
                     { DATA_DIR: "/var/lib/k0s", K0S: "/usr/local/bin/k0s", KUBELET_ROOT_DIR: "", MARKER: "/none" },
                     `mkdir -p /srv /etc/k0s /etc/systemd/system /var/lib/k0s/etcd/member/snap
@@ -137,7 +145,7 @@ describeHosts("the cleanup and probe scripts", () => {
 
     it("list containerd's drop-ins, and the public addresses that cloud-init has cached", () => {
         const metadata = { "public-ipv4": "203.0.113.1", "local-ipv4": "10.0.0.1", "public-hostname": "a.example.com" };
-        const { said } = inNamespace(
+        const { stdout: said } = runInNamespace(
             "probe",
             { DATA_DIR: "/var/lib/k0s", K0S: "/usr/local/bin/k0s", KUBELET_ROOT_DIR: "", MARKER: "/none" },
             `mkdir -p /run/cloud-init /etc/k0s/containerd.d/certs.d; cd /etc/k0s/containerd.d
@@ -157,7 +165,7 @@ describeHosts("the cleanup and probe scripts", () => {
             ["conf.d/k0scontroller", true],
             ["systemd/system/k0sworker.service.d/theirs.conf", false],
         ] as const) {
-            const { said } = inNamespace(
+            const { stdout: said } = runInNamespace(
                 "probe",
                 {
                     ...{ DATA_DIR: "/var/lib/k0s", K0S: "/usr/local/bin/k0s", KUBELET_ROOT_DIR: "" },
@@ -183,7 +191,7 @@ describeHosts("the cleanup and probe scripts", () => {
             ["loaded", "failed", true, true],
         ] as const) {
             const shown = `LoadState=${load} ActiveState=${active} FragmentPath=${unit} '' LoadState=not-found ActiveState=inactive`;
-            const { said } = inNamespace(
+            const { stdout: said } = runInNamespace(
                 "probe",
                 { DATA_DIR: "/var/lib/k0s", K0S: "/srv/k0s", KUBELET_ROOT_DIR: "", MARKER: "/srv/marker" },
                 `mkdir -p /run/systemd/system /etc/systemd/system; ${hasFile ? `touch ${unit}` : ""}
@@ -203,7 +211,7 @@ describeHosts("the cleanup and probe scripts", () => {
             "/srv/longer": `${sum("c")} 3 1700000000`,
             "/srv/gone": `${sum("d")} 4 1700000000`,
         };
-        const { said } = inNamespace(
+        const { stdout: said } = runInNamespace(
             "probe",
             {
                 ...{ DATA_DIR: "/var/lib/k0s", K0S: "/usr/local/bin/k0s", KUBELET_ROOT_DIR: "" },
@@ -227,8 +235,8 @@ EOT`,
 
     it("run a user's command verbatim, without exposing it in the process list", () => {
         const run = (command: string): string[] =>
-            inNamespace("run-command", { COMMAND: command, LOCK_FILE: "/run/command.lock" }, ":", ":")
-                .said.trimEnd()
+            runInNamespace("run-command", { COMMAND: command, LOCK_FILE: "/run/command.lock" }, ":", ":")
+                .stdout.trimEnd()
                 .split("\n");
         assert.deepEqual(run("echo out; echo 'to \"err\"' >&2; exit 3"), ["3", "out", 'to "err"']);
         assert.deepEqual(run("set -e\nfalse\necho never"), ["1"]);
@@ -243,7 +251,7 @@ EOT`,
             [5, "laptop-123"],
             [40, undefined],
         ] as const) {
-            const { said } = inNamespace(
+            const { stdout: said } = runInNamespace(
                 "probe",
                 { DATA_DIR: "/var/lib/k0s", K0S: "/usr/local/bin/k0s", KUBELET_ROOT_DIR: "", MARKER: "/none" },
                 `mkdir -p /run/lock; echo laptop-123 >/run/lock/k0sctl; touch -d '${age} seconds ago' /run/lock/k0sctl`,

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { before, describe, it } from "mocha";
 import type { ScriptName, ScriptVariables } from "../../../provider/adapters/host/script-protocol";
-import { inTurn, needNamespaces } from "../../world/support/namespace";
+import { runStepsInNamespace, requireNamespaces } from "../../world/support/namespace";
 import { describeOverSshd, soon } from "./over-sshd";
 
 /** Programs that write what may be secret, and where. */
@@ -36,27 +36,27 @@ cp /etc/k0s/k0s.yaml /run/content; echo secret >/etc/k0s/key
 printf 'StartupConfigPath: /etc/k0s/k0s.yaml\\n' >/run/k0s/k0s.yaml`;
 
 describe("a file with secrets", () => {
-    before(needNamespaces);
+    before(requireNamespaces);
 
     it("is never readable by other users while it is written", () => {
         for (const step of WRITING) {
-            const [, answer, seen] = inTurn([WATCH, step, "cat /run/seen"]);
-            assert.deepEqual([answer?.exitCode, answer?.stderr, seen?.said], [0, "", ""]);
+            const [, answer, seen] = runStepsInNamespace([WATCH, step, "cat /run/seen"]);
+            assert.deepEqual([answer?.exitCode, answer?.stderr, seen?.stdout], [0, "", ""]);
         }
-        const [, , seen] = inTurn([
+        const [, , seen] = runStepsInNamespace([
             WATCH,
             "echo x >/srv/there/file; mv /srv/there/file /srv/there/other",
             "cat /run/seen",
         ]);
-        assert.match(seen?.said ?? "", /\/srv\/there\/file/, "the watch sees");
+        assert.match(seen?.stdout ?? "", /\/srv\/there\/file/, "the watch sees");
     });
 
     it("is not printed if its size cannot be determined", () => {
-        const [, answer] = inTurn([
+        const [, answer] = runStepsInNamespace([
             "printf '#!/bin/sh\\nexit 137\\n' >/run/fake/wc; chmod +x /run/fake/wc; echo secret >/run/key",
             ["read-files", { FILES: "/run/key", LIMIT: "1000" }],
         ]);
-        assert.match(answer?.said ?? "", /^failed [^\n]*\n$/);
+        assert.match(answer?.stdout ?? "", /^failed [^\n]*\n$/);
     });
 });
 

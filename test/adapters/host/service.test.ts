@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { describeHosts, inNamespace } from "../../world/support/namespace";
+import { describeWithBothToolsets, runInNamespace } from "../../world/support/namespace";
 
-describeHosts("the scripts for the k0s service", () => {
+describeWithBothToolsets("the scripts for the k0s service", () => {
     it("kill the processes that a stopped k0s left, except container shims", () => {
-        const { exitCode, seen, stderr } = inNamespace(
+        const { exitCode, seen, stderr } = runInNamespace(
             "service",
             { ACTION: "stop", SERVICE: "k0sworker" },
             `mkdir -p /run/systemd/system /var/lib/k0s/bin
@@ -35,7 +35,7 @@ describeHosts("the scripts for the k0s service", () => {
             openrc: "openrc.k0sworker",
             pod: "system.slice/k0sworker.service/kubepods/pod1",
         };
-        const { exitCode, seen, stderr } = inNamespace(
+        const { exitCode, seen, stderr } = runInNamespace(
             "service",
             { ACTION: "stop", SERVICE: "k0sworker" },
             `mount -t tmpfs tmpfs /sys/fs/cgroup
@@ -53,7 +53,7 @@ describeHosts("the scripts for the k0s service", () => {
     });
 
     it("stop a controller that has left etcd without waiting for its blocked API server", () => {
-        const { exitCode, seen, stderr } = inNamespace(
+        const { exitCode, seen, stderr } = runInNamespace(
             "service",
             { ACTION: "end", SERVICE: "k0scontroller" },
             `mkdir -p /run/systemd/system /var/lib/k0s/bin
@@ -88,12 +88,16 @@ EOT
             ["start", 1],
             ["enable", 1],
         ] as const) {
-            assert.equal(inNamespace("service", { ACTION, SERVICE: "k0sworker" }, ":", ":").exitCode, expected, ACTION);
+            assert.equal(
+                runInNamespace("service", { ACTION, SERVICE: "k0sworker" }, ":", ":").exitCode,
+                expected,
+                ACTION,
+            );
         }
     });
 
     it("leave lines with secrets out of the journal", () => {
-        const { said } = inNamespace(
+        const { stdout: said } = runInNamespace(
             "journal",
             { SERVICE: "k0sworker", LINES_WANTED: "10" },
             `echo starting >/var/log/k0s.log; echo 'token: abc123.0123456789abcdef' >>/var/log/k0s.log
@@ -105,7 +109,7 @@ EOT
 
     it("show the journal since the last start, or all of it if systemd restarted the service", () => {
         const journal = (properties: string): string[] =>
-            inNamespace(
+            runInNamespace(
                 "journal",
                 { SERVICE: "k0sworker", LINES_WANTED: "10" },
                 `mkdir -p /run/systemd/system
@@ -114,7 +118,7 @@ EOT
                 chmod +x /run/fake/systemctl /run/fake/journalctl`,
                 ":",
             )
-                .said.trim()
+                .stdout.trim()
                 .split(" --lines")[0]
                 ?.split(" ") ?? [];
         assert.deepEqual(journal("NRestarts=0 InvocationID=8fd1"), [

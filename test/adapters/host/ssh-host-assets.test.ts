@@ -18,8 +18,8 @@ import { after, afterEach, before, describe, it } from "mocha";
 import type { HostAssets } from "../../../provider/adapters/host/host-assets";
 import { openHost } from "../../../provider/adapters/ssh/pool";
 import { CommandError, InputError } from "../../../provider/basics/errors";
-import { skipWithout } from "../../world/support/real-parts";
-import { SSHD_PARTS, TestSshd } from "../../world/support/sshd";
+import { skipWithout } from "../../world/support/prerequisites";
+import { SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { soon } from "./over-sshd";
 
 /** Nobody's. */
@@ -31,7 +31,7 @@ describe("files with owners over a real sshd", () => {
     let directory: string;
 
     before(async function () {
-        skipWithout(this, ...SSHD_PARTS);
+        skipWithout(this, ...SSHD_PREREQUISITES);
         const sshd = await TestSshd.start();
         stop = () => sshd.stop();
         ({ assets } = openHost("127.0.0.1", sshd.connection()).bindToMachine({ machineId: "" }));

@@ -6,9 +6,9 @@ import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { after, before, it } from "mocha";
 import { openHost } from "../../../provider/adapters/ssh/pool";
-import { Planted, ProcessWatch } from "../../world/support/planted";
-import { skipWithout } from "../../world/support/real-parts";
-import { TestUser, USER_PARTS } from "../../world/support/sshd";
+import { SecretScanner, ProcessScanner } from "../../world/support/secret-scanner";
+import { skipWithout } from "../../world/support/prerequisites";
+import { TestUser, USER_PREREQUISITES } from "../../world/support/sshd";
 import { ANY_MACHINE, describeOverSshd, fakeK0s, HOST, PATHS, soon } from "./over-sshd";
 
 const CONTENT = "planted-content-of-a-file-1";
@@ -19,7 +19,7 @@ describeOverSshd("secrets on a host over a real sshd", (scene) => {
     let user: TestUser | undefined;
 
     before(function () {
-        skipWithout(this, ...USER_PARTS);
+        skipWithout(this, ...USER_PREREQUISITES);
         user = new TestUser(`mke-s${process.pid}`, { sudo: "password" });
     });
     after(() => user?.remove());
@@ -27,12 +27,12 @@ describeOverSshd("secrets on a host over a real sshd", (scene) => {
     it("never appear in a process's command line or environment", async () => {
         const { name = "", password = "" } = user ?? {};
         const token = gzipSync("users:\n- name: k0s\n  user:\n    token: abc123.0123456789abcdef\n").toString("base64");
-        const planted = new Planted({ password, content: CONTENT, token, control: CONTROL });
+        const planted = new SecretScanner({ password, content: CONTENT, token, control: CONTROL });
         const host = openHost(HOST, scene.sshd.connection({ user: name, sudoPassword: password })).bindToMachine(
             ANY_MACHINE,
         );
         const k0s = fakeK0s(scene.directory, `read -r token <${scene.directory}/token; echo $token`);
-        const watch = new ProcessWatch(planted, EVERY);
+        const watch = new ProcessScanner(planted, EVERY);
         // It waits by itself: the last program of a line may take the place of its shell.
         const shown = spawn("sh", ["-c", "read -r line", CONTROL]);
         for (let round = 0; round < 5; round += 1) {
@@ -42,7 +42,7 @@ describeOverSshd("secrets on a host over a real sshd", (scene) => {
             await host.createJoinToken({ k0sPath: k0s, dataDir: "/d", role: "worker", expirySeconds: 60 }, soon());
             await host.probe(PATHS, soon());
         }
-        const { commandLines, found } = watch.end();
+        const { commandLines, found } = watch.stop();
         shown.kill();
         await once(shown, "exit");
         assert.equal(statSync(join(scene.directory, "token")).mode & 0o777, 0o600);

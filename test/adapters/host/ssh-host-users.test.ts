@@ -11,8 +11,8 @@ import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
 import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import type { Connection } from "../../../provider/model/inputs";
 import { blocksOf } from "../../docs/blocks";
-import { type RealPart, skipWithout } from "../../world/support/real-parts";
-import { TestSshd, TestUser, USER_PARTS } from "../../world/support/sshd";
+import { type Prerequisite, skipWithout } from "../../world/support/prerequisites";
+import { TestSshd, TestUser, USER_PREREQUISITES } from "../../world/support/sshd";
 import { ANY_MACHINE, chunks, describeOverSshd, HOST, PATHS, soon } from "./over-sshd";
 
 describeOverSshd("a host over a real sshd, for a user who is not root", (scene) => {
@@ -22,7 +22,7 @@ describeOverSshd("a host over a real sshd, for a user who is not root", (scene) 
         "echo 'Unable to get valid context for deploy'; echo 'Welcome to Example Corp'; echo 'last login: never' >&2\n";
 
     before(function () {
-        skipWithout(this, ...USER_PARTS);
+        skipWithout(this, ...USER_PREREQUISITES);
     });
     after(() => users.forEach((user) => user.remove()));
 
@@ -45,7 +45,7 @@ describeOverSshd("a host over a real sshd, for a user who is not root", (scene) 
         assert.ok((await buffer((await theirs.openFile(executable, soon())).content)).equals(content));
     }
 
-    const shells: readonly [string, Readonly<Record<string, string>>, ...RealPart[]][] = [
+    const shells: readonly [string, Readonly<Record<string, string>>, ...Prerequisite[]][] = [
         ["/bin/sh", { ".profile": noise }],
         ["/bin/bash", { ".bashrc": noise, ".bash_logout": "echo bye\n" }],
         ["/usr/bin/fish", { ".config/fish/config.fish": noise }, "fish"],

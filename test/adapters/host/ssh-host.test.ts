@@ -20,9 +20,9 @@ import { it } from "mocha";
 import { openHost } from "../../../provider/adapters/ssh/pool";
 import { Deadline } from "../../../provider/basics/deadline";
 import { CommandError, ConnectionError, TimeoutError } from "../../../provider/basics/errors";
-import { freePort } from "../../world/support/program";
-import { skipWithout } from "../../world/support/real-parts";
-import { CuttableLink } from "../../world/support/sshd";
+import { freePort } from "../../world/support/server-process";
+import { skipWithout } from "../../world/support/prerequisites";
+import { FaultyProxy } from "../../world/support/sshd";
 import { ANY_MACHINE, chunks, describeOverSshd, fakeK0s, HOST, PATHS, soon } from "./over-sshd";
 
 describeOverSshd("a host over a real sshd", (scene) => {
@@ -206,7 +206,7 @@ describeOverSshd("a host over a real sshd", (scene) => {
     });
 
     it("settles everything when the connection is cut, and works again afterwards", async () => {
-        const link = await CuttableLink.to(scene.sshd.port);
+        const link = await FaultyProxy.to(scene.sshd.port);
         const far = openHost(HOST, scene.sshd.connection({ port: link.port })).bindToMachine(ANY_MACHINE);
         const [started, hold] = [join(scene.directory, "started"), join(scene.directory, "hold")];
         writeFileSync(hold, "");
@@ -216,7 +216,7 @@ describeOverSshd("a host over a real sshd", (scene) => {
         while (!existsSync(started)) await new Promise((resolve) => setImmediate(resolve));
         const stream = await far.connect(HOST, scene.sshd.port, soon());
         const broken = new Promise((resolve) => stream.once("error", resolve));
-        link.cut();
+        link.dropConnections();
         rmSync(hold);
         const failures = (await settled).filter((result) => result.status === "rejected");
         // Those that had not started yet may have found the next connection.

@@ -13,7 +13,7 @@ import { parseServiceArgs, replaceServiceArgs } from "../../../provider/adapters
 import { parseK0sYaml } from "../../../provider/adapters/k0s/yaml";
 import { resolveLocalApiServer } from "../../../provider/adapters/kube/local-api-server";
 import { textFixture } from "../../world/support/fixtures";
-import { altered, damaged, FEWER, FUZZ } from "../../world/support/fuzz";
+import { mutatedDocument, corruptedText, FEWER_RUNS, FUZZ_SETTINGS } from "../../world/support/fuzz";
 import { root } from "../../world/support/root";
 
 const SHAPES = readdirSync(join(root, "test/world/fixtures/shapes")).map((name) => textFixture(`shapes/${name}`));
@@ -28,10 +28,10 @@ function readOrFail(text: string): unknown {
     }
 }
 
-describe(`a damaged k0s.yaml (${FUZZ})`, () => {
+describe(`a damaged k0s.yaml (${FUZZ_SETTINGS})`, () => {
     const config = fc
         .constantFrom(...SHAPES)
-        .chain((text) => fc.oneof(damaged(text).map(readOrFail), altered(readOrFail(text) ?? {})));
+        .chain((text) => fc.oneof(corruptedText(text).map(readOrFail), mutatedDocument(readOrFail(text) ?? {})));
 
     it("still gives a joining controller addresses of its own, and no other one's", () => {
         fc.assert(
@@ -42,7 +42,7 @@ describe(`a damaged k0s.yaml (${FUZZ})`, () => {
                 };
                 assert.deepEqual([spec.api.address, spec.storage.etcd.peerAddress], ["10.0.0.99", "10.0.0.99"]);
             }),
-            FEWER,
+            FEWER_RUNS,
         );
     });
 
@@ -59,7 +59,7 @@ describe(`a damaged k0s.yaml (${FUZZ})`, () => {
                 notesForJoiner(given, { address: "10.0.0.99" });
                 resolveLocalApiServer(given, undefined);
             }),
-            FEWER,
+            FEWER_RUNS,
         );
         assert.deepEqual(Object.keys(Object.prototype), [], "and changes no prototype");
     });
@@ -73,7 +73,7 @@ describe(`a damaged k0s.yaml (${FUZZ})`, () => {
     });
 });
 
-describe(`a damaged configuration of containerd (${FUZZ})`, () => {
+describe(`a damaged configuration of containerd (${FUZZ_SETTINGS})`, () => {
     const TOML = `version = 3
 [plugins."io.containerd.cri.v1.images".registry]
 config_path = "/etc/containerd/certs.d:/etc/docker/certs.d"
@@ -85,7 +85,7 @@ client = [["/etc/c.crt", "/etc/c.key"]]
 
     it("yields absolute paths, or the line of the syntax error", async () => {
         await fc.assert(
-            fc.asyncProperty(damaged(TOML), async (text) => {
+            fc.asyncProperty(corruptedText(TOML), async (text) => {
                 const {
                     syntaxErrorLine = 1,
                     files,
@@ -103,7 +103,7 @@ client = [["/etc/c.crt", "/etc/c.key"]]
     });
 });
 
-describe(`any argument of k0s (${FUZZ})`, () => {
+describe(`any argument of k0s (${FUZZ_SETTINGS})`, () => {
     const characters = Array.from("ab-=/ \\\"'%$`\t;#{}x20é");
     const args = fc.array(
         fc.string({ unit: fc.constantFrom(...characters), maxLength: 8 }).map((text) => `--a=${text}`),
@@ -144,7 +144,7 @@ describe(`any argument of k0s (${FUZZ})`, () => {
     it("can be searched for in a damaged file without a crash", () => {
         for (const init of ["systemd", "openrc"] as const) {
             const asIs = (file: string): string => replaceServiceArgs(file, init, parseServiceArgs(file, init) ?? []);
-            fc.assert(fc.property(damaged(FILES[init]), (file) => assert.equal(typeof asIs(file), "string")));
+            fc.assert(fc.property(corruptedText(FILES[init]), (file) => assert.equal(typeof asIs(file), "string")));
         }
     });
 });

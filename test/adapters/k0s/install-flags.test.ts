@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { buildInstallFlags } from "../../../provider/adapters/k0s/install-flags";
 import type { NodeInputs, Role } from "../../../provider/model/inputs";
-import { checked } from "../../world/support/node-bags";
+import { checkedInputs } from "../../world/support/node-builders";
 
 const ADDRESS = "10.0.0.12";
 
 const flags = (role: Role, given: Partial<NodeInputs> = {}): string[] => {
-    const inputs = checked({}, role === "worker" ? "worker" : "controller") as unknown as NodeInputs;
+    const inputs = checkedInputs({}, role === "worker" ? "worker" : "controller") as unknown as NodeInputs;
     return buildInstallFlags({ ...inputs, role, ...given }, ADDRESS);
 };
 

@@ -6,7 +6,7 @@ import { it } from "mocha";
 import type { EvictionResult } from "../../../provider/adapters/kube";
 import { Deadline, waitFor } from "../../../provider/basics/deadline";
 import { TestCa } from "../../world/support/pki";
-import { freePort } from "../../world/support/program";
+import { freePort } from "../../world/support/server-process";
 import { ANOTHER_UID, describeReal } from "./real-server";
 
 const PODS = "/api/v1/namespaces/default/pods";

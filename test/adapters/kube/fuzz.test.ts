@@ -17,7 +17,7 @@ import { hostOf } from "../../../provider/cluster/cluster-view";
 import { memberIdFromHex, tryParseMemberId, memberIdToHex } from "../../../provider/model/cluster";
 import { fixture } from "../../world/support/fixtures";
 import { fakeTransport } from "../../world/support/fake-transport";
-import { altered, damaged, FUZZ } from "../../world/support/fuzz";
+import { mutatedDocument, corruptedText, FUZZ_SETTINGS } from "../../world/support/fuzz";
 
 interface Recorded {
     readonly kind: string;
@@ -45,13 +45,13 @@ function kindsIn(facts: object): Record<string, unknown> {
     return Object.fromEntries(Object.entries(facts).map(([name, value]) => [name, kindOf(value)]));
 }
 
-describe(`what an API server says, damaged (${FUZZ})`, () => {
+describe(`what an API server says, damaged (${FUZZ_SETTINGS})`, () => {
     for (const [kind, parse] of Object.entries(PARSERS)) {
         it(`is an error, or an object with name, UID and nothing of another kind (${kind})`, () => {
             const [object] = [...items, POD].filter((item) => item.kind === kind);
             const known = kindsIn(parse(object));
             fc.assert(
-                fc.property(altered(object), (json) => {
+                fc.property(mutatedDocument(object), (json) => {
                     try {
                         const facts = parse(json) as { readonly name: string; readonly uid: string };
                         assert.ok(facts.name !== "" && facts.uid !== "");
@@ -72,7 +72,7 @@ describe(`what an API server says, damaged (${FUZZ})`, () => {
         const list = JSON.stringify({ kind: "EtcdMemberList", metadata: { resourceVersion: "5" }, items: members });
         const kind = { group: "etcd.k0sproject.io", version: "v1beta1", plural: "etcdmembers" };
         await fc.assert(
-            fc.asyncProperty(damaged(list), async (text) => {
+            fc.asyncProperty(corruptedText(list), async (text) => {
                 const calls = new KubeRequester(fakeTransport(() => ({ text })));
                 const found = await calls.listCustom(kind, parseEtcdMember).catch((error: unknown) => error);
                 if (!(found instanceof ApiError)) assert.equal((found as readonly unknown[]).length, members.length);
@@ -98,7 +98,7 @@ describe(`what an API server says, damaged (${FUZZ})`, () => {
             status: { conditions: [{ type: "Ready", status: "True", message: "" }], phase: "Ready" },
         };
         await fc.assert(
-            fc.asyncProperty(altered(config), async (json) => {
+            fc.asyncProperty(mutatedDocument(config), async (json) => {
                 const client = new MkeClient(new KubeRequester(fakeTransport(() => ({ json }))));
                 const found = await client.config().catch((error: unknown) => error);
                 if (found instanceof ApiError) return;
@@ -115,7 +115,7 @@ describe(`what an API server says, damaged (${FUZZ})`, () => {
             users: [{ user: { "client-certificate-data": "Y2VydA==", "client-key-data": "a2V5" } }],
         };
         fc.assert(
-            fc.property(altered(config), (changed) => {
+            fc.property(mutatedDocument(config), (changed) => {
                 const found = parseAdminConf(JSON.stringify(changed));
                 for (const text of found === undefined ? [] : [found.ca, found.cert, found.key]) {
                     assert.equal(typeof text, "string");
@@ -125,7 +125,7 @@ describe(`what an API server says, damaged (${FUZZ})`, () => {
     });
 });
 
-describe(`the id of an etcd member (${FUZZ})`, () => {
+describe(`the id of an etcd member (${FUZZ_SETTINGS})`, () => {
     it("has 1 to 16 digits, and comes back as it was", () => {
         fc.assert(
             fc.property(fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }), (id) => {

@@ -9,7 +9,7 @@ import type { ApiError } from "../../../provider/basics/errors";
 import { KUBE_SERVER_PARTS, KubeServer } from "../../world/support/kube-server";
 import { MKE_CONFIG_PATH, MKE_CRDS, NODE_PLAN_CRD } from "../../world/support/mke-crds";
 import { TestCa } from "../../world/support/pki";
-import { skipWithout } from "../../world/support/real-parts";
+import { skipWithout } from "../../world/support/prerequisites";
 
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const CONFIGS = "/apis/mke.mirantis.com/v1alpha1/namespaces/mke/mkeconfigs";

@@ -1,7 +1,7 @@
 import { after, afterEach, before, describe } from "mocha";
 import type { Kube } from "../../../provider/adapters/kube";
 import { KUBE_SERVER_PARTS, KubeServer } from "../../world/support/kube-server";
-import { skipWithout } from "../../world/support/real-parts";
+import { skipWithout } from "../../world/support/prerequisites";
 
 /** A kube-apiserver of its own for one topic's tests. */
 export interface RealServer {

@@ -4,12 +4,12 @@ import { describe, it } from "mocha";
 import { KubeRequester } from "../../../provider/adapters/kube/requester";
 import { parseNode } from "../../../provider/adapters/kube/parse";
 import { ApiError, ConnectionError } from "../../../provider/basics/errors";
-import { type Answer, fakeTransport } from "../../world/support/fake-transport";
+import { type FakeResponse, fakeTransport } from "../../world/support/fake-transport";
 
 const NODES = Array.from({ length: 250 }, (_, index) => ({ metadata: { name: `n${index}` } }));
 
 /** As the API server does it: its `continue` says where to go on. */
-function page(url: URL, items: readonly unknown[] = NODES): Answer {
+function page(url: URL, items: readonly unknown[] = NODES): FakeResponse {
     const from = Number(url.searchParams.get("continue") ?? 0);
     const to = from + Number(url.searchParams.get("limit"));
     const next = to < items.length ? { continue: String(to) } : {};
@@ -60,7 +60,7 @@ describe("lists of the Kubernetes API", () => {
 });
 
 describe("calls of the Kubernetes API", () => {
-    const secretOf = (answer: Answer): Promise<unknown> =>
+    const secretOf = (answer: FakeResponse): Promise<unknown> =>
         new KubeRequester(fakeTransport(() => answer)).request(({ core }) =>
             core.readNamespacedSecret({ namespace: "n", name: "s" }),
         );

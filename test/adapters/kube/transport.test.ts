@@ -11,12 +11,12 @@ import { getSecureContext } from "../../../provider/adapters/kube/tls-context";
 import { ApiError, ConnectionError, type MkeError } from "../../../provider/basics/errors";
 import type { Kube } from "../../../provider/adapters/kube";
 import { loopbackHost } from "../../world/support/loopback-host";
-import { type Leaf, TestCa } from "../../world/support/pki";
-import { freePort } from "../../world/support/program";
+import { type KeyPair, TestCa } from "../../world/support/pki";
+import { freePort } from "../../world/support/server-process";
 
 describe("the connection to an API server", () => {
     let ca: TestCa;
-    let serving: Leaf;
+    let serving: KeyPair;
     let credentials: KubeCredentials;
     let server: HttpsServer;
     let silent: Server;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { after, afterEach, beforeEach, describe, it } from "mocha";
 import { LocalDirectory } from "../../../provider/adapters/local/local-directory";
-import { temporaryFolder } from "../../world/support/program";
+import { temporaryFolder } from "../../world/support/server-process";
 
 describe("a directory for new files", () => {
     const folder = temporaryFolder("local");

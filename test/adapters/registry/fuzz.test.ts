@@ -10,7 +10,7 @@ import { findRegistryCredentials } from "../../../provider/adapters/registry/doc
 import { findK0sLayer, openK0s } from "../../../provider/adapters/registry/k0s-artifact";
 import { Deadline } from "../../../provider/basics/deadline";
 import { RefusedError } from "../../../provider/basics/errors";
-import { altered, damaged, FUZZ } from "../../world/support/fuzz";
+import { mutatedDocument, corruptedText, FUZZ_SETTINGS } from "../../world/support/fuzz";
 import { artifact, blob, index, tarball } from "../../world/support/registry-content";
 
 const PROGRAM = Buffer.from("the k0s program ".repeat(100));
@@ -28,21 +28,25 @@ function registry(documents: readonly unknown[], archive = ARCHIVE): Registry {
     return { manifest, blob: async () => Readable.from([archive]) } as unknown as Registry;
 }
 
-describe(`a corrupted registry response (${FUZZ})`, () => {
+describe(`a corrupted registry response (${FUZZ_SETTINGS})`, () => {
     const manifest = artifact({ content: ARCHIVE, mediaType: TAR, title: "bin/k0s" });
 
     it("yields a clear refusal or a verifiable layer", async () => {
         const platforms = index({ amd64: manifest, arm64: manifest });
         await fc.assert(
-            fc.asyncProperty(altered(contentOf(platforms)), altered(contentOf(manifest)), async (one, other) => {
-                try {
-                    const { digest, size } = await findK0sLayer(registry([one, other]), REFERENCE, "amd64", soon());
-                    assert.match(digest, /^sha256:[0-9a-f]{64}$/);
-                    assert.ok(Number.isInteger(size));
-                } catch (error) {
-                    assert.ok(error instanceof RefusedError, String(error));
-                }
-            }),
+            fc.asyncProperty(
+                mutatedDocument(contentOf(platforms)),
+                mutatedDocument(contentOf(manifest)),
+                async (one, other) => {
+                    try {
+                        const { digest, size } = await findK0sLayer(registry([one, other]), REFERENCE, "amd64", soon());
+                        assert.match(digest, /^sha256:[0-9a-f]{64}$/);
+                        assert.ok(Number.isInteger(size));
+                    } catch (error) {
+                        assert.ok(error instanceof RefusedError, String(error));
+                    }
+                },
+            ),
         );
     });
 
@@ -69,7 +73,7 @@ describe(`a corrupted registry response (${FUZZ})`, () => {
     it("yields a supported authentication challenge or none", () => {
         const header = 'Bearer realm="https://r.example.com/token",service="r",scope="repository:mke/k0s:pull"';
         fc.assert(
-            fc.property(damaged(header), (text) => {
+            fc.property(corruptedText(header), (text) => {
                 assert.ok([undefined, "basic", "bearer"].includes(parseChallenge(text)?.scheme));
             }),
         );
@@ -78,7 +82,7 @@ describe(`a corrupted registry response (${FUZZ})`, () => {
     it("yields complete credentials or none", () => {
         const config = { auths: { "https://r.example.com": { auth: "YTpi", username: "a", password: "b" } } };
         fc.assert(
-            fc.property(altered(config), (changed) => {
+            fc.property(mutatedDocument(config), (changed) => {
                 const login = findRegistryCredentials(JSON.stringify(changed), "r.example.com");
                 if (login !== undefined)
                     assert.deepEqual([typeof login.username, typeof login.password], ["string", "string"]);

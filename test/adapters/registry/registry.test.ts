@@ -8,13 +8,13 @@ import { ApiError, ConnectionError, RefusedError } from "../../../provider/basic
 import { artifact, blob, index, type PushedManifest, tarball } from "../../world/support/registry-content";
 import {
     fakeRegistry,
-    LOGIN,
+    CREDENTIALS,
     realRegistry,
     type RegistryAuth,
     REPOSITORY,
     type TestRegistry,
 } from "../../world/support/registry-server";
-import { type RealPart, skipWithout } from "../../world/support/real-parts";
+import { type Prerequisite, skipWithout } from "../../world/support/prerequisites";
 
 const soon = (): Deadline => Deadline.after(20_000);
 /** More than one chunk, and nothing that compresses to one. */
@@ -22,7 +22,7 @@ const PROGRAM = Buffer.from(Array.from({ length: 300_000 }, (_, at) => (at * 791
 const OTHER = Buffer.from("for another architecture");
 const TAR = "application/vnd.oci.image.layer.v1.tar+gzip";
 
-const kinds: readonly [string, (auth: RegistryAuth) => Promise<TestRegistry>, readonly RealPart[]][] = [
+const kinds: readonly [string, (auth: RegistryAuth) => Promise<TestRegistry>, readonly Prerequisite[]][] = [
     ["a registry", fakeRegistry, []],
     ["Docker's registry", realRegistry, ["registry"]],
 ];
@@ -41,7 +41,7 @@ for (const [what, start, parts] of kinds) {
             after(() => close());
 
             const open = (change: Partial<RegistryAccess> = {}): Registry =>
-                new Registry(server.name, { credentials: LOGIN, ca: server.ca, ...change }, "staging k0s");
+                new Registry(server.name, { credentials: CREDENTIALS, ca: server.ca, ...change }, "staging k0s");
             const fetch = async (tag: string, registry = open()): Promise<Buffer> => {
                 const reference = { registry: server.name, repository: REPOSITORY, reference: tag };
                 const layer = await findK0sLayer(registry, reference, "amd64", soon());
@@ -56,7 +56,7 @@ for (const [what, start, parts] of kinds) {
                 await assert.rejects(fetch(tag, registry), (error: Error) => {
                     assert.ok(error instanceof kind, error.stack);
                     assert.match(error.message, words);
-                    assert.ok(!error.message.includes(LOGIN.password));
+                    assert.ok(!error.message.includes(CREDENTIALS.password));
                     return true;
                 });
             };
@@ -113,7 +113,7 @@ for (const [what, start, parts] of kinds) {
                 });
 
                 it("rejects wrong credentials", async () => {
-                    const credentials = { ...LOGIN, password: "wrong" };
+                    const credentials = { ...CREDENTIALS, password: "wrong" };
                     await fails("file", ApiError, /401/, open({ credentials }));
                 });
             }

@@ -13,9 +13,9 @@ import {
 } from "../../../provider/basics/errors";
 import { newSshKey } from "../../world/support/ssh-key";
 import { TestAgent, withEnvironment } from "../../world/support/ssh-agent";
-import { freePort } from "../../world/support/program";
-import { skipWithout } from "../../world/support/real-parts";
-import { CuttableLink, SSHD_PARTS, TestSshd } from "../../world/support/sshd";
+import { freePort } from "../../world/support/server-process";
+import { skipWithout } from "../../world/support/prerequisites";
+import { FaultyProxy, SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { soon } from "../host/over-sshd";
 
 const HOST = "127.0.0.1";
@@ -30,7 +30,7 @@ describe("SSH connections to a real sshd", () => {
     const pool = new SshPool();
 
     before(async function () {
-        skipWithout(this, ...SSHD_PARTS);
+        skipWithout(this, ...SSHD_PREREQUISITES);
         sshd = await TestSshd.start();
         stop = () => sshd.stop();
     });
@@ -222,11 +222,11 @@ describe("SSH connections to a real sshd", () => {
     });
 
     it("are shared by all who use the same host and login", async () => {
-        const link = await CuttableLink.to(sshd.port);
+        const link = await FaultyProxy.to(sshd.port);
         const endpoint = pool.endpoint(HOST, sshd.connection({ port: link.port }));
         await Promise.all(Array.from({ length: 20 }, () => endpoint.hostKeyFingerprint(soon())));
         await pool.endpoint(HOST, sshd.connection({ port: link.port })).hostKeyFingerprint(soon());
-        assert.equal(link.open, 1);
+        assert.equal(link.openConnections, 1);
         endpoint.close();
         link.close();
     });
@@ -238,12 +238,12 @@ describe("SSH connections to a real sshd", () => {
             [right, undefined],
             [wrong, undefined],
         ]) {
-            const link = await CuttableLink.to(sshd.port);
+            const link = await FaultyProxy.to(sshd.port);
             const endpoints = order.map((known) => pool.endpoint(HOST, sshd.connection({ port: link.port }), known));
             const found = await Promise.allSettled(endpoints.map((one) => one.hostKeyFingerprint(soon())));
             const told = found.map((one) => (one.status === "fulfilled" ? one.value : (one.reason as Error).name));
             assert.deepEqual(told, [order[0] === wrong ? "HostKeyError" : right, right]);
-            assert.equal(link.open, 1, order.join());
+            assert.equal(link.openConnections, 1, order.join());
             for (const endpoint of endpoints) endpoint.close();
             link.close();
         }
@@ -270,13 +270,13 @@ describe("SSH connections to a real sshd", () => {
 
     it("stay pinned to the first machine across reconnects", async () => {
         const other = await TestSshd.start();
-        const link = await CuttableLink.to(sshd.port);
+        const link = await FaultyProxy.to(sshd.port);
         try {
             const login = sshd.connection({ port: link.port, dialErrorLimit: -1 });
             const endpoint = pool.endpoint(HOST, login);
             await endpoint.hostKeyFingerprint(soon());
             endpoint.close();
-            link.leadTo(other.port);
+            link.redirectTo(other.port);
             await assert.rejects(endpoint.hostKeyFingerprint(soon()), (error: Error) => {
                 assert.ok(error instanceof OtherMachineError && !error.retryable);
                 assert.match(
@@ -286,7 +286,7 @@ describe("SSH connections to a real sshd", () => {
                 assert.match(error.message, new RegExp(escaped(sshd.hostKeyFingerprint("ed25519"))));
                 return true;
             });
-            link.leadTo(sshd.port);
+            link.redirectTo(sshd.port);
             assert.equal(await endpoint.hostKeyFingerprint(soon()), sshd.hostKeyFingerprint("ed25519"));
         } finally {
             link.close();
@@ -319,10 +319,10 @@ describe("SSH connections to a real sshd", () => {
     });
 
     it("fail pending calls when they break, and reconnect", async () => {
-        const link = await CuttableLink.to(sshd.port);
+        const link = await FaultyProxy.to(sshd.port);
         const endpoint = pool.endpoint(HOST, sshd.connection({ port: link.port }));
         const aborted = new Promise<Error>((resolve) => {
-            void endpoint.exec("sleep 60", soon(), resolve).then(() => link.cut());
+            void endpoint.exec("sleep 60", soon(), resolve).then(() => link.dropConnections());
         });
         const error = await aborted;
         assert.ok(error instanceof ConnectionError && error.retryable);

@@ -7,8 +7,8 @@ import { install } from "@sinonjs/fake-timers";
 import { after, afterEach, before, describe, it } from "mocha";
 import { type SshEndpoint, SshPool } from "../../../provider/adapters/ssh/endpoint";
 import { ConnectionError } from "../../../provider/basics/errors";
-import { skipWithout } from "../../world/support/real-parts";
-import { CuttableLink, SSHD_PARTS, TestSshd } from "../../world/support/sshd";
+import { skipWithout } from "../../world/support/prerequisites";
+import { FaultyProxy, SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { NEWEST_SSHD } from "../../world/support/sshd-version";
 import { soon } from "../host/over-sshd";
 
@@ -20,7 +20,7 @@ describe("a misbehaving SSH server", () => {
     const ends: (() => unknown)[] = [];
 
     before(async function () {
-        skipWithout(this, ...SSHD_PARTS);
+        skipWithout(this, ...SSHD_PREREQUISITES);
         sshd = await TestSshd.start();
     });
     afterEach(() => {
@@ -46,8 +46,8 @@ describe("a misbehaving SSH server", () => {
         return (server.address() as AddressInfo).port;
     }
 
-    async function link(): Promise<CuttableLink> {
-        const made = await CuttableLink.to(sshd.port);
+    async function link(): Promise<FaultyProxy> {
+        const made = await FaultyProxy.to(sshd.port);
         ends.push(() => made.close());
         return made;
     }
@@ -102,7 +102,7 @@ describe("a misbehaving SSH server", () => {
         ends.push(() => unsubscribe("net.client.socket", record));
         await works(pool.endpoint(HOST, sshd.connection({ port: frozen.port })));
         const ours = sockets.find(({ remotePort }) => remotePort === frozen.port);
-        frozen.loseAnswers();
+        frozen.dropResponses();
         pool.closeAll();
         assert.equal(ours?.destroyed, true);
     });
@@ -126,7 +126,7 @@ describe("a misbehaving SSH server", () => {
         try {
             const endpoint = pool.endpoint(HOST, sshd.connection({ port: way.port }));
             const { broken } = await running(endpoint);
-            way.loseAnswers();
+            way.dropResponses();
             clock.tick(40_000);
             assert.equal(await failure(broken), `using the SSH connection on ${HOST}: the host stopped responding`);
             await works(endpoint);
@@ -140,7 +140,7 @@ describe("a misbehaving SSH server", () => {
         const proxy = { ...sshd.connection({ port: way.port }), host: HOST };
         const endpoint = pool.endpoint(HOST, sshd.connection({ proxy }));
         const { broken } = await running(endpoint);
-        way.cut();
+        way.dropConnections();
         assert.match(
             await failure(broken),
             /^using the SSH connection on 127\.0\.0\.1: lost the connection to bastion host 127\.0\.0\.1: the connection was closed$/,
@@ -188,9 +188,9 @@ describe("a misbehaving SSH server", () => {
         const login = sshd.connection({ port: way.port, hostKey: sshd.hostKeyFingerprint("ecdsa") });
         const dial = async (): Promise<number> => {
             pool.closeAll();
-            const before = way.made;
+            const before = way.totalConnections;
             await pool.endpoint(HOST, login).hostKeyFingerprint(soon());
-            return way.made - before;
+            return way.totalConnections - before;
         };
         assert.deepEqual([await dial(), await dial()], [2, 1]);
     });

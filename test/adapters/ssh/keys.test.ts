@@ -4,11 +4,11 @@ import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "mocha";
 import { SshPool } from "../../../provider/adapters/ssh/endpoint";
-import { temporaryFolder } from "../../world/support/program";
-import { skipWithout } from "../../world/support/real-parts";
+import { temporaryFolder } from "../../world/support/server-process";
+import { skipWithout } from "../../world/support/prerequisites";
 import { TestAgent } from "../../world/support/ssh-agent";
 import { fidoKey } from "../../world/support/ssh-key";
-import { SSHD_PARTS, TestSshd } from "../../world/support/sshd";
+import { SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { soon } from "../host/over-sshd";
 
 const HOST = "127.0.0.1";
@@ -37,7 +37,7 @@ describe("a key that a real sshd knows", () => {
     }
 
     before(async function () {
-        skipWithout(this, ...SSHD_PARTS, "ssh-agent");
+        skipWithout(this, ...SSHD_PREREQUISITES, "ssh-agent");
         // sshd reads them as the user who logs in.
         chmodSync(folder.path, 0o755);
         make("ca");

@@ -4,9 +4,9 @@ import { after, afterEach, before, beforeEach, describe, it } from "mocha";
 import { SshPool } from "../../../provider/adapters/ssh/endpoint";
 import { Deadline } from "../../../provider/basics/deadline";
 import type { Connection } from "../../../provider/model/inputs";
-import { skipWithout } from "../../world/support/real-parts";
+import { skipWithout } from "../../world/support/prerequisites";
 import { TestSshConfig } from "../../world/support/ssh-config";
-import { CuttableLink, SSHD_PARTS, TestSshd } from "../../world/support/sshd";
+import { FaultyProxy, SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { HOST, soon } from "../host/over-sshd";
 
 /** Not retryable: a rejected login must never make the host count as dead (safety.md 25). */
@@ -15,12 +15,12 @@ const REJECTED = { retryable: false, message: /authentication failed for user ro
 describe("a key that sshd does not accept yet", () => {
     let files: TestSshConfig;
     let sshd: TestSshd;
-    let link: CuttableLink;
+    let link: FaultyProxy;
     let pool: SshPool;
     let stop = (): void => undefined;
 
     before(async function () {
-        skipWithout(this, ...SSHD_PARTS);
+        skipWithout(this, ...SSHD_PREREQUISITES);
         files = new TestSshConfig();
         sshd = await TestSshd.start({ config: [`AuthorizedKeysFile ${files.path("authorized")}`] });
         stop = () => {
@@ -31,7 +31,7 @@ describe("a key that sshd does not accept yet", () => {
     after(() => stop());
     beforeEach(async () => {
         files.file("authorized", "");
-        link = await CuttableLink.to(sshd.port);
+        link = await FaultyProxy.to(sshd.port);
         pool = new SshPool();
     });
     afterEach(() => {
@@ -54,7 +54,7 @@ describe("a key that sshd does not accept yet", () => {
 
     it("is retried at first contact with dialErrorLimit -1", async () => {
         assert.equal(await logIn(soon().withListener(installKey)), "root");
-        assert.equal(link.made, 2);
+        assert.equal(link.totalConnections, 2);
     });
 
     it("is retried for an operation that shares the attempt of one with less time", async () => {

@@ -6,7 +6,7 @@ import { Server } from "ssh2";
 import { SshPool } from "../../../provider/adapters/ssh/endpoint";
 import { Deadline } from "../../../provider/basics/deadline";
 import { ConnectionError } from "../../../provider/basics/errors";
-import { freePort } from "../../world/support/program";
+import { freePort } from "../../world/support/server-process";
 import { newSshKey } from "../../world/support/ssh-key";
 
 const HOST = "127.0.0.1";

@@ -5,11 +5,11 @@ import { promisify } from "node:util";
 import { after, afterEach, before, beforeEach, describe, it } from "mocha";
 import { type SshEndpoint, SshPool } from "../../../provider/adapters/ssh/endpoint";
 import { waitFor } from "../../../provider/basics/deadline";
-import { skipWithout } from "../../world/support/real-parts";
+import { skipWithout } from "../../world/support/prerequisites";
 import { TestAgent } from "../../world/support/ssh-agent";
 import { TestSshConfig } from "../../world/support/ssh-config";
 import { newSshKey } from "../../world/support/ssh-key";
-import { CuttableLink, SSHD_PARTS, TestSshd } from "../../world/support/sshd";
+import { FaultyProxy, SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { HOST, soon } from "../host/over-sshd";
 
 describe("connection.openSsh compared with ssh", () => {
@@ -19,7 +19,7 @@ describe("connection.openSsh compared with ssh", () => {
     const cleanUps: (() => void)[] = [];
 
     before(async function () {
-        skipWithout(this, ...SSHD_PARTS);
+        skipWithout(this, ...SSHD_PREREQUISITES);
         sshd = await TestSshd.start();
         stop = () => sshd.stop();
     });
@@ -108,8 +108,8 @@ describe("connection.openSsh compared with ssh", () => {
     });
 
     describe("with ControlMaster auto on a jump host", () => {
-        async function sharedJumpHost(...lines: readonly string[]): Promise<CuttableLink> {
-            const link = await CuttableLink.to(sshd.port);
+        async function sharedJumpHost(...lines: readonly string[]): Promise<FaultyProxy> {
+            const link = await FaultyProxy.to(sshd.port);
             cleanUps.push(() => link.close());
             const shared = [`Port ${link.port}`, "ControlMaster auto", `ControlPath ${config.path("master")}`];
             configure(...lines, "Host shared", ...shared);
@@ -129,11 +129,13 @@ describe("connection.openSsh compared with ssh", () => {
                 await second.user(soon());
                 first.close();
                 const poll = () =>
-                    Promise.resolve(link.open < link.made ? { done: true } : { pendingReason: "still open" });
+                    Promise.resolve(
+                        link.openConnections < link.totalConnections ? { done: true } : { pendingReason: "still open" },
+                    );
                 await waitFor({ stage: "waiting for the first connection to close", deadline: soon(), poll });
-                assert.equal(link.open, 1);
+                assert.equal(link.openConnections, 1);
                 (await second.forward(HOST, sshd.port, soon())).destroy();
-                assert.equal(link.made, 2, "the second connection was not dialled again");
+                assert.equal(link.totalConnections, 2, "the second connection was not dialled again");
             });
         }
 
@@ -142,7 +144,7 @@ describe("connection.openSsh compared with ssh", () => {
             cleanUps.unshift(() => spawnSync("ssh", ["-F", config.path("config"), "-O", "exit", "shared"]));
             await endpoint().user(soon());
             await endpoint().user(soon());
-            assert.deepEqual([link.made, existsSync(config.path("master"))], [1, true]);
+            assert.deepEqual([link.totalConnections, existsSync(config.path("master"))], [1, true]);
         });
     });
 });

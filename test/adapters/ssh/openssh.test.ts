@@ -7,11 +7,11 @@ import { queryArguments } from "../../../provider/adapters/ssh/openssh/config";
 import { createHostPool } from "../../../provider/adapters/ssh/pool";
 import { waitFor } from "../../../provider/basics/deadline";
 import type { Connection } from "../../../provider/model/inputs";
-import { skipWithout } from "../../world/support/real-parts";
+import { skipWithout } from "../../world/support/prerequisites";
 import { TestAgent, withEnvironment } from "../../world/support/ssh-agent";
 import { TestSshConfig } from "../../world/support/ssh-config";
 import { newSshKey } from "../../world/support/ssh-key";
-import { CuttableLink, SSHD_PARTS, TestSshd, TestUser, USER_PARTS } from "../../world/support/sshd";
+import { FaultyProxy, SSHD_PREREQUISITES, TestSshd, TestUser, USER_PREREQUISITES } from "../../world/support/sshd";
 import { soon } from "../host/over-sshd";
 
 describe("connection.openSsh with a real sshd", () => {
@@ -20,7 +20,7 @@ describe("connection.openSsh with a real sshd", () => {
     let stop = (): void => undefined;
 
     before(async function () {
-        skipWithout(this, ...SSHD_PARTS);
+        skipWithout(this, ...SSHD_PREREQUISITES);
         sshd = await TestSshd.start();
         stop = () => sshd.stop();
     });
@@ -63,7 +63,7 @@ describe("connection.openSsh with a real sshd", () => {
     });
 
     it("logs in as the configured User and becomes root through sudo", async function () {
-        skipWithout(this, ...USER_PARTS);
+        skipWithout(this, ...USER_PREREQUISITES);
         const user = new TestUser(`mke-cfg-${process.pid}`, { sudo: "nopasswd" });
         const hosts = createHostPool();
         try {
@@ -157,7 +157,7 @@ describe("connection.openSsh with a real sshd", () => {
     });
 
     it("follows a ProxyJump chain and verifies the jump hosts", async () => {
-        const [first, second] = [await CuttableLink.to(sshd.port), await CuttableLink.to(sshd.port)];
+        const [first, second] = [await FaultyProxy.to(sshd.port), await FaultyProxy.to(sshd.port)];
         const lines = [
             "Host node",
             `ProxyJump first,root@127.0.0.1:${second.port}`,
@@ -167,7 +167,7 @@ describe("connection.openSsh with a real sshd", () => {
         try {
             config.file("known hosts", `* ${sshd.hostKey("ed25519")}\n`);
             assert.equal(await logIn(lines), usualKey());
-            assert.deepEqual([first.made, second.made], [1, 1]);
+            assert.deepEqual([first.totalConnections, second.totalConnections], [1, 1]);
             config.file("known hosts", `[127.0.0.1]:${first.port} ${otherKey()}\n`);
             const rejected = {
                 name: "ConnectionError",

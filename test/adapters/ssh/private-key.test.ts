@@ -5,7 +5,7 @@ import type { PublicKeyAuthMethod } from "ssh2";
 import { resolveCredentials, KEY_VARIABLE, PASSPHRASE_VARIABLE } from "../../../provider/adapters/ssh/credentials";
 import { readPrivateKey } from "../../../provider/adapters/ssh/private-key";
 import { check } from "../../../provider/inputs/check";
-import { failuresOf, PROGRAM } from "../../world/support/node-bags";
+import { checkFailures, MINIMAL_INPUTS } from "../../world/support/node-builders";
 import { fidoKey, newSshKey } from "../../world/support/ssh-key";
 
 const LOGIN = { user: "root", port: 22, dialErrorLimit: 0, perDialTimeout: 15 };
@@ -39,7 +39,7 @@ const PUTTY = (version: number, type = "ssh-ed25519", encryption = "none"): stri
     ].join("\n");
 
 const reasonFor = (connection: Record<string, string>): string | undefined =>
-    failuresOf({ connection })["connection.privateKey"];
+    checkFailures({ connection })["connection.privateKey"];
 
 describe("a private key in PKCS#8", () => {
     for (const [type, { privateKey, publicKey, digest }] of Object.entries(PAIRS)) {
@@ -148,7 +148,7 @@ describe("a private key that cannot be used", () => {
 
     it("is reported once, however many controllers use it", () => {
         const controllers = [{ host: "10.0.0.1" }, { host: "10.0.0.2" }];
-        const news = { ...PROGRAM, connection: { privateKey: damaged }, cluster: { controllers } };
+        const news = { ...MINIMAL_INPUTS, connection: { privateKey: damaged }, cluster: { controllers } };
         const found = check("controller", news).failures;
         assert.deepEqual(
             found.map(({ property }) => property),

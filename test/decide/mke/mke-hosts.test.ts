@@ -8,10 +8,10 @@ import {
 } from "../../../provider/decide/mke/mke-hosts";
 import type { NodeInputs } from "../../../provider/model/inputs";
 import { blankHost, node } from "../build";
-import { checked } from "../../world/support/node-bags";
+import { checkedInputs } from "../../world/support/node-builders";
 
 const inputs = (change: object = {}, kind: "controller" | "worker" = "controller"): NodeInputs =>
-    checked({ host: "10.0.0.3", ...change }, kind) as unknown as NodeInputs;
+    checkedInputs({ host: "10.0.0.3", ...change }, kind) as unknown as NodeInputs;
 
 const entry = (address: string, role = "controller+worker", ssh: object = { keyPath: "/k" }): object => ({
     role,

@@ -23,7 +23,7 @@ export const CLUSTER_CASES: readonly AdviceCase[] = [
             await refuseBesideDeadWorker(operator, sim);
             operator.setAdvisedInput("w2", /`(preflight: [^`]+)`/);
             await operator.up();
-            sim.find("w1").powerOn();
+            sim.getHost("w1").powerOn();
         },
     },
     {
@@ -32,7 +32,7 @@ export const CLUSTER_CASES: readonly AdviceCase[] = [
         running: ["c2", "w1"],
         async play(operator, sim) {
             await operator.adopt("c2", { allowStrandedWorkers: true });
-            sim.find("w1").powerOff();
+            sim.getHost("w1").powerOff();
             operator.program.delete("c2");
             await operator.expectRefusal();
             operator.quote(/restore it/);
@@ -40,7 +40,7 @@ export const CLUSTER_CASES: readonly AdviceCase[] = [
             await operator.adopt("c2", { allowStrandedWorkers: true });
             operator.program.delete("c2");
             await operator.up();
-            sim.find("w1").powerOn();
+            sim.getHost("w1").powerOn();
         },
     },
     {
@@ -62,7 +62,7 @@ export const CLUSTER_CASES: readonly AdviceCase[] = [
         async play(operator, sim) {
             const host = await operator.adopt("w1");
             const setServer = (path: string, machine: string): void => {
-                const server = `server: https://${sim.find(machine).address}:6443`;
+                const server = `server: https://${sim.getHost(machine).address}:6443`;
                 host.files.write(path, (host.files.text(path) ?? "").replace(/server: \S+/, server));
             };
             setServer("/var/lib/k0s/kubelet.conf", "w2");
@@ -106,7 +106,10 @@ export const CLUSTER_CASES: readonly AdviceCase[] = [
             operator.declare("w1");
             await operator.expectRefusal();
             operator.followRunbook("c1", /./);
-            assert.equal(sim.find("c1").files.text("/etc/k0s/k0s.yaml"), "spec:\n  telemetry:\n    enabled: false\n");
+            assert.equal(
+                sim.getHost("c1").files.text("/etc/k0s/k0s.yaml"),
+                "spec:\n  telemetry:\n    enabled: false\n",
+            );
             // The program now refers to the cluster that these commands create.
             await operator.wait();
             sim.world.clusters.shift();
@@ -115,7 +118,7 @@ export const CLUSTER_CASES: readonly AdviceCase[] = [
 ];
 
 async function refuseBesideDeadWorker(operator: Operator, sim: Simulation): Promise<void> {
-    sim.find("w1").powerOff();
+    sim.getHost("w1").powerOff();
     operator.declare("w2");
     await operator.expectRefusal();
 }

@@ -34,7 +34,7 @@ export const CONTROL_PLANE_CASES: readonly ControlPlaneCase[] = [
         controllers: 5,
         async play(site) {
             await site.up({ hosts: FIVE.map(site.address) });
-            site.sim.find("c3").powerOff();
+            site.sim.getHost("c3").powerOff();
             await powerOffFirst(site);
             await site.converge({ ...PERMITTED, hosts: [site.address("c5")] }, ["c5"]);
         },
@@ -69,7 +69,7 @@ export const CONTROL_PLANE_CASES: readonly ControlPlaneCase[] = [
         controllers: 3,
         async play(site) {
             await site.up({ hosts: FIVE.slice(0, 3).map(site.address) });
-            site.sim.find("c1").stopService();
+            site.sim.getHost("c1").stopService();
             await site.wait();
             await site.refused({ ...PERMITTED, hosts: [site.address("c3")] }, /responds to SSH.*power it off/);
             assert.equal(site.sim.members().length, 3);
@@ -97,7 +97,7 @@ export const CONTROL_PLANE_CASES: readonly ControlPlaneCase[] = [
             const k0s = { version: "v1.31.2+k0s.0" };
             await site.converge({ k0s, hosts: ["c1", "c2"].map(site.address) }, ["c1", "c2"]);
             await site.refused({ k0s, hosts: ["c1", "c2", "c3"].map(site.address) }, /new nodes need 1\.32/);
-            assert.equal(site.sim.find("c3").units.installed, undefined);
+            assert.equal(site.sim.getHost("c3").units.installed, undefined);
         },
     },
     {
@@ -106,7 +106,7 @@ export const CONTROL_PLANE_CASES: readonly ControlPlaneCase[] = [
         async play(site) {
             const [a, b] = [site.address("c1"), site.address("c2")];
             await site.up({ ...PERMITTED, hosts: { a, b, c: site.address("c3") } });
-            site.sim.find("c3").powerOff();
+            site.sim.getHost("c3").powerOff();
             await site.wait();
             const args = { ...PERMITTED, hosts: { a, b, c: site.address("c4"), d: site.address("c5") } };
             await site.refused(args, /PULUMI_MKE_REMOVE_UNREACHABLE=/, { targets: ["plane-d"] });
@@ -129,7 +129,7 @@ export const CONTROL_PLANE_CASES: readonly ControlPlaneCase[] = [
 ];
 
 async function powerOffFirst(site: ControlPlaneSite): Promise<void> {
-    site.sim.find("c1").powerOff();
+    site.sim.getHost("c1").powerOff();
     await site.wait();
 }
 
@@ -151,7 +151,7 @@ async function replaceTwoWiped(
         ),
     });
     await site.up(plane([]));
-    for (const name of wiped) sim.find(name).wipe();
+    for (const name of wiped) sim.getHost(name).replaceWithBlankMachine();
     await site.wait();
     if (cause === "refresh") await site.stack.refresh();
     const args = plane(cause === "triggers" ? wiped : []);

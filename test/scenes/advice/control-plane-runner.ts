@@ -10,9 +10,9 @@ const MACHINES = ["c1", "c2", "c3", "c4", "c5"];
 serveCases(async (index) => {
     const { controllers, play } = CONTROL_PLANE_CASES[index] ?? assert.fail(`there is no case ${index}`);
     await withSimulation({ seed: index + 1 }, async (sim, stack) => {
-        MACHINES.forEach((name, at) => sim.host(name, { address: `10.91.${index}.${11 + at}` }));
+        MACHINES.forEach((name, at) => sim.addHost(name, { address: `10.91.${index}.${11 + at}` }));
         sim.bootstrapController("c1");
-        for (const name of MACHINES.slice(1, controllers)) sim.addSettled(name, "controller+worker");
+        for (const name of MACHINES.slice(1, controllers)) sim.addJoinedNode(name, "controller+worker");
         await play(new ControlPlaneSite(sim, stack));
     });
 });

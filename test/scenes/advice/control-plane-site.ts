@@ -16,7 +16,7 @@ export class ControlPlaneSite {
         readonly stack: Stack,
     ) {}
 
-    readonly address = (name: string): string => this.sim.find(name).address;
+    readonly address = (name: string): string => this.sim.getHost(name).address;
 
     async wait(): Promise<void> {
         await sleep(SETTLE_SECONDS * 1000);

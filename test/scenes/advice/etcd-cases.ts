@@ -54,7 +54,7 @@ export const ETCD_CASES: readonly AdviceCase[] = [
         title: "runbook",
         running: THREE,
         async play(operator) {
-            operator.declare("c3").wipe();
+            operator.declare("c3").replaceWithBlankMachine();
             await operator.expectRefusal();
             operator.followRunbook("c3", /./);
         },
@@ -64,7 +64,7 @@ export const ETCD_CASES: readonly AdviceCase[] = [
         title: "runbook",
         running: THREE,
         async play(operator, sim) {
-            sim.find("c3").powerOff();
+            sim.getHost("c3").powerOff();
             operator.unmanaged.delete("c3");
             for (const kind of [RESOURCES.nodes, RESOURCES.etcdMembers, RESOURCES.controlNodes])
                 sim.cluster.store.delete(kind, "c3");
@@ -88,7 +88,7 @@ export const ETCD_CASES: readonly AdviceCase[] = [
         title: "runbook, starting the broken controller",
         running: THREE,
         async play(operator, sim) {
-            sim.find("c3").stopService();
+            sim.getHost("c3").stopService();
             operator.declare("c4");
             await operator.expectRefusal();
             operator.followRunbook("c3", /the broken controller/);

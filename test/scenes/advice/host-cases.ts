@@ -19,7 +19,7 @@ export const HOST_CASES: readonly AdviceCase[] = [
         topic: "other-machine",
         title: "generating a new machine ID",
         async play(operator, sim) {
-            operator.declare("w1").machineId = sim.find("c1").machineId;
+            operator.declare("w1").machineId = sim.getHost("c1").machineId;
             await operator.expectRefusal();
             operator.runAdvised("w1", /`(rm [^`]+)`/);
         },
@@ -61,7 +61,7 @@ export const HOST_CASES: readonly AdviceCase[] = [
         title: "runbook, for the name of a machine that is gone",
         running: ["c2", "c3"],
         async play(operator, sim) {
-            sim.find("c3").powerOff();
+            sim.getHost("c3").powerOff();
             operator.unmanaged.delete("c3");
             operator.declare("c4").hostName = "c3";
             await operator.expectRefusal();
@@ -74,7 +74,7 @@ export const HOST_CASES: readonly AdviceCase[] = [
         running: ["w1"],
         async play(operator, sim) {
             const host = await operator.adopt("w1");
-            host.hostKey = sim.find("w2").hostKey;
+            host.hostKey = sim.getHost("w2").hostKey;
             await operator.expectRefusal();
             const input = operator.quote(/set `connection\.(\w+)`/);
             const key = parseKey(host.hostKey);
@@ -137,7 +137,7 @@ export const HOST_CASES: readonly AdviceCase[] = [
         title: "runbook, for a leftover file",
         config: { spec: { api: { extraArgs: { "audit-policy-file": AUDIT_POLICY } } } },
         async play(operator, sim) {
-            sim.find("c1").files.write(AUDIT_POLICY, "kind: Policy\n");
+            sim.getHost("c1").files.write(AUDIT_POLICY, "kind: Policy\n");
             operator.declare("c2").files.write(AUDIT_POLICY, "kind: Leftover\n");
             await operator.expectRefusal();
             operator.followRunbook("c2", /a leftover/);

@@ -30,7 +30,7 @@ export class Operator {
     declare(name: string, inputs: RawObject = {}): SimHost {
         this.unmanaged.delete(name);
         this.program.set(name, { ...this.program.get(name), ...inputs });
-        return this.sim.find(name);
+        return this.sim.getHost(name);
     }
 
     async adopt(name: string, inputs: RawObject = {}): Promise<SimHost> {
@@ -79,14 +79,14 @@ export class Operator {
     /** Copies commands from the error into a shell on the machine. */
     runAdvised(name: string, ...patterns: readonly RegExp[]): void {
         for (const command of patterns.flatMap((pattern) => this.quote(pattern).split(" && "))) {
-            this.sim.world.act(() => runCommand(command, this.sim, this.sim.find(name)));
+            this.sim.world.runAtomically(() => runCommand(command, this.sim, this.sim.getHost(name)));
         }
     }
 
     /** Runs the repair commands of the runbook section whose comments match `choice`. */
     followRunbook(name: string, choice: RegExp): void {
         new RunbookFollower(this.sim).repair(
-            { topic: this.topic, host: this.sim.find(name), isRemoved: false },
+            { topic: this.topic, host: this.sim.getHost(name), isRemoved: false },
             choice,
         );
     }
@@ -110,9 +110,9 @@ export class Operator {
         const connection = sim.connectionArgs("c1");
         const controllers = this.nodes()
             .filter((name) => name.startsWith("c"))
-            .map((name) => sim.find(name).address);
+            .map((name) => sim.getHost(name).address);
         const inputsOf = (name: string, own: RawObject): RawObject => ({
-            host: sim.find(name).address,
+            host: sim.getHost(name).address,
             connection,
             owner: `organization/project/stack/${name}`,
             ...(name.startsWith("w") && { role: "worker" }),

@@ -11,10 +11,10 @@ async function run(index: number): Promise<void> {
     const { topic, running = [], config, version, play } = CASES[index] ?? assert.fail(`there is no case ${index}`);
     await withSimulation({ seed: index + 1 }, async (sim, stack) => {
         MACHINES.forEach((name, at) =>
-            sim.host(name, { address: `10.90.${index}.${11 + at}`, ...(version !== undefined && { k0s: version }) }),
+            sim.addHost(name, { address: `10.90.${index}.${11 + at}`, ...(version !== undefined && { k0s: version }) }),
         );
         sim.bootstrapController("c1", config);
-        for (const name of running) sim.addSettled(name, name.startsWith("w") ? "worker" : "controller+worker");
+        for (const name of running) sim.addJoinedNode(name, name.startsWith("w") ? "worker" : "controller+worker");
         const operator = new Operator(sim, stack, topic, new Set(["c1", ...running]));
         await play(operator, sim);
         await operator.expectConvergence();

@@ -24,13 +24,13 @@ async function failFirstController(operator: Operator): Promise<string> {
     const { sim } = operator;
     await requestUpgrade(operator, K0S_VERSION);
     sim.onEvent(({ what, host = "" }) => {
-        if (what === "swap-binary") sim.find(host).files.write(DROP_IN, LEGACY_DROP_IN);
+        if (what === "swap-binary") sim.getHost(host).files.write(DROP_IN, LEGACY_DROP_IN);
     });
     await operator.expectRefusal();
     sim.onEvent(undefined);
     const failed = operator.quote(/rollout has stopped at (\w+)/);
     assert.deepEqual(restarted(operator), [failed]);
-    assert.ok(sim.cluster.etcd.works);
+    assert.ok(sim.cluster.etcd.isAvailable);
     return failed;
 }
 
@@ -65,7 +65,7 @@ export const UPGRADE_CASES: readonly AdviceCase[] = [
             await leaveWorkerBehind(operator);
             await operator.adopt("w1", { triggers: ["reinstall"] });
             await operator.wait();
-            assert.equal(runningVersion(sim.find("w1")), K0S_VERSION);
+            assert.equal(runningVersion(sim.getHost("w1")), K0S_VERSION);
         },
     },
     {
@@ -74,11 +74,11 @@ export const UPGRADE_CASES: readonly AdviceCase[] = [
         version: PREVIOUS,
         running: ["w1"],
         async play(operator, sim) {
-            sim.find("w1").files.write(DROP_IN, LEGACY_DROP_IN);
+            sim.getHost("w1").files.write(DROP_IN, LEGACY_DROP_IN);
             await requestUpgrade(operator, K0S_VERSION);
             await operator.expectRefusal();
             assert.deepEqual(restarted(operator), []);
-            sim.find("w1").files.write(operator.quote(/(\/\S+) is in containerd 1 format/), "version = 3\n");
+            sim.getHost("w1").files.write(operator.quote(/(\/\S+) is in containerd 1 format/), "version = 3\n");
         },
     },
     {
@@ -87,11 +87,11 @@ export const UPGRADE_CASES: readonly AdviceCase[] = [
         version: PREVIOUS,
         running: ["c2", "c3"],
         async play(operator, sim) {
-            sim.find("c3").files.write(DROP_IN, LEGACY_DROP_IN);
+            sim.getHost("c3").files.write(DROP_IN, LEGACY_DROP_IN);
             await operator.adopt("c1", upgradeTo(sim, K0S_VERSION));
             await operator.expectRefusal();
             assert.deepEqual(restarted(operator), []);
-            assert.equal(operator.quote(/controller (\S+): \//), sim.find("c3").address);
+            assert.equal(operator.quote(/controller (\S+): \//), sim.getHost("c3").address);
             operator.followRunbook("c3", /./);
         },
     },
@@ -107,7 +107,7 @@ export const UPGRADE_CASES: readonly AdviceCase[] = [
                 files: { [DROP_IN]: old, "/etc/k0s/containerd.d/obsolete.toml": old },
             });
             await operator.wait();
-            assert.equal(runningVersion(sim.find("w1")), PREVIOUS);
+            assert.equal(runningVersion(sim.getHost("w1")), PREVIOUS);
             await operator.expectRefusal();
             operator.declare("w1", { files: { [DROP_IN]: { content: "version = 3\n" } } });
         },
@@ -119,7 +119,7 @@ export const UPGRADE_CASES: readonly AdviceCase[] = [
             await requestUpgrade(operator, NEXT_PATCH);
             operator.declare("c1", { k0s: { ...upgradeTo(sim, K0S_VERSION).k0s, version: NEXT_PATCH } });
             await operator.expectRefusal();
-            assert.deepEqual(sim.find("c1").files.list("/usr/local/bin"), ["k0s"]);
+            assert.deepEqual(sim.getHost("c1").files.list("/usr/local/bin"), ["k0s"]);
             operator.declare("c1", upgradeTo(sim, operator.quote(/expected (\S+)/)));
         },
     },
@@ -149,7 +149,7 @@ export const UPGRADE_CASES: readonly AdviceCase[] = [
         version: PREVIOUS,
         running: ["c2", "c3"],
         async play(operator, sim) {
-            sim.find(await failFirstController(operator)).files.remove(DROP_IN);
+            sim.getHost(await failFirstController(operator)).files.remove(DROP_IN);
         },
     },
     {
@@ -162,7 +162,7 @@ export const UPGRADE_CASES: readonly AdviceCase[] = [
             operator.followRunbook(failed, /./);
             for (const name of operator.program.keys()) operator.declare(name, upgradeTo(sim, PREVIOUS));
             await operator.refresh();
-            assert.equal(runningVersion(sim.find(failed)), PREVIOUS);
+            assert.equal(runningVersion(sim.getHost(failed)), PREVIOUS);
         },
     },
     {
@@ -175,14 +175,14 @@ export const UPGRADE_CASES: readonly AdviceCase[] = [
             await operator.adopt("c1", inputs);
             await operator.adopt("c2", inputs);
             await operator.wait();
-            assert.equal(runningVersion(sim.find("c1")), K0S_VERSION);
+            assert.equal(runningVersion(sim.getHost("c1")), K0S_VERSION);
             sim.onEvent((event) => {
-                if (isRestart(event)) sim.world.clock.after(0, () => sim.find("c2").powerOff());
+                if (isRestart(event)) sim.world.clock.after(0, () => sim.getHost("c2").powerOff());
             });
             await operator.expectRefusal();
             sim.onEvent(undefined);
-            sim.find("c2").wipe();
-            sim.find("c2").powerOn();
+            sim.getHost("c2").replaceWithBlankMachine();
+            sim.getHost("c2").powerOn();
             operator.declare("c3", inputs);
             await operator.refresh();
             await operator.up();

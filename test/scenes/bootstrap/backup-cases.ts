@@ -26,7 +26,7 @@ export const BACKUP_CASES: readonly BootstrapCase[] = [
             const [first = "", last = ""] = [taken[0], taken.at(-1)];
             assert.match(`${first} ${last}`, /-before-add .*-after-remove$/);
             const modesOn = (host: string): (number | undefined)[] => {
-                const { files } = site.sim.find(host);
+                const { files } = site.sim.getHost(host);
                 return [first, last].map((name) => {
                     const file = files.list(BACKUP_DIRECTORY).find((one) => one.endsWith(`-${name}.tar.gz`));
                     return file === undefined ? undefined : files.mode(`${BACKUP_DIRECTORY}/${file}`);

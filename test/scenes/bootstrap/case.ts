@@ -22,6 +22,6 @@ export function blockPeerPortOnStart({ sim }: Site): void {
     sim.onEvent((event) => {
         if (!isStart(event)) return;
         sim.onEvent(undefined);
-        sim.find("c1").firewall({ port: 2380 });
+        sim.getHost("c1").addFirewallRule({ port: 2380 });
     });
 }

@@ -3,7 +3,7 @@ import { parse } from "yaml";
 import { apiAccessOf } from "../../../provider/adapters/k0s/api-address";
 import { releaseUrls } from "../../../provider/stages/files/release-binary";
 import { K0S_VERSION } from "../../world/sim";
-import { k0sProgram } from "../../world/sim/model/k0s-program";
+import { fakeK0sBinary } from "../../world/sim/model/k0s-binary";
 import { Site, type SiteProgram } from "../../world/engine/site";
 import { BACKUP_CASES } from "./backup-cases";
 import { type BootstrapCase, blockPeerPortOnStart, isStart, ONE, THREE, TWO } from "./case";
@@ -19,11 +19,11 @@ const ON_HOST: SiteProgram = {
 const WRITTEN = ["/etc/app/key", "/etc/pulumi-mke/k0s.env"];
 
 function accessOn({ sim }: Site, name: string): string {
-    return apiAccessOf(parse(sim.find(name).files.text("/etc/k0s/k0s.yaml") ?? ""));
+    return apiAccessOf(parse(sim.getHost(name).files.text("/etc/k0s/k0s.yaml") ?? ""));
 }
 
 function existing({ sim }: Site, paths: readonly string[]): string[] {
-    return paths.filter((path) => sim.find("c1").files.exists(path));
+    return paths.filter((path) => sim.getHost("c1").files.exists(path));
 }
 
 /** Kills a bootstrap at every `stride`th change, each time on new machines, and runs it again. */
@@ -77,7 +77,7 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
             assert.match(await site.tryUp(THREE), /2380/);
             assert.ok(site.sim.events.some(({ what }) => what === "upload-finish"));
             assert.deepEqual(
-                ["c2", "c3"].flatMap((name) => site.sim.find(name).files.list("/usr/local/bin")),
+                ["c2", "c3"].flatMap((name) => site.sim.getHost(name).files.list("/usr/local/bin")),
                 [],
             );
         },
@@ -85,14 +85,14 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
     {
         title: "uses an external address instead of node-local load balancing, also without kubelets @long",
         async play(site) {
-            site.sim.balancer("10.91.0.9", TWO);
+            site.sim.addLoadBalancer("10.91.0.9", TWO);
             await site.up(TWO, {
                 role: "controller",
                 dataDir: "/data/k0s",
                 k0sConfig: { spec: { api: { externalAddress: "10.91.0.9" } } },
             });
             site.assertCluster(TWO);
-            assert.doesNotMatch(site.sim.find("c1").files.text("/etc/k0s/k0s.yaml") ?? "", /nodeLocal/);
+            assert.doesNotMatch(site.sim.getHost("c1").files.text("/etc/k0s/k0s.yaml") ?? "", /nodeLocal/);
         },
     },
     {
@@ -115,7 +115,7 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
     {
         title: "rejects a release with the wrong checksum, and destroy cleans the host",
         async play(site) {
-            site.sim.world.downloads.set(releaseUrls(K0S_VERSION, "amd64").binary, k0sProgram("v1.36.0+k0s.0"));
+            site.sim.world.downloads.set(releaseUrls(K0S_VERSION, "amd64").binary, fakeK0sBinary("v1.36.0+k0s.0"));
             assert.match(await site.tryUp(ONE, ON_HOST), /sha256 of the download/);
             assert.deepEqual(existing(site, [...WRITTEN, "/usr/local/bin/k0s"]), ["/etc/app/key"]);
             await site.destroy();
@@ -125,7 +125,7 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
     {
         title: "resumes with corrected inputs after k0s failed to start @long",
         async play(site) {
-            site.sim.host("c7", { address: "10.91.0.17", cgroup: 1 });
+            site.sim.addHost("c7", { address: "10.91.0.17", cgroup: 1 });
             assert.match(await site.tryUp(["c7"]), /cgroup v2 is required/);
             assert.equal(site.changes, 0);
             const flag = "--ignore-pre-flight-checks";
@@ -138,7 +138,7 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
             assert.match(await site.tryUp(["c7"], { ...inputs, k0sConfig }), /k0s does not stay up/);
             await site.up(["c7"], { ...inputs, installFlags: [flag, "--debug"] });
             site.assertCluster(["c7"]);
-            assert.ok(site.sim.find("c7").units.installed?.args.includes("--debug"));
+            assert.ok(site.sim.getHost("c7").units.installed?.args.includes("--debug"));
         },
     },
     {
@@ -149,7 +149,7 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
             await site.destroy();
             await site.up(ONE, { installFlags: ["--debug"] });
             site.assertCluster(ONE);
-            assert.ok(site.sim.find("c1").units.installed?.args.includes("--debug"));
+            assert.ok(site.sim.getHost("c1").units.installed?.args.includes("--debug"));
             assert.deepEqual(existing(site, WRITTEN), []);
         },
     },
@@ -163,8 +163,8 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
         play: () =>
             killEverywhere(3, (site) => {
                 site.stack.state.clear();
-                site.sim.find("c1").powerOff();
-                site.sim.find("c1").powerOn();
+                site.sim.getHost("c1").powerOff();
+                site.sim.getHost("c1").powerOn();
                 return site.wait();
             }),
     },

@@ -35,7 +35,7 @@ async function around({ sim }: Site, script: string, milestone: typeof isRestart
     return [hosts(events.slice(0, at)), hosts(events.slice(at))];
 }
 
-const versions = ({ sim }: Site, names: readonly string[]) => names.map((name) => runningVersion(sim.find(name)));
+const versions = ({ sim }: Site, names: readonly string[]) => names.map((name) => runningVersion(sim.getHost(name)));
 
 export const DEPENDENT_CASES: readonly BootstrapCase[] = [
     {
@@ -75,11 +75,11 @@ export const DEPENDENT_CASES: readonly BootstrapCase[] = [
         async play(site) {
             await onPrevious(site, TWO);
             const { changes, sim } = site;
-            sim.find("w2").files.write(DROP_IN, LEGACY_DROP_IN);
+            sim.getHost("w2").files.write(DROP_IN, LEGACY_DROP_IN);
             assert.match(await site.tryUp(TWO, UPGRADE), /10\.91\.0\.22.*containerd 1 format/s);
             assert.equal(site.changes, changes);
 
-            sim.find("w2").files.write(DROP_IN, "version = 3\n");
+            sim.getHost("w2").files.write(DROP_IN, "version = 3\n");
             assert.deepEqual(await around(site, "upload-finish", isRestart, () => site.up(TWO, UPGRADE)), [
                 ["c2", "w1", "w2"],
                 [],
@@ -97,7 +97,7 @@ export const DEPENDENT_CASES: readonly BootstrapCase[] = [
             assert.match(await site.tryUp(ONE, { ...UPGRADE, pool }), /the new binary is k0s v1\.35/);
             assert.deepEqual(site.sim.events.filter(isRestart), []);
 
-            site.sim.find("w2").files.write(DROP_IN, LEGACY_DROP_IN);
+            site.sim.getHost("w2").files.write(DROP_IN, LEGACY_DROP_IN);
             await site.up(ONE, { ...UPGRADE, pool: { k0s } });
             assert.deepEqual(versions(site, ["c1", "w2"]), [K0S_VERSION, PREVIOUS]);
         },
@@ -129,8 +129,8 @@ export const DEPENDENT_CASES: readonly BootstrapCase[] = [
         title: "upgrades the controllers although one worker is down and another cannot receive the binary @long",
         async play(site) {
             await onPrevious(site, ONE);
-            site.sim.find("w1").powerOff();
-            site.sim.find("w2").failing.set("upload-begin", "No space left on device");
+            site.sim.getHost("w1").powerOff();
+            site.sim.getHost("w2").failingScripts.set("upload-begin", "No space left on device");
             assert.match(await site.tryUp(ONE, UPGRADE), /No space left/);
             assert.deepEqual(versions(site, ["c1", "w2"]), [K0S_VERSION, PREVIOUS]);
         },

@@ -8,7 +8,7 @@ export const JOINER_CASES: readonly BootstrapCase[] = [
     {
         title: "refuses cloned controllers before it issues a ticket",
         async play(site) {
-            site.sim.host("c7", { address: "10.91.0.17", machineId: site.sim.find("c2").machineId });
+            site.sim.addHost("c7", { address: "10.91.0.17", machineId: site.sim.getHost("c2").machineId });
             assert.match(await site.tryUp([...TWO, "c7"]), /0\.17: the host has the same machine ID as 10\.91\.0\.12/);
             assert.equal(site.changes, 0);
         },
@@ -17,12 +17,12 @@ export const JOINER_CASES: readonly BootstrapCase[] = [
         title: "reports every host that could not join before it creates the cluster, and creates it without them",
         async play(site) {
             const { sim } = site;
-            sim.host("c7", { address: "10.91.0.17", hostName: "C2" });
-            sim.host("c8", { address: "10.91.0.18", clockSkew: 3600, arch: "arm64" });
-            sim.host("w3", { address: "10.91.0.23", machineId: sim.find("w1").machineId });
-            sim.host("w4", { address: "10.91.0.24", hostName: "w1", cgroup: 1 });
-            sim.host("c9", { address: "10.91.0.19" }).firewall({ port: 2380 });
-            sim.find("w2").files.write("/var/lib/k0s/thesis.txt", "draft");
+            sim.addHost("c7", { address: "10.91.0.17", hostName: "C2" });
+            sim.addHost("c8", { address: "10.91.0.18", clockSkew: 3600, arch: "arm64" });
+            sim.addHost("w3", { address: "10.91.0.23", machineId: sim.getHost("w1").machineId });
+            sim.addHost("w4", { address: "10.91.0.24", hostName: "w1", cgroup: 1 });
+            sim.addHost("c9", { address: "10.91.0.19" }).addFirewallRule({ port: 2380 });
+            sim.getHost("w2").files.write("/var/lib/k0s/thesis.txt", "draft");
             const error = await site.tryUp([...TWO, "c7", "c8", "c9"], { workers: ["w1", "w2", "w3", "w4"] });
             for (const expected of [
                 /0\.17: its name would be taken: Node c2/,
@@ -36,15 +36,15 @@ export const JOINER_CASES: readonly BootstrapCase[] = [
             ])
                 assert.match(error, expected);
             assert.doesNotMatch(error, /^ *10\.91\.0\.(12|21): /m);
-            assert.deepEqual([site.clustersCreated, sim.find("c1").files.exists("/usr/local/bin/k0s")], [0, false]);
+            assert.deepEqual([site.clustersCreated, sim.getHost("c1").files.exists("/usr/local/bin/k0s")], [0, false]);
             await site.up(ONE);
         },
     },
     {
         title: "accepts a worker whose hostname is taken if it has a nodeName, and does not wait for one that is down @long",
         async play(site) {
-            site.sim.host("w3", { address: "10.91.0.23", hostName: "w1" });
-            site.sim.find("w2").powerOff();
+            site.sim.addHost("w3", { address: "10.91.0.23", hostName: "w1" });
+            site.sim.getHost("w2").powerOff();
             const hosts = { a: "10.91.0.21", b: { host: "10.91.0.23", nodeName: "w3" }, c: "10.91.0.22" };
             const error = await site.tryUp(ONE, { pool: { hosts } });
             assert.match(error, /10\.91\.0\.22/);
@@ -56,9 +56,9 @@ export const JOINER_CASES: readonly BootstrapCase[] = [
         title: "selects Traefik as the load balancer if a worker is ARMv7",
         async play(site) {
             const { sim } = site;
-            sim.host("w3", { address: "10.91.0.23", arch: "arm", k0s: "v1.36.3+k0s.2" });
+            sim.addHost("w3", { address: "10.91.0.23", arch: "arm", k0s: "v1.36.3+k0s.2" });
             await site.up(ONE, { workers: ["w3"] });
-            const config: unknown = parse(sim.find("c1").files.text("/etc/k0s/k0s.yaml") ?? "");
+            const config: unknown = parse(sim.getHost("c1").files.text("/etc/k0s/k0s.yaml") ?? "");
             assert.deepEqual(readNodeLocalBalancer(config), { enabled: true, type: "Traefik" });
         },
     },

@@ -20,7 +20,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
         title: "rebuilds a wiped first host into the same cluster @long",
         async play(site) {
             await site.up(THREE);
-            site.sim.find("c1").wipe();
+            site.sim.getHost("c1").replaceWithBlankMachine();
             await site.refresh();
             await site.up(THREE);
             site.assertCluster(THREE);
@@ -58,7 +58,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
         async play(site) {
             await site.up(ONE);
             await assertRefused(site, () => site.tryUp(["c2"]), SPENT, /add one of them to `cluster.controllers`/);
-            await site.up(["c2"], { cluster: { controllers: [site.sim.find("c1").address] } });
+            await site.up(["c2"], { cluster: { controllers: [site.sim.getHost("c1").address] } });
             site.assertCluster(["c2"]);
         },
     },
@@ -67,7 +67,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
         topic: "bootstrap-spent",
         async play(site) {
             await site.up(ONE);
-            site.sim.find("c1").wipe();
+            site.sim.getHost("c1").replaceWithBlankMachine();
             await site.refresh();
             await assertRefused(site, () => site.tryUp(ONE), /host key|none of the controllers/);
             site.stack.state.delete("cp-c1");
@@ -91,7 +91,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
         topic: "bootstrap-refused",
         async play(site) {
             site.sim.bootstrapController("c2");
-            const old = site.sim.find("c2");
+            const old = site.sim.getHost("c2");
             old.powerOff();
             await assertRefused(site, () => site.tryUp(TWO), REFUSED, /\.12: unreachable/);
             old.powerOn();
@@ -109,7 +109,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
         async play(site) {
             await site.up(ONE);
             site.stack.state.clear();
-            for (const command of ["k0s stop", "k0s reset"]) runCommand(command, site.sim, site.sim.find("c1"));
+            for (const command of ["k0s stop", "k0s reset"]) runCommand(command, site.sim, site.sim.getHost("c1"));
             await assertRefused(site, () => site.tryUp(ONE), REFUSED, /marked as a node of cluster/);
             followRunbook(site, "c1", "to erase it");
             await site.up(ONE);
@@ -120,7 +120,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
         title: "detects a cluster on unlisted hosts by the external address or by cluster.id",
         async play(site) {
             const { id } = site.sim.bootstrapController("c6");
-            site.sim.balancer("10.91.0.9", ["c1", "c6"]);
+            site.sim.addLoadBalancer("10.91.0.9", ["c1", "c6"]);
             const k0sConfig = { spec: { api: { externalAddress: "10.91.0.9" } } };
             await assertRefused(site, () => site.tryUp(ONE, { k0sConfig }), REFUSED, /an API server responds/);
             await assertRefused(site, () => site.tryUp(ONE, { cluster: { id } }), SPENT, /`cluster\.id`/);
@@ -151,9 +151,9 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
         async play(site) {
             await site.up(TWO, { only: [TICKET] });
             site.sim.bootstrapController("c2");
-            site.sim.find("c2").powerOff();
+            site.sim.getHost("c2").powerOff();
             await assertRefused(site, () => site.tryUp(TWO), REFUSED);
-            site.sim.find("c2").powerOn();
+            site.sim.getHost("c2").powerOn();
             await site.wait();
             await site.up(TWO);
             assert.deepEqual([site.clustersCreated, site.sim.memberNames()], [1, TWO]);
@@ -202,7 +202,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
         title: "does not start a first controller that has lost its etcd data",
         async play(site) {
             await site.up(ONE);
-            const bootstrapNode = site.sim.find("c1");
+            const bootstrapNode = site.sim.getHost("c1");
             bootstrapNode.powerOff();
             bootstrapNode.files.removeTree("/var/lib/k0s/etcd");
             bootstrapNode.powerOn();
@@ -216,5 +216,6 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
 function followRunbook({ sim }: Site, name: string, purpose: string): void {
     const [, commands] = new RegExp(`# host, ${purpose}\n([^#\`]+)`).exec(readSection("bootstrap-refused")) ?? [];
     assert.ok(commands, `the runbook has no commands ${purpose}`);
-    for (const command of commands.trim().split("\n")) sim.world.act(() => runCommand(command, sim, sim.find(name)));
+    for (const command of commands.trim().split("\n"))
+        sim.world.runAtomically(() => runCommand(command, sim, sim.getHost(name)));
 }

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { RESOURCES, type Simulation, startSimulation } from "../../world/sim";
 import { type ProviderProcess, ProviderProcesses } from "./provider-processes";
-import { programOf } from "../../world/sim/program-of";
+import { nodeInputsFor } from "../../world/sim/node-inputs";
 
 /** No lock serializes these two operations. */
 describe("a worker's join during the removal of a controller that the worker could join through", () => {
@@ -14,10 +14,10 @@ describe("a worker's join during the removal of a controller that the worker cou
 
     beforeEach(async () => {
         sim = await startSimulation({ speed: 20, wobble: false });
-        for (const name of ["c1", "c2"]) sim.host(name, { address: `10.77.0.1${name.slice(1)}` });
-        sim.host("w1", { address: "10.77.0.31" });
+        for (const name of ["c1", "c2"]) sim.addHost(name, { address: `10.77.0.1${name.slice(1)}` });
+        sim.addHost("w1", { address: "10.77.0.31" });
         sim.bootstrapController("c1");
-        sim.addSettled("c2", "controller+worker");
+        sim.addJoinedNode("c2", "controller+worker");
         processes = await ProviderProcesses.start({ leaseSeconds: 60, joinLeaseSeconds: 900 });
         run = await processes.spawn();
     });
@@ -29,7 +29,7 @@ describe("a worker's join during the removal of a controller that the worker cou
     });
 
     const create = (kind: "controller" | "worker", name: string, overrides: RawObject = {}) =>
-        run.create(kind, programOf(sim, name, { preflight: { os: false, minDiskMiB: false }, ...overrides }));
+        run.create(kind, nodeInputsFor(sim, name, { preflight: { os: false, minDiskMiB: false }, ...overrides }));
     const hasLogged = (pattern: RegExp): boolean => run.output.some((line) => pattern.test(line));
     const apiServerOf = (name: string): unknown =>
         sim.cluster.store.get(RESOURCES.nodes, name)?.metadata.annotations?.["pulumi-mke/api-server"];
@@ -37,17 +37,17 @@ describe("a worker's join during the removal of a controller that the worker cou
     it("makes the removal wait and then fail if the join started first", async () => {
         const { id, properties } = await create("controller", "c1");
         const joining = create("worker", "w1");
-        await sim.until("the worker's reachability check has run", () =>
+        await sim.waitUntil("the worker's reachability check has run", () =>
             hasLogged(/w1: checking reachability … \d+ paths?/),
         );
         // Block the API, so that the Node does not register until the test allows it.
-        sim.find("c1").firewall({ port: 6443, from: sim.find("w1").address });
+        sim.getHost("c1").addFirewallRule({ port: 6443, from: sim.getHost("w1").address });
         const removing = run.delete("controller", id, properties).catch((error: unknown) => error as Error);
-        await sim.until("the removal waits", () =>
+        await sim.waitUntil("the removal waits", () =>
             hasLogged(/c1: (waiting for this run's operations on w1|comparing versions)/),
         );
         assert.equal(apiServerOf("w1"), undefined);
-        sim.find("c1").clearFirewall();
+        sim.getHost("c1").clearFirewall();
         await joining;
         assert.equal(apiServerOf("w1"), "https://10.77.0.11:6443");
         assert.match(String(await removing), /worker w1 reaches the API through 10\.77\.0\.11/);
@@ -59,7 +59,7 @@ describe("a worker's join during the removal of a controller that the worker cou
         const { id, properties } = await create("controller", "c1", { drain: { timeout: 100 } });
         sim.addPod("c1", { name: "db", blocked: true });
         const removing = run.delete("controller", id, properties);
-        await sim.until("the removal is draining the Node", () => hasLogged(/c1: draining …$/));
+        await sim.waitUntil("the removal is draining the Node", () => hasLogged(/c1: draining …$/));
         await create("worker", "w1");
         assert.equal(hasLogged(/c1: draining … (?!\d+ s so far)/), false, "the join must not wait for the removal");
         assert.equal(apiServerOf("w1"), "https://10.77.0.12:6443");

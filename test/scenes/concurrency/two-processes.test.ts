@@ -5,7 +5,7 @@ import type { RawObject } from "../../../provider/model/raw-object";
 import { type Simulation, startSimulation } from "../../world/sim";
 import { RESOURCES } from "../../world/sim/model/store";
 import { type ProviderProcess, ProviderProcesses } from "./provider-processes";
-import { programOf } from "../../world/sim/program-of";
+import { nodeInputsFor } from "../../world/sim/node-inputs";
 
 const CONTROL_PLANE = "pulumi-mke-control-plane";
 /** The Lease durations are short enough for a test to wait for expiry, and long enough that a slow process keeps its lock. */
@@ -22,8 +22,8 @@ describe("two provider processes on one cluster", function () {
 
     beforeEach(async () => {
         sim = await startSimulation({ speed: SPEED, wobble: false });
-        for (const name of ["c1", "c2", "c3"]) sim.host(name, { address: `10.77.0.1${name.slice(1)}` });
-        for (const name of ["w1", "w2"]) sim.host(name, { address: `10.77.0.3${name.slice(1)}` });
+        for (const name of ["c1", "c2", "c3"]) sim.addHost(name, { address: `10.77.0.1${name.slice(1)}` });
+        for (const name of ["w1", "w2"]) sim.addHost(name, { address: `10.77.0.3${name.slice(1)}` });
         sim.bootstrapController("c1");
         processes = await ProviderProcesses.start(LOCKS);
         [processA, processB] = await Promise.all([processes.spawn(), processes.spawn()]);
@@ -37,7 +37,7 @@ describe("two provider processes on one cluster", function () {
     });
 
     const inputsFor = (name: string, stack: string, overrides: RawObject = {}): RawObject =>
-        programOf(sim, name, { owner: `organization/project/${stack}/${name}`, ...overrides });
+        nodeInputsFor(sim, name, { owner: `organization/project/${stack}/${name}`, ...overrides });
     const lease = (name: string) => sim.cluster.store.get(RESOURCES.leases, name, "kube-system");
     const holderOf = (name: string): unknown => lease(name)?.spec?.["holderIdentity"];
     const hasLogged = (process: ProviderProcess, pattern: RegExp): boolean =>
@@ -67,15 +67,16 @@ describe("two provider processes on one cluster", function () {
             processA.create("controller", inputsFor("c2", "mine")),
             processB.create("controller", inputsFor("c3", "yours")),
         ]);
-        await sim.until("one process has checked reachability", () =>
+        await sim.waitUntil("one process has checked reachability", () =>
             eitherHasLogged(/checking reachability … \d+ paths/),
         );
         // Block the join API, so that the second process requests the lock before the first has finished.
-        for (const name of ["c2", "c3"]) sim.find("c1").firewall({ port: 9443, from: sim.find(name).address });
-        await sim.until("the other process waits for the lock", () =>
+        for (const name of ["c2", "c3"])
+            sim.getHost("c1").addFirewallRule({ port: 9443, from: sim.getHost(name).address });
+        await sim.waitUntil("the other process waits for the lock", () =>
             eitherHasLogged(/waiting for the lock .*held by/),
         );
-        sim.find("c1").clearFirewall();
+        sim.getHost("c1").clearFirewall();
         const [first, second] = await joining;
         assert.ok(first.id && second.id);
         assert.deepEqual(voters(), ["c1", "c2", "c3"]);
@@ -101,30 +102,30 @@ describe("two provider processes on one cluster", function () {
 
     it("keep mutual exclusion during an API outage that exceeds the normal Lease duration", async () => {
         const joining = processA.create("controller", inputsFor("c2", "mine"));
-        await sim.until("the first process has checked reachability", () =>
+        await sim.waitUntil("the first process has checked reachability", () =>
             hasLogged(processA, /checking reachability … \d+ paths/),
         );
         // Block the join API, so that the join lasts until the test unblocks it.
-        sim.find("c1").firewall({ port: 9443, from: sim.find("c2").address });
-        await sim.until(
+        sim.getHost("c1").addFirewallRule({ port: 9443, from: sim.getHost("c2").address });
+        await sim.waitUntil(
             "c2 starts",
             () => lease(CONTROL_PLANE)?.spec?.["leaseDurationSeconds"] === LOCKS.joinLeaseSeconds,
         );
         const holder = holderOf(CONTROL_PLANE);
         const waiting = processB.create("controller", inputsFor("c3", "yours", { lock: { adoptStale: true } }));
-        await sim.until("the second process waits for the lock", () =>
+        await sim.waitUntil("the second process waits for the lock", () =>
             hasLogged(processB, /waiting for the lock .*organization\/project\/mine\/c2/),
         );
-        sim.find("c1").hangEtcd();
+        sim.getHost("c1").hangEtcd();
         const since = sim.now;
-        await sim.until(
+        await sim.waitUntil(
             "the outage has exceeded the normal Lease duration",
             () => sim.now > since + (LOCKS.leaseSeconds + 1) * SPEED,
         );
-        sim.find("c1").hangEtcd(false);
-        sim.find("c1").clearFirewall();
+        sim.getHost("c1").hangEtcd(false);
+        sim.getHost("c1").clearFirewall();
         const renewed = lease(CONTROL_PLANE)?.spec?.["renewTime"];
-        await sim.until("the holder renews again", () => lease(CONTROL_PLANE)?.spec?.["renewTime"] !== renewed);
+        await sim.waitUntil("the holder renews again", () => lease(CONTROL_PLANE)?.spec?.["renewTime"] !== renewed);
         assert.equal(holderOf(CONTROL_PLANE), holder, "no other process may take the lock during the outage");
         await Promise.all([joining, waiting]);
         const end = releaseIndex(CONTROL_PLANE);
@@ -142,7 +143,7 @@ describe("two provider processes on one cluster", function () {
     });
 
     it("make no further changes after a suspension during which the lock expired", async () => {
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
         const { id, properties } = await processA.create(
             "controller",
             inputsFor("c3", "mine", { drain: { timeout: 100 } }),
@@ -150,9 +151,9 @@ describe("two provider processes on one cluster", function () {
         sim.addPod("c3", { name: "db", blocked: true });
         const removing = processA.delete("controller", id, properties).catch((error: unknown) => error as Error);
         // Suspend between two eviction rounds. A suspension between a lock check and the next write cannot be detected.
-        await sim.until("the drain is stuck", () => changes().some(({ target }) => target.endsWith("/eviction")));
+        await sim.waitUntil("the drain is stuck", () => changes().some(({ target }) => target.endsWith("/eviction")));
         processA.provider.suspend();
-        sim.host("c4", { address: "10.77.0.14" });
+        sim.addHost("c4", { address: "10.77.0.14" });
         await processB.create("controller", inputsFor("c4", "yours", { lock: { adoptStale: true } }));
         assert.ok(
             hasLogged(processB, /took over the lock pulumi-mke-control-plane of organization\/project\/mine\/c3/),
@@ -164,18 +165,18 @@ describe("two provider processes on one cluster", function () {
         assert.match(failure.message, /holding the lock: its Lease pulumi-mke-control-plane /);
         assert.deepEqual(changes(), before);
         assert.deepEqual(voters(), ["c1", "c2", "c3", "c4"]);
-        assert.equal(sim.find("c3").units.get("k0scontroller")?.active, "active");
+        assert.equal(sim.getHost("c3").units.get("k0scontroller")?.active, "active");
     });
 
     it("take over a stale lock of their own stack, but refuse a stale lock of another stack", async () => {
-        sim.addSettled("w1", "worker");
+        sim.addJoinedNode("w1", "worker");
         const { id, properties } = await processA.create(
             "worker",
             inputsFor("w1", "mine", { drain: { timeout: 100 } }),
         );
         sim.addPod("w1", { name: "db", blocked: true });
         const removing = processA.delete("worker", id, properties).catch((error: unknown) => error as Error);
-        await sim.until("the drain is stuck", () => hasLogged(processA, /draining …$/));
+        await sim.waitUntil("the drain is stuck", () => hasLogged(processA, /draining …$/));
         await processA.provider.kill();
         await removing;
         await assert.rejects(
@@ -184,7 +185,7 @@ describe("two provider processes on one cluster", function () {
         );
         sim.cluster.store.delete(RESOURCES.pods, "db", "default");
         await (await processes.spawn()).delete("worker", id, properties);
-        assert.equal(sim.find("w1").units.installed, undefined);
+        assert.equal(sim.getHost("w1").units.installed, undefined);
     });
 
     it("drain one node at a time", async () => {
@@ -204,12 +205,14 @@ describe("two provider processes on one cluster", function () {
                 return pod === undefined ? [] : [{ position, pod }];
             });
         const evicted = (): string[] => [...new Set(evictions().map(({ pod }) => pod))];
-        await sim.until("one process is draining", () => evicted().length > 0);
-        await sim.until("the other process waits for the lock", () => eitherHasLogged(/waiting for the lock to drain/));
+        await sim.waitUntil("one process is draining", () => evicted().length > 0);
+        await sim.waitUntil("the other process waits for the lock", () =>
+            eitherHasLogged(/waiting for the lock to drain/),
+        );
         const [first = ""] = evicted();
         assert.deepEqual(evicted(), [first]);
         sim.cluster.store.delete(RESOURCES.pods, first, "default");
-        await sim.until("the other process is draining", () => evicted().length === 2);
+        await sim.waitUntil("the other process is draining", () => evicted().length === 2);
         const end = releaseIndex("pulumi-mke-drain-0");
         assert.ok(
             end >= 0 && evictions().every(({ position, pod }) => (pod === first ? position < end : position > end)),

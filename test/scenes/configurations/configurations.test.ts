@@ -64,7 +64,7 @@ const EXPECTED: Readonly<Record<string, Expected>> = {
     "23-etcd-own-disk": {
         c2: /data of an earlier etcd member: \/data\/etcd\/member, \/data\/etcd-wal/,
         repair: (cluster) => {
-            const { files } = cluster.sim.find("c2");
+            const { files } = cluster.sim.getHost("c2");
             for (const path of ["/data/etcd", "/data/etcd-wal"]) files.removeTree(path);
         },
         logged: [
@@ -78,7 +78,7 @@ const EXPECTED: Readonly<Record<string, Expected>> = {
     "33-airgap": { logged: [/pulls no images .*\/var\/lib\/k0s\/images is empty/] },
     "37-config-gone": {
         c2: /k0s on 10\.0\.0\.11 was started with \/tmp\/k0s\.yaml, and that file is gone/,
-        repair: (cluster) => cluster.sim.find("c1").files.write("/tmp/k0s.yaml", cluster.fixture.text),
+        repair: (cluster) => cluster.sim.getHost("c1").files.write("/tmp/k0s.yaml", cluster.fixture.text),
     },
     "47-data-dir-moved-helper-only": { c2: /\/data\/k0s\/pki\/front-proxy-ca\.crt \(spec\.api\.extraArgs\.requesth/ },
     "54-cplb-unicast-pair": {
@@ -165,14 +165,15 @@ async function removeController(
     }
     await controller.delete(c2.id, c2.outs);
     assert.deepEqual(cluster.sim.memberNames(), ["c1"]);
-    for (const path of cluster.fixture.node.copied ?? []) assert.ok(!cluster.sim.find("c2").files.exists(path), path);
+    for (const path of cluster.fixture.node.copied ?? [])
+        assert.ok(!cluster.sim.getHost("c2").files.exists(path), path);
 }
 
 /** Checks c2 against the expectations in the fixture's header, and checks that c2 uses its own addresses. */
 function checkJoined(cluster: ConfiguredCluster): void {
     const { fixture } = cluster;
     const { keep = [], drop = [], value = {}, copied = [], flag = [], dropText, configPath } = fixture.node;
-    const [text, c2] = [cluster.configOf("c2"), cluster.sim.find("c2")];
+    const [text, c2] = [cluster.configOf("c2"), cluster.sim.getHost("c2")];
     const address = fixture.node.c2?.["privateAddress"] ?? c2.address;
     assert.equal(valueAt(text, "spec.api.address"), address);
     assert.equal(valueAt(text, "spec.storage.etcd.peerAddress"), address);
@@ -181,7 +182,7 @@ function checkJoined(cluster: ConfiguredCluster): void {
     for (const [path, expectedValue] of Object.entries(value))
         assert.deepEqual(valueAt(text, path), expectedValue, path);
     for (const path of copied) {
-        assert.equal(c2.files.text(path), cluster.sim.find("c1").files.text(path), path);
+        assert.equal(c2.files.text(path), cluster.sim.getHost("c1").files.text(path), path);
     }
     for (const expectedValue of flag) {
         assert.ok(

@@ -5,7 +5,7 @@ import type { NodeProvider } from "../../../provider";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { LogLines } from "../matrix/log-lines";
 import { RESOURCES, type SimHost, type Simulation, startSimulation } from "../../world/sim";
-import { checked, programOf } from "../../world/sim/program-of";
+import { checkedInputs, nodeInputsFor } from "../../world/sim/node-inputs";
 import { controller, newRun, worker } from "../../world/support/provider";
 import { root } from "../../world/support/root";
 
@@ -112,11 +112,11 @@ export class ConfiguredCluster {
 
     /** Returns the node's k0s.yaml. */
     configOf(name: string): string {
-        return this.sim.find(name).files.text("/etc/k0s/k0s.yaml") ?? "";
+        return this.sim.getHost(name).files.text("/etc/k0s/k0s.yaml") ?? "";
     }
 
     flagsOf(name: string): readonly string[] {
-        return this.sim.find(name).units.installed?.args ?? [];
+        return this.sim.getHost(name).units.installed?.args ?? [];
     }
 
     /** Returns the API server URL in the annotation of the worker's Node. */
@@ -126,15 +126,15 @@ export class ConfiguredCluster {
 
     /** Returns the directories and the service that the provider has created on the host. */
     changesOn(name: string): string[] {
-        const { files, units } = this.sim.find(name);
+        const { files, units } = this.sim.getHost(name);
         const changed = ["/etc/k0s", "/etc/pulumi-mke", "/var/lib/k0s"].filter((path) => files.exists(path));
         return units.installed === undefined ? changed : [...changed, "a service"];
     }
 
     private async createNode(name: string, overrides: RawObject): Promise<CreatedNode> {
         const { kind, role } = this.roleOf(name);
-        const args = programOf(this.sim, name, { role, ...overrides });
-        return kind.create(await checked(kind, args));
+        const args = nodeInputsFor(this.sim, name, { role, ...overrides });
+        return kind.create(await checkedInputs(kind, args));
     }
 
     private roleOf(name: string): { readonly kind: NodeProvider; readonly role: string | undefined } {
@@ -145,7 +145,7 @@ export class ConfiguredCluster {
         const { fixture, sim } = this;
         const { node } = fixture;
         const host = (name: string, last: number): SimHost =>
-            sim.host(name, {
+            sim.addHost(name, {
                 address: `10.0.0.${last}`,
                 addresses: node.two === true ? [`10.0.1.${last}`] : [],
             });
@@ -156,12 +156,12 @@ export class ConfiguredCluster {
         for (const [path, content] of Object.entries(node.c2files ?? {})) c2.files.write(path, content);
         for (const path of node.dirs ?? []) for (const machine of [c1, c2]) machine.files.mkdir(path);
         const ports = fixture.text.includes(`${node.balancer}:8443`) ? { 8443: 6443 } : {};
-        if (node.balancer !== undefined) sim.balancer(node.balancer, ["c1", "c2"], ports);
-        if (node.nat === true) sim.balancer("10.0.9.11", ["c1"]);
+        if (node.balancer !== undefined) sim.addLoadBalancer(node.balancer, ["c1", "c2"], ports);
+        if (node.nat === true) sim.addLoadBalancer("10.0.9.11", ["c1"]);
         const configPath = node.file === "absent" ? "none" : node.configPath;
         const { role, flags, text } = fixture;
         sim.bootstrapController("c1", text, { role, flags, ...(configPath !== undefined && { configPath }) });
-        for (const [script, stderr] of Object.entries(node.failing ?? {})) c1.failing.set(script, stderr);
+        for (const [script, stderr] of Object.entries(node.failing ?? {})) c1.failingScripts.set(script, stderr);
         if (node.gone === true) c1.files.remove(node.configPath ?? "");
     }
 }

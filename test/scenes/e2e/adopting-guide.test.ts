@@ -36,18 +36,18 @@ describeEngine("docs/guides/adopting-a-cluster.md", (start) => {
         const shorter = programOf(scene, (text) => text.replace(', "10.0.2.11"', ""));
         assert.deepEqual((await engine.up(shorter)).changes, { same: 5 });
         assert.deepEqual(writesIn(sim, began), []);
-        assert.equal(sim.find(nameOf("10.0.2.11")).units.installed?.active, "active");
+        assert.equal(sim.getHost(nameOf("10.0.2.11")).units.installed?.active, "active");
     });
 });
 
 function settle({ sim }: Scene): void {
     for (const address of CONTROLLERS) {
-        sim.host(nameOf(address), { address });
-        sim.addSettled(nameOf(address), "controller+worker");
+        sim.addHost(nameOf(address), { address });
+        sim.addJoinedNode(nameOf(address), "controller+worker");
     }
     for (const address of WORKERS) {
-        sim.host(nameOf(address), { address });
-        sim.addSettled(nameOf(address), "worker");
+        sim.addHost(nameOf(address), { address });
+        sim.addJoinedNode(nameOf(address), "worker");
     }
 }
 

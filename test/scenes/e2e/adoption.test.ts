@@ -37,16 +37,16 @@ describeEngine("a cluster that is there already", (start) => {
         assert.deepEqual(writesIn(sim, began), []);
         await engine.up(described(scene, ["w2", "p1"]));
         assert.deepEqual(scene.sim.memberNames(), [...CONTROLLERS]);
-        for (const name of ["w2", "p1"]) assert.deepEqual(leftOn(sim.find(name)), []);
+        for (const name of ["w2", "p1"]) assert.deepEqual(leftOn(sim.getHost(name)), []);
         assert.equal(sim.cluster.store.get(RESOURCES.nodes, "worker-7"), undefined);
     });
 
     it("is not touched where the program is wrong about a node", async () => {
         const scene = await start(["p1", "w1", "w2", "blank"]);
         const { sim, engine } = scene;
-        sim.addSettled("p1", "controller");
-        sim.addSettled("w1", "worker");
-        sim.addSettled("w2", "worker", {}, ["--kubelet-extra-args=--hostname-override=worker-7"]);
+        sim.addJoinedNode("p1", "controller");
+        sim.addJoinedNode("w1", "worker");
+        sim.addJoinedNode("w2", "worker", {}, ["--kubelet-extra-args=--hostname-override=worker-7"]);
         const before = inventory(scene);
         const program: PulumiFn = () => {
             new MkeControllerNode("kubelet-on-p1", argsOf(scene, "p1"));
@@ -69,8 +69,8 @@ describeEngine("a node of another stack", (start) => {
     it("is refused, or taken over where the program says so, and the other stack leaves it alone then @long", async () => {
         const scene = await start(["c2", "w1"]);
         const { sim, engine, program } = scene;
-        sim.addSettled("c2", "controller+worker");
-        sim.addSettled("w1", "worker");
+        sim.addJoinedNode("c2", "controller+worker");
+        sim.addJoinedNode("w1", "worker");
         const other = await Engine.start(findPulumi() ?? "", { name: "other", fastStart: true });
         try {
             await other.up(program(["c2"], ["w1"]));
@@ -106,13 +106,13 @@ describeEngine("a node of another stack", (start) => {
 
 /** As others made it, with things on it that the program does not name. */
 function settleByOthers({ sim }: Scene): void {
-    sim.addSettled("c2", "controller+worker", {}, ["--labels=rack=r2", "--no-taints=true"]);
-    sim.addSettled("c3", "controller+worker", {}, ["--disable-components=metrics-server"]);
-    sim.addSettled("p1", "controller");
-    sim.addSettled("w1", "worker", {}, ["--labels=zone=b", "--taints=gpu=yes:NoSchedule", "--debug=true"]);
-    sim.addSettled("w2", "worker", {}, ["--kubelet-extra-args=--hostname-override=worker-7"]);
+    sim.addJoinedNode("c2", "controller+worker", {}, ["--labels=rack=r2", "--no-taints=true"]);
+    sim.addJoinedNode("c3", "controller+worker", {}, ["--disable-components=metrics-server"]);
+    sim.addJoinedNode("p1", "controller");
+    sim.addJoinedNode("w1", "worker", {}, ["--labels=zone=b", "--taints=gpu=yes:NoSchedule", "--debug=true"]);
+    sim.addJoinedNode("w2", "worker", {}, ["--kubelet-extra-args=--hostname-override=worker-7"]);
     for (const { files } of sim.hosts) files.write("/etc/theirs.conf", "kept\n");
-    sim.world.act(() => {
+    sim.world.runAtomically(() => {
         sim.cluster.store.update(RESOURCES.nodes, "w1", ({ metadata }) => {
             metadata.labels = { ...metadata.labels, theirs: "x" };
             metadata.annotations = { ...metadata.annotations, "example.com/theirs": "y" };
@@ -122,11 +122,11 @@ function settleByOthers({ sim }: Scene): void {
 
 function argsOf({ sim }: Scene, name: string): MkeWorkerNodeArgs {
     return {
-        host: sim.find(name).address,
+        host: sim.getHost(name).address,
         connection: sim.connectionArgs(name),
         cluster: {
             controllers: CONTROLLERS.filter((helper) => sim.hosts.some((host) => host.name === helper)).map(
-                (helper) => ({ host: sim.find(helper).address, connection: sim.connectionArgs(helper) }),
+                (helper) => ({ host: sim.getHost(helper).address, connection: sim.connectionArgs(helper) }),
             ),
         },
     };

@@ -9,7 +9,7 @@ import { describeEngine, type Scene, writesOn } from "./scene";
 function pools({ sim }: Scene, all: Readonly<Record<string, MkeWorkerPoolArgs["hosts"]>>): PulumiFn {
     const connection = sim.connectionArgs("c1");
     return () => {
-        const { cluster } = new MkeControlPlane("plane", { connection, hosts: [sim.find("c1").address] });
+        const { cluster } = new MkeControlPlane("plane", { connection, hosts: [sim.getHost("c1").address] });
         for (const [name, hosts] of Object.entries(all)) new MkeWorkerPool(name, { connection, cluster, hosts });
         return Promise.resolve();
     };
@@ -19,8 +19,8 @@ describeEngine("advice that depends on Pulumi's order of steps @long", (start) =
     it("renames a key, and moves a worker to another pool, with the alias that the error prints", async () => {
         const scene = await start(["w1"], { wobble: false });
         const { sim, engine } = scene;
-        sim.addSettled("w1", "worker");
-        const host = sim.find("w1").address;
+        sim.addJoinedNode("w1", "worker");
+        const host = sim.getHost("w1").address;
         await engine.up(pools(scene, { blue: { a: host } }));
 
         for (const pool of ["blue", "green"]) {
@@ -66,8 +66,8 @@ describeEngine("advice that depends on Pulumi's order of steps @long", (start) =
 
     it("joins a worker beside a broken one that the same run deletes", async () => {
         const outage = await Outage.start(start, { controllers: { a: "c1" }, workers: { x: "w1" }, plain: true });
-        outage.scene.sim.find("w1").stopService();
-        await outage.scene.sim.pass(300);
+        outage.scene.sim.getHost("w1").stopService();
+        await outage.scene.sim.runFor(300);
         await outage.refuses({ workers: { x: "w1", y: "w2" } }, /Node w1 is NotReady/);
         await outage.reaches({ workers: { y: "w2" } });
     });

@@ -15,10 +15,10 @@ describeEngine("a node whose resource is renamed or moved", (start) => {
     it("is refused with the alias to give, and is the same node with it @long", async () => {
         const scene = await start(["w1"]);
         const { sim, engine } = scene;
-        sim.addSettled("w1", "worker");
+        sim.addJoinedNode("w1", "worker");
         await engine.up(worker(scene, "w1"));
         const { token } = await engine.outputsOf("w1");
-        const daemon = sim.find("w1").units.daemon;
+        const daemon = sim.getHost("w1").units.daemon;
         const began = sim.events.length;
         await assert.rejects(
             engine.up(worker(scene, "pool-w1")),
@@ -38,13 +38,13 @@ describeEngine("a node whose resource is renamed or moved", (start) => {
         const { token: kept, owner, status } = await engine.outputsOf("first");
         assert.deepEqual([kept, owner, status], [token, "organization/mke/test/test:index:Pool::first", "ready"]);
         assert.deepEqual([...new Set(writesOn(sim, "w1", began))], ["w1: write-file"]);
-        assert.equal(sim.find("w1").units.daemon, daemon);
+        assert.equal(sim.getHost("w1").units.daemon, daemon);
         // Out of the component again, under the same name: its URN is another one, and so is its owner.
         const out = (): CustomResourceOptions => ({ aliases: [{ name: "first", parent: new Pool("pool") }] });
         const { changes } = await engine.up(worker(scene, "first", out));
         assert.deepEqual([changes["delete"], changes["replace"], changes["update"]], [undefined, undefined, 1]);
         assert.equal((await engine.outputsOf("first"))["owner"], "organization/mke/test/first");
-        assert.equal(sim.find("w1").units.daemon, daemon);
+        assert.equal(sim.getHost("w1").units.daemon, daemon);
     });
 });
 
@@ -58,7 +58,7 @@ describeEngine("two components with a node of one name", (start) => {
     it("have two nodes, and neither takes the other's machine @long", async () => {
         const scene = await start(["w1", "w2"]);
         const { sim, engine } = scene;
-        for (const name of ["w1", "w2"]) sim.addSettled(name, "worker");
+        for (const name of ["w1", "w2"]) sim.addJoinedNode(name, "worker");
         const inPool = worker(scene, "w1", () => ({ parent: new Pool("pool"), retainOnDelete: true }));
         const inRack = (host: string) => worker(scene, "w1", () => ({ parent: new Rack("rack") }), host);
         await engine.up(async () => {
@@ -84,9 +84,9 @@ function worker(
         new MkeWorkerNode(
             name,
             {
-                host: sim.find(host).address,
+                host: sim.getHost(host).address,
                 connection: sim.connectionArgs(host),
-                cluster: { controllers: [sim.find("c1").address] },
+                cluster: { controllers: [sim.getHost("c1").address] },
                 preflight: { os: false, minDiskMiB: false },
             },
             options(),

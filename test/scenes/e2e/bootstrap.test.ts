@@ -7,7 +7,7 @@ import { describeEngine, type Scene } from "./scene";
 
 function program({ sim }: Scene, name: string, bootstrap = true): PulumiFn {
     return () => {
-        const hosts = { a: sim.find(name).address };
+        const hosts = { a: sim.getHost(name).address };
         new MkeControlPlane("cp", {
             hosts,
             bootstrap,
@@ -33,7 +33,7 @@ describeEngine("a bootstrap through the engine", (start) => {
         assert.equal(sim.world.clusters.length, 0);
         await engine.up(program(scene, "c2"), { replace: [urn] });
         assert.deepEqual(sim.memberNames(), ["c2"]);
-        assert.ok(!sim.find("c1").files.exists("/etc/pulumi-mke"));
+        assert.ok(!sim.getHost("c1").files.exists("/etc/pulumi-mke"));
         assert.deepEqual((await engine.up(program(scene, "c2"), { refresh: true })).changes, { same: 4 });
         assert.ok(!(await engine.stateFiles()).includes(sim.privateKey.split("\n")[2] ?? ""));
 

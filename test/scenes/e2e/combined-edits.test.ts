@@ -10,8 +10,8 @@ const AB = { a: "c1", b: "c2" };
 const PERMITTED = { onUnreachable: "remove-from-cluster" } as const;
 
 async function powerOff({ sim }: Scene, name: string): Promise<void> {
-    sim.find(name).powerOff();
-    await sim.pass(600);
+    sim.getHost(name).powerOff();
+    await sim.runFor(600);
 }
 
 /** One `up` must apply the edit, and leave nothing for the next. */
@@ -42,7 +42,7 @@ describeEngine("combined edits in one run @long", (start) => {
         const preview = await outputOf(scene, () => scene.engine.preview(programOf(scene, edit)));
         assert.match(preview, /k0s restarts to use another controller/);
         await converge(scene, edit);
-        assert.equal(serverOf(scene.sim.find("w1")), scene.sim.find("c2").address);
+        assert.equal(serverOf(scene.sim.getHost("w1")), scene.sim.getHost("c2").address);
         assert.deepEqual(nodeNames(scene), ["c2", "w1"]);
     });
 
@@ -55,7 +55,7 @@ describeEngine("combined edits in one run @long", (start) => {
         assert.match(await outputOf(scene, () => scene.engine.up(programOf(scene, edit))), /update deferred/);
         assert.doesNotMatch(await scene.engine.stateFiles(), /--v=31337/);
         await converge(scene, edit);
-        assert.match(String(scene.sim.find("c1").units.installed?.args), /--v=2/);
+        assert.match(String(scene.sim.getHost("c1").units.installed?.args), /--v=2/);
     });
 
     it("renames a control plane with an alias and drops a controller", async () => {
@@ -77,7 +77,7 @@ describeEngine(
             const k0sConfig = { spec: { api: { extraArgs: { "max-requests-inflight": "500" } } } };
             await converge(scene, { controllers: AB, plane: { ...PERMITTED, k0sConfig } });
             assert.deepEqual(voters, [2]);
-            assert.match(scene.sim.find("c2").files.text("/etc/k0s/k0s.yaml") ?? "", /max-requests-inflight/);
+            assert.match(scene.sim.getHost("c2").files.text("/etc/k0s/k0s.yaml") ?? "", /max-requests-inflight/);
         });
     },
     // Two controllers remain, and neither has quorum while the other restarts.

@@ -15,8 +15,8 @@ function at({ sim }: Scene, version: string, edit: Edit): Edit {
 }
 
 async function powerOff({ sim }: Scene, ...names: string[]): Promise<void> {
-    for (const name of names) sim.find(name).powerOff();
-    await sim.pass(600);
+    for (const name of names) sim.getHost(name).powerOff();
+    await sim.runFor(600);
 }
 
 /** One `up` must bring exactly the program's hosts to the version, and leave nothing for the next. */

@@ -48,8 +48,8 @@ describeEngine(
             const args = { hosts: ["a", "b", "c"], onUnreachable: "remove-from-cluster" } as const;
             await engine.up(controlPlane(scene, cloud, "old", { hosts: ["a"] }));
             await engine.up(controlPlane(scene, cloud, "old", { hosts: args.hosts }));
-            sim.find("c1").powerOff();
-            await sim.pass(300);
+            sim.getHost("c1").powerOff();
+            await sim.runFor(300);
             const voters = watchVoters(scene);
             const instance = await engine.urnOf("c-a");
             await engine.up(controlPlane(scene, cloud, "old", args), { replace: [instance] });
@@ -88,8 +88,8 @@ describeEngine("nodes that move into components, with the program of the guide",
     it("are updated: their marks are written anew, and nothing else is done to them @long", async () => {
         const scene = await start(["c2", "w1"]);
         const { sim, engine, program } = scene;
-        sim.addSettled("c2", "controller+worker");
-        sim.addSettled("w1", "worker");
+        sim.addJoinedNode("c2", "controller+worker");
+        sim.addJoinedNode("w1", "worker");
         await engine.configure({ "mke:privateKey": sim.privateKey });
         await engine.up(program(["c1", "c2"], ["w1"]));
         const began = sim.events.length;
@@ -109,7 +109,7 @@ function guide({ sim }: Scene): PulumiFn {
     const login = source.replace('{ user: "root",', `{ proxy: ${JSON.stringify(sim.bastion)}, user: "root",`);
     assert.notEqual(login, source);
     const here = Object.entries(MOVED).reduce(
-        (text, [name, host]) => text.replace(host, sim.find(name).address),
+        (text, [name, host]) => text.replace(host, sim.getHost(name).address),
         login,
     );
     return asProgram(here, {});

@@ -14,7 +14,7 @@ describeEngine("the state of a node with several controllers", (start) => {
         // Until then the bastion host has the same key.
         sim.rotateKey();
         const connection = sim.connectionArgs("w1");
-        const hosts = ["c1", "c2", "c3"].map((name) => sim.find(name).address);
+        const hosts = ["c1", "c2", "c3"].map((name) => sim.getHost(name).address);
         const keys = [connection.privateKey, sim.bastion.privateKey].map(textOf);
 
         assert.equal((await engine.up(worker(scene, { controllers: hosts, connection }))).changes["create"], 2);
@@ -60,7 +60,7 @@ function worker({ sim }: Scene, cluster: ClusterArgs): PulumiFn {
     return () => {
         const preflight = { os: false, minDiskMiB: false } as const;
         const { controllers } = new MkeWorkerNode("w1", {
-            host: sim.find("w1").address,
+            host: sim.getHost("w1").address,
             connection,
             cluster,
             preflight,

@@ -43,14 +43,14 @@ describeEngine(
             const renamed = programOf(scene, { ...edit, plane: { ...RESET, nodeName: "main" } });
             assert.match(await refusalOf(scene, () => scene.engine.up(renamed)), /nodeName erases the only controller/);
             assert.deepEqual(writesIn(scene.sim, since), []);
-            await scene.engine.destroyWith(programOf(scene, edit));
+            await scene.engine.destroyWithProgram(programOf(scene, edit));
             assert.deepEqual(installed(scene), []);
         });
 
         it("survives replacements that only the delete can detect @long", async () => {
             const scene = await start(["c2"], BALANCED);
             const { engine } = scene;
-            const keyed = (opts = {}) => ({ ...RESET, hosts: { a: { host: scene.sim.find("c1").address, opts } } });
+            const keyed = (opts = {}) => ({ ...RESET, hosts: { a: { host: scene.sim.getHost("c1").address, opts } } });
             await adopt(scene, { controllers: ["c1"], plane: keyed() });
 
             const forced = programOf(scene, { controllers: [], plane: keyed({ deleteBeforeReplace: true }) });
@@ -83,13 +83,13 @@ describeEngine(
             const empty = (names: string[], more = {}) =>
                 programOf(scene, {
                     controllers: [],
-                    plane: { cluster: { controllers: names.map((name) => sim.find(name).address), ...more } },
+                    plane: { cluster: { controllers: names.map((name) => sim.getHost(name).address), ...more } },
                 });
             assert.match(
                 await refusalOf(scene, () => engine.up(empty(["c1", "c2"]), CONTINUE)),
                 /is empty, and removing .* would destroy/,
             );
-            sim.addSettled("c3", "controller+worker", BALANCED.config);
+            sim.addJoinedNode("c3", "controller+worker", BALANCED.config);
             assert.match(
                 await refusalOf(scene, () => engine.up(empty(["c3"], { minControllers: 2 }))),
                 /would leave 1 controller/,
@@ -120,7 +120,7 @@ describeEngine(
         it("finishes replacing its only controller after the successor's first join failed @long", async () => {
             const scene = await start(["c2"], BALANCED);
             await adopt(scene, { controllers: { a: "c1" }, plane: RESET });
-            const { failing } = scene.sim.find("c2");
+            const { failingScripts: failing } = scene.sim.getHost("c2");
             failing.set("install-service", "no space left on device");
             const up = () => scene.engine.up(programOf(scene, { controllers: { a: "c2" }, plane: RESET }), CONTINUE);
             for (const run of ["create", "update"])
@@ -157,7 +157,7 @@ describeEngine(
         it("refuse a pool's new cluster, move it with the advised edit, and end one when its declaration goes @long", async () => {
             const scene = await start(["c2", "w1"], BALANCED);
             const { sim, engine } = scene;
-            sim.addSettled("w1", "worker");
+            sim.addJoinedNode("w1", "worker");
             sim.bootstrapController("c2");
             await engine.up(twoClusters(scene, ["blue", "green"], { of: "blue" }));
 
@@ -181,7 +181,10 @@ describeEngine(
             const edit = { controllers: ["c1"], workers: ["w1"] };
             await adopt(scene, edit);
             sim.bootstrapController("c2");
-            const moved = programOf(scene, { ...edit, pool: { cluster: { controllers: [sim.find("c2").address] } } });
+            const moved = programOf(scene, {
+                ...edit,
+                pool: { cluster: { controllers: [sim.getHost("c2").address] } },
+            });
             assert.match(await refusalOf(scene, () => engine.up(moved)), /an update cannot move it/);
             assert.deepEqual(await engine.preview(programOf(scene, edit)), { same: 5 });
         });

@@ -3,7 +3,7 @@ import { it } from "mocha";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import type { MkeControllerNodeArgs } from "pulumi-mke";
 import { RESOURCES, TIMING } from "../../world/sim";
-import { settle } from "../../world/sim/scene";
+import { startEstablishedNode } from "../../world/sim/cluster-setup";
 import { describeEngine, resetByHand, type Scene, setReady } from "./scene";
 
 const CONTROLLERS = ["c2", "c3"] as const;
@@ -33,11 +33,11 @@ const REPAIRED: Readonly<Record<Name, Drift>> = {
         rebuild: true,
     },
     c3: {
-        happens: ({ sim }) => sim.find("c3").stopService(),
+        happens: ({ sim }) => sim.getHost("c3").stopService(),
         drift: "k0scontroller is not running",
     },
     w1: {
-        happens: ({ sim }) => sim.world.act(() => sim.cluster.store.delete(RESOURCES.nodes, "w1")),
+        happens: ({ sim }) => sim.world.runAtomically(() => sim.cluster.store.delete(RESOURCES.nodes, "w1")),
         drift: "Node w1 is not registered",
     },
     w2: {
@@ -63,7 +63,7 @@ const NOT_REPAIRED: Readonly<Partial<Record<Name, Drift>>> = {
         error: /Node w1/,
     },
     w2: {
-        happens: ({ sim }) => sim.find("w2").powerOff(),
+        happens: ({ sim }) => sim.getHost("w2").powerOff(),
         drift: "the host does not answer by SSH",
         status: "unreachable",
         error: /10\.77\.0\.15/,
@@ -87,7 +87,7 @@ describeEngine("drift that up repairs", (start) => {
             for (const name of names) {
                 const { drift, status } = await engine.outputsOf(name);
                 assert.deepEqual([name, drift, status], [name, [], "ready"]);
-                assert.equal(sim.find(name).units.installed?.active, "active");
+                assert.equal(sim.getHost(name).units.installed?.active, "active");
             }
             assert.deepEqual(await engine.refresh(), { same: 1 + CONTROLLERS.length + WORKERS.length });
         }
@@ -111,7 +111,7 @@ describeEngine(
             );
             for (const name of names) assert.match(failure, NOT_REPAIRED[name]?.error ?? /^$/);
             setReady(scene, "w1", "True");
-            sim.find("w2").powerOn();
+            sim.getHost("w2").powerOn();
             await engine.up(program, { continueOnError: true }).catch(() => undefined);
             for (const name of ["w1", "w2"]) assert.equal((await engine.outputsOf(name))["status"], "ready");
         });
@@ -126,47 +126,47 @@ describeEngine(
             const scene = await start([...CONTROLLERS, ...WORKERS]);
             const { sim, engine } = scene;
             const program = await settled(scene);
-            sim.find("c3").stopService();
+            sim.getHost("c3").stopService();
             await engine.refresh();
-            sim.find("c3").startService();
-            await sim.until("c3 is back", () =>
+            sim.getHost("c3").startService();
+            await sim.waitUntil("c3 is back", () =>
                 sim.cluster.etcd.voters.every(({ id }) => sim.cluster.etcd.isAlive(id)),
             );
-            const { daemon } = sim.find("c3").units;
+            const { daemon } = sim.getHost("c3").units;
             await engine.up(program);
-            assert.equal(sim.find("c3").units.daemon, daemon);
+            assert.equal(sim.getHost("c3").units.daemon, daemon);
             assert.equal((await engine.outputsOf("c3"))["status"], "ready");
         });
 
         it("is none where only a controller is down that helps, and others are named @long", async () => {
             const scene = await start([...CONTROLLERS, "w1"]);
             const { sim, engine } = scene;
-            for (const name of CONTROLLERS) sim.addSettled(name, "controller+worker");
-            sim.addSettled("w1", "worker");
+            for (const name of CONTROLLERS) sim.addJoinedNode(name, "controller+worker");
+            sim.addJoinedNode("w1", "worker");
             const program = scene.program([], ["w1"]);
             await engine.up(program);
-            sim.find("c1").powerOff();
-            await sim.until("the others go on", () => sim.cluster.etcd.leaderId !== undefined);
+            sim.getHost("c1").powerOff();
+            await sim.waitUntil("the others go on", () => sim.cluster.etcd.leaderId !== undefined);
             assert.deepEqual(await engine.refresh(), { same: 2 });
             assert.deepEqual((await engine.up(program)).changes, { same: 2 });
             assert.equal((await engine.outputsOf("w1"))["status"], "ready");
-            sim.find("c1").powerOn();
-            await sim.until("c1 is back", () => sim.cluster.daemons.size === 3);
+            sim.getHost("c1").powerOn();
+            await sim.waitUntil("c1 is back", () => sim.cluster.daemons.size === 3);
         });
 
         it("is what a refresh finds while no controller answers that the node knows @long", async () => {
             const scene = await start(["w1"]);
             const { sim, engine } = scene;
-            sim.addSettled("w1", "worker");
+            sim.addJoinedNode("w1", "worker");
             const program = scene.program([], ["w1"], { timeouts: BRIEF });
             await engine.up(program);
-            sim.find("c1").powerOff();
+            sim.getHost("c1").powerOff();
             await engine.refresh();
             const found = await engine.outputsOf("w1");
             const { status, drift } = found;
             assert.deepEqual([status, drift], ["unreachable", ["the host or its cluster could not be checked"]]);
-            sim.find("c1").powerOn();
-            await sim.until("the API is back", () => sim.cluster.etcd.works);
+            sim.getHost("c1").powerOn();
+            await sim.waitUntil("the API is back", () => sim.cluster.etcd.isAvailable);
             await engine.up(program);
             assert.equal((await engine.outputsOf("w1"))["status"], "ready");
         });
@@ -177,8 +177,8 @@ describeEngine(
 /** Adopted as they are, which takes less time than joining. */
 async function settled(scene: Scene): Promise<PulumiFn> {
     const { sim, engine } = scene;
-    for (const name of CONTROLLERS) sim.addSettled(name, "controller+worker");
-    for (const name of WORKERS) sim.addSettled(name, "worker");
+    for (const name of CONTROLLERS) sim.addJoinedNode(name, "controller+worker");
+    for (const name of WORKERS) sim.addJoinedNode(name, "worker");
     const more: Partial<MkeControllerNodeArgs> = { labels: LABELS, timeouts: BRIEF };
     const program = scene.program(CONTROLLERS, WORKERS, more);
     await engine.up(program);
@@ -207,7 +207,7 @@ async function happenTo(
 }
 
 function labelByHand({ sim }: Scene, name: string): void {
-    sim.world.act(() =>
+    sim.world.runAtomically(() =>
         sim.cluster.store.update(RESOURCES.nodes, name, ({ metadata }) => {
             metadata.labels = { ...metadata.labels, zone: "b", theirs: "x" };
         }),
@@ -216,15 +216,15 @@ function labelByHand({ sim }: Scene, name: string): void {
 
 /** Long enough ago to be more than the wobble of a fresh Node. */
 async function removeFromOutside({ sim }: Scene): Promise<void> {
-    sim.removeMemberFromOutside(sim.members().find(({ name }) => name === "c3")?.id ?? 0n);
+    sim.removeEtcdMember(sim.members().find(({ name }) => name === "c3")?.id ?? 0n);
     // The EtcdMember says so.
-    await sim.pass(TIMING.resync * 3);
+    await sim.runFor(TIMING.resync * 3);
 }
 
 function joinAnotherCluster(scene: Scene): void {
     const { sim } = scene;
     resetByHand(scene, "w3");
-    sim.host("x1", { address: "10.77.2.1" });
+    sim.addHost("x1", { address: "10.77.2.1" });
     const other = sim.bootstrapController("x1");
-    sim.world.act(() => settle(sim.find("w3"), "worker", other, {}));
+    sim.world.runAtomically(() => startEstablishedNode(sim.getHost("w3"), "worker", other, {}));
 }

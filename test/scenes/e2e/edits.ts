@@ -28,7 +28,7 @@ export function sharedInputs({ sim }: Scene) {
 }
 
 export function hostsOf({ sim }: Scene, names: Names): string[] | Record<string, string> {
-    const addresses = Object.entries(names).map(([key, name]) => [key, sim.find(name).address] as const);
+    const addresses = Object.entries(names).map(([key, name]) => [key, sim.getHost(name).address] as const);
     return Array.isArray(names) ? addresses.map(([, address]) => address) : Object.fromEntries(addresses);
 }
 
@@ -51,8 +51,8 @@ export function programOf(scene: Scene, edit: Edit): PulumiFn {
 export async function adopt(scene: Scene, edit: Edit): Promise<void> {
     const { sim, engine } = scene;
     for (const name of Object.values(edit.controllers).slice(1))
-        sim.addSettled(name, "controller+worker", BALANCED.config);
-    for (const name of Object.values(edit.workers ?? [])) sim.addSettled(name, "worker");
+        sim.addJoinedNode(name, "controller+worker", BALANCED.config);
+    for (const name of Object.values(edit.workers ?? [])) sim.addJoinedNode(name, "worker");
     await engine.up(programOf(scene, edit));
 }
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { RESOURCES, type SimEvent, type Simulation } from "../../world/sim";
 import type { Engine } from "../../world/support/engine";
-import { endNow } from "../../world/support/engine-processes";
+import { killProcess } from "../../world/support/engine-processes";
 import { leftOn } from "./machines";
 import type { Scene } from "./scene";
 
@@ -42,7 +42,7 @@ export async function killed(
 ): Promise<void> {
     const isDone = at(sim, moment, () => {
         const doomed = engine.processes().filter(({ kind }) => kind === "cli" || whom !== "cli");
-        doomed.forEach(endNow);
+        doomed.forEach(killProcess);
     });
     await assert.rejects(action(), { name: "CommandError" });
     assert.ok(isDone(), "it never came to that moment");
@@ -87,13 +87,14 @@ export async function assertWhole(
     assert.deepEqual(nodes.map(({ metadata }) => metadata.name).sort(), expected);
     for (const { metadata, spec } of nodes) assert.equal(spec?.["unschedulable"] ?? false, false, metadata.name);
     for (const name of [...controllers, ...workers]) {
-        assert.equal(sim.find(name).units.installed?.active, "active");
+        assert.equal(sim.getHost(name).units.installed?.active, "active");
         const { status, drift } = await engine.outputsOf(name);
         assert.deepEqual([status, drift], ["ready", []]);
-        const marker = JSON.parse(sim.find(name).files.text("/etc/pulumi-mke/node.json") ?? "{}") as object;
+        const marker = JSON.parse(sim.getHost(name).files.text("/etc/pulumi-mke/node.json") ?? "{}") as object;
         assert.ok("token" in marker && !("operation" in marker), `${name} is marked, and no operation is open`);
     }
-    for (const { name } of sim.hosts) if (!expected.includes(name)) assert.deepEqual(leftOn(sim.find(name)), [], name);
+    for (const { name } of sim.hosts)
+        if (!expected.includes(name)) assert.deepEqual(leftOn(sim.getHost(name)), [], name);
     assert.deepEqual(locks(sim), {});
 }
 

@@ -29,29 +29,29 @@ if (pulumi === undefined) {
             assert.deepEqual(await engine.refresh(), { same: 3 });
             await engine.up(program([], []));
             assert.deepEqual(scene.sim.memberNames(), ["c1"]);
-            for (const name of ["c2", "w1"]) assert.equal(sim.find(name).units.installed, undefined);
+            for (const name of ["c2", "w1"]) assert.equal(sim.getHost(name).units.installed, undefined);
         });
 
         it("shows on refresh that a service was stopped, once, and starts it on the next up", async () => {
             const { sim, engine, program } = await start("w1");
             await engine.up(program([], ["w1"]));
-            sim.find("w1").stopService();
+            sim.getHost("w1").stopService();
             assert.deepEqual(await engine.refresh(), { same: 1, update: 1 });
             assert.deepEqual((await engine.outputsOf("w1"))["drift"], ["k0sworker is not running"]);
             const found = await engine.outputsOf("w1");
             await engine.refresh();
             assert.deepEqual(await engine.outputsOf("w1"), found);
             await engine.up(program([], ["w1"]));
-            assert.equal(sim.find("w1").units.installed?.active, "active");
+            assert.equal(sim.getHost("w1").units.installed?.active, "active");
             assert.deepEqual((await engine.outputsOf("w1"))["drift"], []);
         });
 
         it("keeps a host that does not answer in state, and drops one that is gone from host and cluster", async () => {
             const { sim, engine, program } = await start("w1", "w2");
             await engine.up(program([], ["w1", "w2"], { timeouts: { connect: 12 } }));
-            sim.find("w1").powerOff();
+            sim.getHost("w1").powerOff();
             resetByHand(scene, "w2");
-            sim.world.act(() => sim.cluster.store.delete(RESOURCES.nodes, "w2"));
+            sim.world.runAtomically(() => sim.cluster.store.delete(RESOURCES.nodes, "w2"));
             await engine.refresh();
             assert.equal((await engine.outputsOf("w1"))["status"], "unreachable");
             assert.deepEqual(await engine.outputsOf("w2"), {});
@@ -59,7 +59,7 @@ if (pulumi === undefined) {
 
         it("adopts a node that is there already, and writes nothing but its marks", async () => {
             const { sim, engine, program } = await start("w1");
-            sim.addSettled("w1", "worker");
+            sim.addJoinedNode("w1", "worker");
             await engine.up(program([], ["w1"]));
             assert.deepEqual(writesIn(sim), ["w1: write-file"]);
             assert.equal((await engine.outputsOf("w1"))["status"], "ready");
@@ -67,13 +67,13 @@ if (pulumi === undefined) {
 
         it("keeps a half-made node in state and finishes it on the next up", async () => {
             const { sim, engine, program } = await start("w1");
-            sim.find("w1").failing.set("install-service", "no space left on device");
+            sim.getHost("w1").failingScripts.set("install-service", "no space left on device");
             await assert.rejects(engine.up(program([], ["w1"])), /no space left on device/);
             assert.equal((await engine.outputsOf("w1"))["status"], "joining");
-            sim.find("w1").failing.clear();
+            sim.getHost("w1").failingScripts.clear();
             await engine.up(program([], ["w1"]));
             assert.equal((await engine.outputsOf("w1"))["status"], "ready");
-            assert.equal(sim.find("w1").units.installed?.active, "active");
+            assert.equal(sim.getHost("w1").units.installed?.active, "active");
         });
 
         it("replaces controllers whose machines move: all join before any leaves @long", async () => {
@@ -84,7 +84,7 @@ if (pulumi === undefined) {
             assert.deepEqual(scene.sim.memberNames(), ["n1", "n2"]);
             const sizes = sim.events.filter(({ kind }) => kind === "etcd").length;
             assert.ok(sizes > 0);
-            for (const name of ["c1", "c2"]) assert.equal(sim.find(name).units.installed, undefined);
+            for (const name of ["c1", "c2"]) assert.equal(sim.getHost(name).units.installed, undefined);
         });
 
         it("leaves no key or token in state, output or errors", async () => {
@@ -119,7 +119,7 @@ if (pulumi === undefined) {
 
         it("says that no controller can be reached", async () => {
             const { sim, engine, program } = scene;
-            sim.find("c1").powerOff();
+            sim.getHost("c1").powerOff();
             await assert.rejects(
                 engine.up(program([], ["w1"])),
                 /none of the controllers can be used[^]*10\.77\.0\.11/,
@@ -174,12 +174,12 @@ if (pulumi === undefined) {
 function named({ sim }: Scene, machines: Readonly<Record<string, string>>): () => Promise<void> {
     return () => {
         const controllers = Object.values(machines).map((name) => ({
-            host: sim.find(name).address,
+            host: sim.getHost(name).address,
             connection: sim.connectionArgs(name),
         }));
         for (const [resource, machine] of Object.entries(machines)) {
             new MkeControllerNode(resource, {
-                host: sim.find(machine).address,
+                host: sim.getHost(machine).address,
                 connection: sim.connectionArgs(machine),
                 cluster: { controllers },
                 preflight: { os: false, minDiskMiB: false },

@@ -19,7 +19,7 @@ function timesIn(text: string, part: string): number {
 describeEngine("an error that is expected", (start) => {
     it("is printed once and without a stack where a removal is refused, with a runbook that is there", async () => {
         const { engine, program, sim } = await start(["c2"]);
-        const cluster = { controllers: [{ host: sim.find("c1").address }], minControllers: 2 };
+        const cluster = { controllers: [{ host: sim.getHost("c1").address }], minControllers: 2 };
         await engine.up(program(["c2"], [], { cluster }));
         engine.output.length = 0;
         await assert.rejects(engine.up(program([])), /minControllers/);

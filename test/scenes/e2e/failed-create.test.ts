@@ -13,14 +13,14 @@ describeEngine("a create that failed before anything was written", (start) => {
     it("leaves no resource in state, and nothing on the host @long", async () => {
         const scene = await start(["c2", "w1"]);
         const { sim, engine, program } = scene;
-        for (const name of ["c2", "w1"]) sim.find("c1").firewall({ from: sim.find(name).address });
+        for (const name of ["c2", "w1"]) sim.getHost("c1").addFirewallRule({ from: sim.getHost(name).address });
         await assert.rejects(engine.up(program(["c2"], ["w1"]), { continueOnError: true }), /9443/);
         for (const name of ["c2", "w1"]) {
             assert.deepEqual(await engine.outputsOf(name), {});
             assert.deepEqual(writesOn(sim, name), []);
         }
         assertUnlocked(sim);
-        sim.find("c1").clearFirewall();
+        sim.getHost("c1").clearFirewall();
         await engine.up(program(["c2"], ["w1"]));
         await assertWhole(scene, ["c2"], ["w1"]);
     });
@@ -31,10 +31,10 @@ const HALF_MADE = ["c2", "w1", "w2"];
 /** Half-made in each of the ways: before k0s is installed, in the middle, and with a node that never becomes Ready. */
 async function failEach(scene: Scene): Promise<void> {
     const { sim, engine, program } = scene;
-    sim.find("w1").failing.set("upload-finish", READ_ONLY);
-    sim.find("c2").failing.set("install-service", "no space left on device");
-    const from = sim.find("w2").address;
-    at(sim, runs("w2", "install-service"), () => sim.find("c1").firewall({ port: 6443, from }));
+    sim.getHost("w1").failingScripts.set("upload-finish", READ_ONLY);
+    sim.getHost("c2").failingScripts.set("install-service", "no space left on device");
+    const from = sim.getHost("w2").address;
+    at(sim, runs("w2", "install-service"), () => sim.getHost("c1").addFirewallRule({ port: 6443, from }));
     const up = engine.up(program(["c2"], ["w1", "w2"], IMPATIENT), { continueOnError: true });
     await assert.rejects(up, ({ message }: Error) =>
         [READ_ONLY, "no space left on device", `waiting for the Node on ${from}`].every((why) => message.includes(why)),
@@ -44,10 +44,10 @@ async function failEach(scene: Scene): Promise<void> {
 }
 
 function mend({ sim }: Scene): void {
-    for (const host of sim.hosts) host.failing.clear();
+    for (const host of sim.hosts) host.failingScripts.clear();
     // One that k0s is still starting is waited for: it may yet come up by itself, and would as soon as the way is open.
-    if (sim.hosts.some(({ name }) => name === "w2")) sim.find("w2").stopService();
-    sim.find("c1").clearFirewall();
+    if (sim.hosts.some(({ name }) => name === "w2")) sim.getHost("w2").stopService();
+    sim.getHost("c1").clearFirewall();
 }
 
 describeEngine(
@@ -90,7 +90,7 @@ describeEngine(
         it("is taken back although not even its marker could be written, by delete or by a refresh @long", async () => {
             const scene = await start(["c2", "w1"]);
             const { sim, engine, program } = scene;
-            for (const name of ["c2", "w1"]) sim.find(name).failing.set("write-file", READ_ONLY);
+            for (const name of ["c2", "w1"]) sim.getHost(name).failingScripts.set("write-file", READ_ONLY);
             await assert.rejects(engine.up(program(["c2"], ["w1"]), { continueOnError: true }), new RegExp(READ_ONLY));
             for (const name of ["c2", "w1"]) assert.equal((await engine.outputsOf(name))["status"], "joining", name);
             mend(scene);
@@ -117,7 +117,7 @@ describeEngine(
             assert.equal((await engine.outputsOf("c3"))["status"], "joining");
             await engine.up(program(["c2"]));
             await assertWhole(scene, ["c2"], []);
-            assert.equal(sim.find("c3").units.installed, undefined);
+            assert.equal(sim.getHost("c3").units.installed, undefined);
         });
     },
     CUT_SHORT,
@@ -131,7 +131,7 @@ async function failLate(scene: Scene, name: string, names: readonly string[]): P
         isRetired ||= runs("c1", "token-invalidate")(event);
         return isRetired && runs(name, "write-file")(event);
     };
-    at(sim, isBlanked, () => setImmediate(() => sim.find(name).failing.set("write-file", READ_ONLY)));
+    at(sim, isBlanked, () => setImmediate(() => sim.getHost(name).failingScripts.set("write-file", READ_ONLY)));
     await assert.rejects(engine.up(program(names)), new RegExp(READ_ONLY));
     assert.equal((await engine.outputsOf(name))["status"], "joining");
     mend(scene);

@@ -14,7 +14,7 @@ describeEngine("a failed update", (start) => {
         });
         await engine.up(good);
         sim.onEvent((event) => {
-            const w1 = sim.find("w1");
+            const w1 = sim.getHost("w1");
             if (isRestart(event)) w1.hostName = w1.hostName === "w1" ? "other" : "w1";
         });
         const bad = program([], ["w1"], { restartTriggers: ["2027"], timeouts: { ready: 3 } });

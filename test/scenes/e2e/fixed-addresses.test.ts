@@ -23,7 +23,7 @@ describeEngine("replacing machines that keep their addresses, with the program o
 
     const settled = async (source = GUIDE): Promise<Scene> => {
         const scene = await start(["c2", "c3"]);
-        for (const name of ["c2", "c3"]) scene.sim.addSettled(name, "controller+worker");
+        for (const name of ["c2", "c3"]) scene.sim.addJoinedNode(name, "controller+worker");
         cloud = await Cloud.start(scene.sim, "c1");
         await up(scene, source, "old");
         return scene;
@@ -123,7 +123,7 @@ function programOf({ sim }: Scene, cloud: Cloud, source: string): PulumiFn {
     const preflight = { os: false, minDiskMiB: false } as const;
     class Node extends MkeControllerNode {
         constructor(name: string, args: MkeControllerNodeArgs, options?: CustomResourceOptions) {
-            const controllers = NAMES.map((controller) => ({ host: sim.find(controller).address, connection }));
+            const controllers = NAMES.map((controller) => ({ host: sim.getHost(controller).address, connection }));
             const cluster = output(args.cluster).apply((given) => ({ ...given, controllers }));
             super(name, { ...args, cluster, connection, preflight }, options);
         }
@@ -142,7 +142,7 @@ function programOf({ sim }: Scene, cloud: Cloud, source: string): PulumiFn {
 /** What a machine and its member are known by. */
 function identities({ sim }: Scene): (string | undefined)[][] {
     return NAMES.map((name) => {
-        const { hostKey, machineId } = sim.find(name);
+        const { hostKey, machineId } = sim.getHost(name);
         return [
             hostKey,
             machineId,
@@ -162,7 +162,7 @@ function watch({ sim }: Scene): { readonly voters: number[]; unavailableLimitFor
         const { length } = sim.cluster.etcd.voters;
         if (length !== last) seen.voters.push(length);
         last = length;
-        const away = NAMES.filter((name) => sim.find(name).units.installed?.active !== "active");
+        const away = NAMES.filter((name) => sim.getHost(name).units.installed?.active !== "active");
         seen.unavailableLimitFor = Math.max(seen.unavailableLimitFor, away.length);
     });
     return seen;

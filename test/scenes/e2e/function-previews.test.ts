@@ -31,24 +31,24 @@ describeEngine(
 
         it("do not warn before a bootstrap, but do for a listed host that no resource creates", async () => {
             const scene = await start(["c2"], { isBlank: true });
-            const hosts = [scene.sim.find("c1").address];
+            const hosts = [scene.sim.getHost("c1").address];
             assert.deepEqual(await warningsOf(scene, { ...BOOTSTRAP, hosts }), []);
-            const cluster = { controllers: [scene.sim.find("c2").address] };
+            const cluster = { controllers: [scene.sim.getHost("c2").address] };
             assert.deepEqual(await warningsOf(scene, { hosts, cluster }), BOTH);
         });
 
         it("warn for an unreachable host, unless its machine has yet to be created @long", async () => {
             const scene = await start([], { isBlank: true });
-            scene.sim.find("c1").powerOff();
+            scene.sim.getHost("c1").powerOff();
             const connection = { ...scene.sim.connectionArgs("c1"), perDialTimeout: 2, dialErrorLimit: 1 };
-            const args = { ...BOOTSTRAP, connection, hosts: [scene.sim.find("c1").address] };
+            const args = { ...BOOTSTRAP, connection, hosts: [scene.sim.getHost("c1").address] };
             assert.deepEqual(await warningsOf(scene, args), BOTH);
             assert.deepEqual(await warningsOf(scene, { ...args, triggers: [pulumi.output(pulumi.unknown)] }), []);
         });
 
         it("do not warn if all keyed controllers are replaced, but do if the controllers were wiped @long", async () => {
             const scene = await start(["c2"]);
-            const hostsAt = (name: string): MkeControlPlaneArgs => ({ hosts: { a: scene.sim.find(name).address } });
+            const hostsAt = (name: string): MkeControlPlaneArgs => ({ hosts: { a: scene.sim.getHost(name).address } });
             await scene.engine.up(program(scene, hostsAt("c1")));
             assert.deepEqual(await warningsOf(scene, hostsAt("c2")), []);
             resetByHand(scene, "c1");

@@ -10,7 +10,7 @@ import { describeEngine } from "./scene";
 describeEngine("the program of docs/functions.md", (start) => {
     it("hands over one and the same kubeconfig in every run, and goes on in a preview where nobody can be asked", async () => {
         const { sim, engine } = await start([]);
-        const c1 = sim.find("c1");
+        const c1 = sim.getHost("c1");
         await engine.configure({ "mke:controllers": c1.address, "mke:privateKey": sim.privateKey });
         // The simulated hosts are behind a bastion.
         const way = { cluster: { controllers: [c1.address], connection: sim.connectionArgs("c1") }, timeout: 600 };

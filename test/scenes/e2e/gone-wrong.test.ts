@@ -27,7 +27,7 @@ const cloud: pulumi.dynamic.ResourceProvider = {
 
 class Instance extends pulumi.dynamic.Resource {
     constructor({ sim }: Scene, name: string, fails: boolean, options?: pulumi.CustomResourceOptions) {
-        super(cloud, `vm-${name}`, { ip: sim.find(name).address, fails }, options);
+        super(cloud, `vm-${name}`, { ip: sim.getHost(name).address, fails }, options);
     }
 }
 
@@ -51,7 +51,7 @@ describeEngine("a run that has gone wrong", (start) => {
 
     it("keeps controllers whose successors have no machine, although the engine skips every node", async () => {
         const scene = await start(["c2", "c3", "c4"], BALANCED);
-        for (const name of ["c2", "c3"]) scene.sim.addSettled(name, "controller+worker", BALANCED.config);
+        for (const name of ["c2", "c3"]) scene.sim.addJoinedNode(name, "controller+worker", BALANCED.config);
         const program = (keys: string[], hasCapacity: boolean) => () => {
             const machine: MakeMachine = (_, options, key) => ({
                 host: new Instance(scene, key, !hasCapacity && key === "c4", options).id,
@@ -72,7 +72,7 @@ describeEngine("a run that has gone wrong", (start) => {
     it("keeps a worker whose successor is untargeted, but not beside untargeted nodes that have joined @long", async () => {
         const scene = await start(["w1", "w2", "w3"], BALANCED);
         await adopt(scene, { controllers: ["c1"], workers: ["w1", "w2"] });
-        const target = ["**::cp-*", `**::worker-${scene.sim.find("w1").address}`];
+        const target = ["**::cp-*", `**::worker-${scene.sim.getHost("w1").address}`];
         const up = (workers: string[]) =>
             scene.engine.up(programOf(scene, { controllers: ["c1"], workers }), { target });
         assert.match(
@@ -86,9 +86,12 @@ describeEngine("a run that has gone wrong", (start) => {
     it("erases no controller of a deleted control plane whose worker stays @long", async () => {
         const scene = await start(["c2", "c3", "w1"], BALANCED);
         await adopt(scene, { controllers: C3, plane: RESET });
-        scene.sim.addSettled("w1", "worker");
+        scene.sim.addJoinedNode("w1", "worker");
         const shared = sharedInputs(scene);
-        const cluster = { controllers: C3.map((name) => scene.sim.find(name).address), connection: shared.connection };
+        const cluster = {
+            controllers: C3.map((name) => scene.sim.getHost(name).address),
+            connection: shared.connection,
+        };
         const poolAlone = () => {
             new MkeWorkerPool("worker", { ...shared, cluster, hosts: hostsOf(scene, ["w1"]) });
             return Promise.resolve();
@@ -103,10 +106,10 @@ describeEngine("a run that has gone wrong", (start) => {
     it("erases no controller in a destroy beside another stack's worker, except a targeted one @long", async () => {
         const scene = await start(["c2", "c3", "w1"], BALANCED);
         await adopt(scene, { controllers: C3, plane: RESET });
-        scene.sim.addSettled("w1", "worker");
+        scene.sim.addJoinedNode("w1", "worker");
         assert.match(await refusalOf(scene, () => scene.engine.destroy()), /does not own remain: w1/);
         assert.deepEqual(installed(scene), [...C3, "w1"]);
-        await scene.engine.destroy({ target: [`**::cp-${scene.sim.find("c3").address}`] });
+        await scene.engine.destroy({ target: [`**::cp-${scene.sim.getHost("c3").address}`] });
         assert.deepEqual(installed(scene), ["c1", "c2", "w1"]);
     });
 
@@ -131,10 +134,10 @@ describeEngine("a run that has gone wrong", (start) => {
 describeEngine("advice after a run that has gone wrong", (start) => {
     it("gives a worker back to its pool after a reverted takeover @long", async () => {
         const scene = await start(["w1", "w2"], BALANCED);
-        scene.sim.addSettled("w1", "worker");
+        scene.sim.addJoinedNode("w1", "worker");
         const original = twoPools(scene, ["w1"], []);
         await scene.engine.up(original);
-        scene.sim.find("w2").failing.set("install-service", "no space left on device");
+        scene.sim.getHost("w2").failingScripts.set("install-service", "no space left on device");
         const moved = twoPools(scene, [], ["w1", "w2"], { adopt: "takeOver", installFlags: ["--debug"] });
         assert.match(
             await refusalOf(scene, () => scene.engine.up(moved)),
@@ -172,7 +175,7 @@ describeEngine("advice after a run that has gone wrong", (start) => {
 
     it("announces no erasure for a released or a retained host @long", async () => {
         const scene = await start(["w1", "w2", "w3"], BALANCED);
-        for (const name of ["w1", "w2", "w3"]) scene.sim.addSettled(name, "worker");
+        for (const name of ["w1", "w2", "w3"]) scene.sim.addJoinedNode(name, "worker");
         const hosts = { a: "10.77.0.12", b: { host: "10.77.0.13", opts: { retainOnDelete: true } }, c: "10.77.0.14" };
         const edit = { controllers: ["c1"], workers: [] };
         await scene.engine.up(programOf(scene, { ...edit, pool: { hosts } }));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { blocksOf } from "../../docs/blocks";
-import { skipWithout } from "../../world/support/real-parts";
+import { skipWithout } from "../../world/support/prerequisites";
 import { describeEngine } from "./scene";
 
 /** Blocks of commands of a guide as they stand there, but for what prepares a program's folder. */
@@ -15,22 +15,22 @@ describeEngine("the commands of the guides", (start) => {
     it("fail a job in which something drifted, and say what; a worker is destroyed by its URN @long", async function () {
         skipWithout(this, "jq");
         const { sim, engine, program } = await start(["w1"]);
-        sim.addSettled("w1", "worker");
+        sim.addJoinedNode("w1", "worker");
         const [nightly = "", beforeUp = ""] = commandsOf("drift-in-ci.md");
         await engine.up(program([], ["w1"]));
         const clean = await engine.shell(nightly);
         assert.equal(clean.status, 0, clean.stdout);
         assert.doesNotMatch(clean.stdout, /^w1: /m);
 
-        sim.find("w1").stopService();
+        sim.getHost("w1").stopService();
         for (const night of [1, 2]) {
             const { status, stdout } = await engine.shell(nightly);
             assert.notEqual(status, 0, `night ${night}`);
             assert.match(stdout, /^w1: k0sworker is not running$/m);
         }
         assert.equal((await engine.shell(beforeUp)).status, 0);
-        sim.find("w1").files.removeTree("/var/lib/k0s");
-        sim.world.act(() => sim.find("w1").units.remove("k0sworker"));
+        sim.getHost("w1").files.removeTree("/var/lib/k0s");
+        sim.world.runAtomically(() => sim.getHost("w1").units.remove("k0sworker"));
         await engine.refresh();
         assert.equal((await engine.shell(beforeUp)).status, 1);
 
@@ -44,7 +44,7 @@ describeEngine("the commands of the guides", (start) => {
     it("show which joins failed, and with which errors", async function () {
         skipWithout(this, "jq");
         const { sim, engine, program } = await start(["w1"]);
-        sim.find("w1").failing.set("install-service", "no space left on device");
+        sim.getHost("w1").failingScripts.set("install-service", "no space left on device");
         await assert.rejects(engine.up(program([], ["w1"])), /no space left on device/);
         const [block = ""] = commandsOf("recovering-a-failed-join.md");
         // The other command reads the journal of a machine that is there.

@@ -29,7 +29,7 @@ describeEngine("a replacement that only Pulumi wants", (start) => {
         const tainted = await tokensOf(scene);
         assert.ok(tainted.every((token, index) => token !== before[index]));
         // Killed after the creates and before the deletes, the engine leaves this behind.
-        await engine.takeOver(withDeletesLeft(await engine.state(), old, urns));
+        await engine.importState(withDeletesLeft(await engine.state(), old, urns));
         const began = sim.events.length;
         await engine.up(nodes);
         assert.deepEqual(await oldHalves(engine), []);
@@ -38,11 +38,11 @@ describeEngine("a replacement that only Pulumi wants", (start) => {
         const targeted = await tokensOf(scene);
         assert.deepEqual([targeted[0] === tainted[0], targeted[1] === tainted[1]], [true, false]);
         assert.deepEqual(daemonsOf(scene), daemons);
-        await engine.takeOver(withDeletesLeft(await engine.state(), old, urns));
+        await engine.importState(withDeletesLeft(await engine.state(), old, urns));
         // Where the old half comes first, the newer one is not known yet.
         await engine.destroy().catch(() => engine.destroy());
         assert.deepEqual(scene.sim.memberNames(), ["c1"]);
-        for (const name of NODES) assert.deepEqual(leftOn(sim.find(name)), []);
+        for (const name of NODES) assert.deepEqual(leftOn(sim.getHost(name)), []);
     });
 });
 
@@ -58,10 +58,10 @@ describeEngine("a role or a data directory that changed", (start) => {
         assert.deepEqual((await engine.up(changed)).changes, { same: 1, replace: 2 });
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2"]);
         assert.notEqual(memberId(scene), member);
-        const { daemon } = sim.find("c2").units;
-        assert.ok(daemon !== undefined && sim.find("c2").units.installed?.flag("enable-worker") !== "true");
-        assert.equal(sim.find("w1").units.installed?.flag("data-dir"), "/srv/k0s");
-        assert.ok(!sim.find("w1").files.exists("/var/lib/k0s/kubelet.conf"));
+        const { daemon } = sim.getHost("c2").units;
+        assert.ok(daemon !== undefined && sim.getHost("c2").units.installed?.flag("enable-worker") !== "true");
+        assert.equal(sim.getHost("w1").units.installed?.flag("data-dir"), "/srv/k0s");
+        assert.ok(!sim.getHost("w1").files.exists("/var/lib/k0s/kubelet.conf"));
         assert.deepEqual((await engine.up(changed)).changes, { same: 3 });
         assert.deepEqual(await engine.refresh(), { same: 3 });
     });
@@ -76,7 +76,7 @@ describeEngine("a role or a data directory that changed", (start) => {
         // The worker's create fails before its first change, the controller's after it. Each needs a run in which nothing has failed yet.
         const failingHook = { ...moved, hooks: { beforeAdd: ["exit 3"] } };
         await assert.rejects(engine.up(different(scene, {}, failingHook)), /exit 3/);
-        sim.find("c2").failing.set("install-service", "no space left on device");
+        sim.getHost("c2").failingScripts.set("install-service", "no space left on device");
         const impossible = different(scene, moved, failingHook);
         // One step at a time: a create that fails while a delete awaits its turn stops that delete, and the engine then never exits.
         await assert.rejects(engine.up(impossible, { continueOnError: true, parallel: 1 }), /no space left on device/);
@@ -84,12 +84,12 @@ describeEngine("a role or a data directory that changed", (start) => {
         assert.deepEqual(await oldHalves(engine), ["w1"]);
         assert.equal((await engine.outputsOf("c2"))["status"], "joining");
         await engine.refresh();
-        sim.find("c2").failing.clear();
+        sim.getHost("c2").failingScripts.clear();
         await engine.up(changed);
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2"]);
         for (const name of NODES) {
             assert.equal((await engine.outputsOf(name))["status"], "ready");
-            assert.equal(sim.find(name).units.installed?.flag("data-dir"), "/srv/k0s");
+            assert.equal(sim.getHost(name).units.installed?.flag("data-dir"), "/srv/k0s");
         }
         assert.deepEqual(await oldHalves(engine), []);
         assert.deepEqual((await engine.up(changed)).changes, { same: 3 });
@@ -97,8 +97,8 @@ describeEngine("a role or a data directory that changed", (start) => {
 });
 
 function settle({ sim }: Scene): void {
-    sim.addSettled("c2", "controller+worker");
-    sim.addSettled("w1", "worker");
+    sim.addJoinedNode("c2", "controller+worker");
+    sim.addJoinedNode("w1", "worker");
 }
 
 /** The controller and the worker, each with inputs of its own. */
@@ -108,9 +108,9 @@ function different(
     worker: Partial<MkeWorkerNodeArgs>,
 ): PulumiFn {
     const argsOf = (name: string): MkeWorkerNodeArgs => ({
-        host: sim.find(name).address,
+        host: sim.getHost(name).address,
         connection: sim.connectionArgs(name),
-        cluster: { controllers: [{ host: sim.find("c1").address }] },
+        cluster: { controllers: [{ host: sim.getHost("c1").address }] },
         preflight: PREFLIGHT,
     });
     return () => {
@@ -136,7 +136,7 @@ async function tokensOf({ engine }: Scene): Promise<unknown[]> {
 }
 
 function daemonsOf({ sim }: Scene): unknown[] {
-    return NODES.map((name) => sim.find(name).units.daemon?.invocationId);
+    return NODES.map((name) => sim.getHost(name).units.daemon?.invocationId);
 }
 
 function memberId({ sim }: Scene): bigint | undefined {

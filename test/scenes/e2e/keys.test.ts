@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import type { ControllerAddressArgs } from "pulumi-mke";
-import { skipWithout } from "../../world/support/real-parts";
+import { skipWithout } from "../../world/support/prerequisites";
 import { TestAgent, withEnvironment } from "../../world/support/ssh-agent";
 import { RESOURCES } from "../../world/sim";
 import { leftOn } from "./machines";
@@ -19,7 +19,7 @@ describeEngine("a key that was rotated", (start) => {
             await engine.destroy();
         });
         assert.deepEqual(scene.sim.memberNames(), ["c1"]);
-        for (const name of ["c2", "w1"]) assert.deepEqual(leftOn(sim.find(name)), []);
+        for (const name of ["c2", "w1"]) assert.deepEqual(leftOn(sim.getHost(name)), []);
         const line = sim.privateKey.split("\n")[2] ?? "";
         assert.ok(line.length > 20);
         assert.ok(!(await engine.stateFiles()).includes(line), "the key is in the state file");
@@ -30,7 +30,7 @@ describeEngine("a key that was rotated", (start) => {
         skipWithout(this, "ssh-agent");
         const scene = await start(["w1"]);
         const { sim, engine, program } = scene;
-        sim.addSettled("w1", "worker");
+        sim.addJoinedNode("w1", "worker");
         await engine.up(program([], ["w1"]));
         sim.rotateKey();
         const agent = await TestAgent.start(sim.privateKey);
@@ -39,7 +39,7 @@ describeEngine("a key that was rotated", (start) => {
                 assert.deepEqual(await engine.refresh(), { same: 2 });
                 await engine.destroy();
             });
-            assert.deepEqual(leftOn(sim.find("w1")), []);
+            assert.deepEqual(leftOn(sim.getHost("w1")), []);
         } finally {
             agent.stop();
         }
@@ -48,7 +48,7 @@ describeEngine("a key that was rotated", (start) => {
     it("fails a destroy that has no way to it, with words that say what to do, and loses nothing @long", async () => {
         const scene = await start(["w1"]);
         const { sim, engine, program } = scene;
-        sim.addSettled("w1", "worker");
+        sim.addJoinedNode("w1", "worker");
         await engine.up(program([], ["w1"]));
         sim.rotateKey();
         await assert.rejects(engine.destroy(), /authentication failed for user root[^]*rotating-keys\.md/);
@@ -56,7 +56,7 @@ describeEngine("a key that was rotated", (start) => {
         // Replaced in the same run that brings the new key: removed with it, too.
         await engine.up(program([], ["w1"], { triggers: ["new"] }));
         await engine.destroy();
-        assert.deepEqual(leftOn(sim.find("w1")), []);
+        assert.deepEqual(leftOn(sim.getHost("w1")), []);
     });
 });
 
@@ -65,12 +65,15 @@ describeEngine("a program that names another user, another key and only other co
         const scene = await start(["c2", "c3", "w1"]);
         const { sim, engine, program } = scene;
         settleAll(scene);
-        sim.addSettled("c3", "controller+worker");
+        sim.addJoinedNode("c3", "controller+worker");
         await engine.up(program(["c2"], ["w1"], { cluster: { controllers: named(scene, "c1") } }));
         goneFromOutside(scene, "c1");
         sim.rotateKey();
         sim.renameUser("admin");
-        await sim.until("the others go on", () => sim.cluster.etcd.works && sim.cluster.etcd.leaderId !== undefined);
+        await sim.waitUntil(
+            "the others go on",
+            () => sim.cluster.etcd.isAvailable && sim.cluster.etcd.leaderId !== undefined,
+        );
         await engine.refresh();
         assert.equal((await engine.outputsOf("w1"))["status"], "unreachable");
         const nodes = program(["c2"], ["w1"], { cluster: { controllers: named(scene, "c2", "c3") } });
@@ -83,15 +86,15 @@ describeEngine("a program that names another user, another key and only other co
         assert.deepEqual(await engine.refresh(), { same: 3 });
         await engine.destroy();
         assert.deepEqual(scene.sim.memberNames(), ["c3"]);
-        for (const name of ["c2", "w1"]) assert.deepEqual(leftOn(sim.find(name)), []);
+        for (const name of ["c2", "w1"]) assert.deepEqual(leftOn(sim.getHost(name)), []);
     });
 });
 
 /** Somebody else took it out of the cluster. */
 function goneFromOutside({ sim }: Scene, name: string): void {
-    sim.removeMemberFromOutside(sim.members().find((member) => member.name === name)?.id ?? 0n);
-    sim.find(name).powerOff();
-    sim.world.act(() => {
+    sim.removeEtcdMember(sim.members().find((member) => member.name === name)?.id ?? 0n);
+    sim.getHost(name).powerOff();
+    sim.world.runAtomically(() => {
         for (const kind of [RESOURCES.nodes, RESOURCES.etcdMembers, RESOURCES.controlNodes]) {
             sim.cluster.store.delete(kind, name);
         }
@@ -99,10 +102,10 @@ function goneFromOutside({ sim }: Scene, name: string): void {
 }
 
 function settleAll({ sim }: Scene): void {
-    sim.addSettled("c2", "controller+worker");
-    sim.addSettled("w1", "worker");
+    sim.addJoinedNode("c2", "controller+worker");
+    sim.addJoinedNode("w1", "worker");
 }
 
 function named({ sim }: Scene, ...names: readonly string[]): ControllerAddressArgs[] {
-    return names.map((name) => ({ host: sim.find(name).address, connection: sim.connectionArgs(name) }));
+    return names.map((name) => ({ host: sim.getHost(name).address, connection: sim.connectionArgs(name) }));
 }

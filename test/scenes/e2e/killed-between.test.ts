@@ -3,7 +3,7 @@ import { it } from "mocha";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode } from "pulumi-mke";
 import type { SimEvent } from "../../world/sim";
-import { seesProcesses } from "../../world/support/engine-processes";
+import { canListProcesses } from "../../world/support/engine-processes";
 import { SHORT_LOCKS } from "../../world/support/short-locks";
 import { assertWhole, CUT_SHORT, killed, type Moment, oldHalves } from "./ends";
 import { leftOn } from "./machines";
@@ -12,17 +12,17 @@ import { describeEngine, type Scene, writesIn } from "./scene";
 const OPTIONS = { engine: { preload: [SHORT_LOCKS] } };
 
 function describeKills(title: string, tests: Parameters<typeof describeEngine>[1]): void {
-    if (seesProcesses) describeEngine(title, tests, CUT_SHORT);
+    if (canListProcesses) describeEngine(title, tests, CUT_SHORT);
 }
 
 describeKills("a replacement whose run is killed after its create half", (start) => {
     it("of a tainted node on its own machine only forgets the old half next time @long", async () => {
         const scene = await start(["c2"], OPTIONS);
         const { sim, engine, program } = scene;
-        sim.addSettled("c2", "controller+worker");
+        sim.addJoinedNode("c2", "controller+worker");
         const nodes = program(["c2"]);
         await engine.up(nodes);
-        const daemon = sim.find("c2").units.daemon?.invocationId;
+        const daemon = sim.getHost("c2").units.daemon?.invocationId;
         for (const whom of ["cli and provider", "cli"] as const) {
             const { token } = await engine.outputsOf("c2");
             await engine.command("state", "taint", await engine.urnOf("c2"), "--yes");
@@ -36,24 +36,24 @@ describeKills("a replacement whose run is killed after its create half", (start)
             assert.deepEqual(writesIn(sim, began), []);
             await assertWhole(scene, ["c2"], []);
         }
-        assert.equal(sim.find("c2").units.daemon?.invocationId, daemon);
+        assert.equal(sim.getHost("c2").units.daemon?.invocationId, daemon);
     });
 
     it("on another machine takes the old one out next time @long", async () => {
         const scene = await start(["c2", "c3"], OPTIONS);
         const { sim, engine } = scene;
-        sim.addSettled("c2", "controller+worker");
+        sim.addJoinedNode("c2", "controller+worker");
         await engine.up(nodeOn(scene, "c2"));
         const moved = nodeOn(scene, "c3");
         const aMemberIsGone = ({ kind, what }: SimEvent): boolean => kind === "etcd" && what.endsWith(" removed");
         await killed(scene, "cli and provider", aMemberIsGone, () => engine.up(moved));
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c3"]);
         assert.deepEqual(await oldHalves(engine), ["node"]);
-        assert.notDeepEqual(leftOn(sim.find("c2")), []);
+        assert.notDeepEqual(leftOn(sim.getHost("c2")), []);
         await engine.cancel();
         await engine.up(moved);
         assert.deepEqual(await oldHalves(engine), []);
-        assert.deepEqual(leftOn(sim.find("c2")), []);
+        assert.deepEqual(leftOn(sim.getHost("c2")), []);
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c3"]);
         assert.deepEqual((await engine.up(moved)).changes, { same: 2 });
     });
@@ -63,8 +63,8 @@ describeKills("a change of k0s settings whose run is killed", (start) => {
     it("while a controller is restarted is finished by the next up, one controller at a time @long", async () => {
         const scene = await start(["c2", "c3", "w1"], OPTIONS);
         const { sim, engine, program } = scene;
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
-        sim.addSettled("w1", "worker");
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
+        sim.addJoinedNode("w1", "worker");
         const controllers = (installFlags: readonly string[]): PulumiFn =>
             program(["c2", "c3"], [], { installFlags: [...installFlags], allowStrandedWorkers: true });
         const workers = program([], ["w1"]);
@@ -88,7 +88,7 @@ describeKills("a change of k0s settings whose run is killed", (start) => {
             await engine.up(nodes(flags));
             await assertWhole(scene, ["c2", "c3"], ["w1"]);
             for (const name of ["c2", "c3"]) {
-                const { installed } = sim.find(name).units;
+                const { installed } = sim.getHost(name).units;
                 for (const flag of flags)
                     assert.equal(installed?.flag(flag.slice(2).split("=")[0] ?? ""), valueOf(flag));
             }
@@ -114,7 +114,7 @@ function theDeleteLooksAt(name: string): Moment {
 
 /** One resource, a controller on that machine. */
 function nodeOn({ sim }: Scene, name: string): PulumiFn {
-    const addressOf = (host: string) => ({ host: sim.find(host).address, connection: sim.connectionArgs(host) });
+    const addressOf = (host: string) => ({ host: sim.getHost(host).address, connection: sim.connectionArgs(host) });
     return () => {
         new MkeControllerNode("node", {
             ...addressOf(name),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { RESOURCES, type SimEvent } from "../../world/sim";
-import { seesProcesses } from "../../world/support/engine-processes";
+import { canListProcesses } from "../../world/support/engine-processes";
 import { SHORT_LOCKS } from "../../world/support/short-locks";
 import {
     allEnded,
@@ -28,7 +28,7 @@ function aControllerIsInstalled(event: SimEvent): boolean {
 }
 
 function describeKills(title: string, tests: Parameters<typeof describeEngine>[1]): void {
-    if (seesProcesses) describeEngine(title, tests, CUT_SHORT);
+    if (canListProcesses) describeEngine(title, tests, CUT_SHORT);
 }
 
 describeKills("a `pulumi up` that creates, its CLI killed", (start) => {
@@ -43,7 +43,7 @@ describeKills("a `pulumi up` that creates, its CLI killed", (start) => {
         );
         assert.equal(queued.length, 1);
         assert.deepEqual(
-            queued.flatMap((name) => sim.find(name).files.inventory()).filter((path) => /k0s|pulumi-mke/.test(path)),
+            queued.flatMap((name) => sim.getHost(name).files.inventory()).filter((path) => /k0s|pulumi-mke/.test(path)),
             [],
         );
         assertUnlocked(sim);
@@ -84,13 +84,13 @@ describeKills("a `pulumi up` that removes, its CLI killed", (start) => {
     it("leaves a drain that has no end, and goes on with it next time @long", async () => {
         const scene = await start(["w1"], OPTIONS);
         const { sim, engine, program } = scene;
-        sim.addSettled("w1", "worker");
+        sim.addJoinedNode("w1", "worker");
         await engine.up(program([], ["w1"]));
         sim.addPod("w1", { name: "db", blocked: true });
         const evicting = ({ kind, what }: SimEvent): boolean => kind === "api-write" && what.endsWith("/eviction");
         await killed(scene, "cli", evicting, () => engine.up(program([], [])));
         assertUnlocked(sim);
-        assert.equal(sim.find("w1").units.installed?.active, "active");
+        assert.equal(sim.getHost("w1").units.installed?.active, "active");
         assert.deepEqual(await pending(engine), ["deleting w1"]);
         sim.cluster.store.delete(RESOURCES.pods, "db", "default");
         await engine.cancel();
@@ -103,13 +103,13 @@ describeKills("a `pulumi up` that removes, its CLI killed", (start) => {
     it("sees a leave through, and resets the machine next time", async () => {
         const scene = await start(["c2", "c3"], OPTIONS);
         const { sim, engine, program } = scene;
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
         await engine.up(program(["c2", "c3"]));
         const leaving = ({ kind, what }: SimEvent): boolean =>
             kind === "api-write" && /PATCH.*etcdmembers\/c3$/.test(what);
         await killed(scene, "cli", leaving, () => engine.up(program(["c2"])));
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2"]);
-        assert.notEqual(sim.find("c3").units.installed, undefined);
+        assert.notEqual(sim.getHost("c3").units.installed, undefined);
         assertUnlocked(sim);
         await engine.cancel();
         await engine.up(program(["c2"]));
@@ -119,7 +119,7 @@ describeKills("a `pulumi up` that removes, its CLI killed", (start) => {
     it("is finished by the next one where its provider died with it, between the leave and the reset @long", async () => {
         const scene = await start(["c2", "c3"], OPTIONS);
         const { sim, engine, program } = scene;
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
         await engine.up(program(["c2", "c3"]));
         await killed(scene, "cli and provider", aMemberIsGone, () => engine.up(program(["c2"])));
         await engine.cancel();
@@ -132,10 +132,10 @@ describeKills("a rebuild whose CLI is killed", (start) => {
     it("goes on with the machine that the old member left @long", async () => {
         const scene = await start(["c2", "c3"], OPTIONS);
         const { sim, engine, program } = scene;
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
         const nodes = program(["c2", "c3"]);
         await engine.up(nodes);
-        sim.find("c3").wipe();
+        sim.getHost("c3").replaceWithBlankMachine();
         await engine.refresh();
         await killed(scene, "cli", aMemberIsGone, () => engine.up(nodes));
         assertUnlocked(sim);

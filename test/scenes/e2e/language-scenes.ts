@@ -96,7 +96,7 @@ export const LANGUAGE_SCENES: readonly LanguageScene[] = [
         async play({ sim, engine, up }) {
             const before = await engine.outputs();
             assert.equal(before["clusterId"]?.value, sim.cluster.id);
-            sim.addSettled("c2", "controller+worker");
+            sim.addJoinedNode("c2", "controller+worker");
             await up({ controllers: { old: "c1", new: "c2" } });
             assert.deepEqual(await engine.outputs(), before);
         },

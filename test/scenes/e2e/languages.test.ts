@@ -17,7 +17,7 @@ class Attachment extends pulumi.dynamic.Resource {
 function argsOf<T>(scene: Scene, cloud: Cloud, site: Site, refer: (resource: Attachment) => T) {
     const hostOf = (name: string) => {
         const image = site.renewed?.includes(name) === true ? "new" : "old";
-        const { address } = scene.sim.find(name);
+        const { address } = scene.sim.getHost(name);
         return { host: new Machine(name, { cloud: cloud.url, image, address }, { deleteBeforeReplace: true }).address };
     };
     const attached = (name: string) => {
@@ -63,8 +63,8 @@ for (const [way, declare] of Object.entries(PROGRAMS)) {
                 const { sim, engine } = scene;
                 await installPlugin(engine);
                 for (const name of Object.values(site.controllers).slice(1))
-                    sim.addSettled(name, "controller+worker", BALANCED.config);
-                for (const name of site.workers) sim.addSettled(name, "worker");
+                    sim.addJoinedNode(name, "controller+worker", BALANCED.config);
+                for (const name of site.workers) sim.addJoinedNode(name, "worker");
                 const cloud = await Cloud.start(sim, "c1");
                 const program = (edit?: Partial<Site>) => () =>
                     Promise.resolve(declare(scene, cloud, { ...site, ...edit }));

@@ -10,8 +10,8 @@ describeEngine("keys that rotate", (start) => {
     it("are used by up at once, and by refresh and destroy after it @long", async () => {
         const scene = await start(["c2", "w1"]);
         const { sim, engine, program } = scene;
-        sim.addSettled("c2", "controller+worker");
-        sim.addSettled("w1", "worker");
+        sim.addJoinedNode("c2", "controller+worker");
+        sim.addJoinedNode("w1", "worker");
         await engine.up(program(["c2"], ["w1"]));
         sim.rotateKey();
         await engine.refresh();
@@ -21,7 +21,7 @@ describeEngine("keys that rotate", (start) => {
         assert.deepEqual(await engine.refresh(), { same: 3 });
         await engine.destroy();
         assert.deepEqual(scene.sim.memberNames(), ["c1"]);
-        for (const name of ["c2", "w1"]) assert.deepEqual(leftOn(sim.find(name)), []);
+        for (const name of ["c2", "w1"]) assert.deepEqual(leftOn(sim.getHost(name)), []);
     });
 });
 
@@ -36,7 +36,7 @@ describeEngine("a preview in which nothing is known yet", (start) => {
                 new MkeControllerNode("node", {
                     host: address,
                     connection: { ...connection, privateKey: address.apply(() => sim.privateKey) },
-                    cluster: { controllers: [{ host: address }, { host: sim.find("c1").address, connection }] },
+                    cluster: { controllers: [{ host: address }, { host: sim.getHost("c1").address, connection }] },
                     onLastController: "reset",
                 });
                 return Promise.resolve();
@@ -63,7 +63,7 @@ describeEngine("two stacks that change one cluster at the same time", (start) =>
             assert.deepEqual(scene.sim.memberNames(), ["c1", "c2", "c3"]);
             await Promise.all([engine.destroy(), other.up(program(["c3"]))]);
             assert.deepEqual(scene.sim.memberNames(), ["c1", "c3"]);
-            for (const name of ["c2", "w1", "w2"]) assert.deepEqual(leftOn(sim.find(name)), []);
+            for (const name of ["c2", "w1", "w2"]) assert.deepEqual(leftOn(sim.getHost(name)), []);
         } finally {
             await other.close();
         }

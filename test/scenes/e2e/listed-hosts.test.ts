@@ -31,7 +31,7 @@ describeEngine("a slip in a worker pool", (start) => {
         it(`keeps a worker until its successor has joined, also in later runs (${form}) @long`, async () => {
             const scene = await start(["w1", "w2"], BALANCED);
             await adopt(scene, { controllers: ["c1"], workers: before });
-            const { failing } = scene.sim.find("w2");
+            const { failingScripts: failing } = scene.sim.getHost("w2");
             failing.set("install-service", "no space left on device");
             const up = () => scene.engine.up(programOf(scene, { controllers: ["c1"], workers: after }), CONTINUE);
             for (const run of ["create", "update"]) {
@@ -52,7 +52,7 @@ describeEngine("a slip in a worker pool", (start) => {
         const scene = await start(["w1"], BALANCED);
         const edit = { controllers: ["c1"], workers: ["w1"] };
         await adopt(scene, edit);
-        const { failing } = scene.sim.find("w1");
+        const { failingScripts: failing } = scene.sim.getHost("w1");
         failing.set("install-service", "no space left on device");
         await refusalOf(scene, () => scene.engine.up(programOf(scene, { ...edit, pool: { nodeName: "main" } })));
         failing.clear();
@@ -109,10 +109,11 @@ describeEngine("a slip in a worker pool", (start) => {
             const options = { continueOnError: strategy === "in-place" };
             const up = () => engine.up(programOf(scene, { ...edit, pool: { ...edit.pool, triggers: [1] } }), options);
 
-            for (const name of WORKERS) sim.find(name).failing.set("install-service", "no space left on device");
+            for (const name of WORKERS)
+                sim.getHost(name).failingScripts.set("install-service", "no space left on device");
             assert.match(await refusalOf(scene, up), /no space left on device/);
             assert.match(await refusalOf(scene, up), /no space left on device/);
-            for (const name of WORKERS) sim.find(name).failing.clear();
+            for (const name of WORKERS) sim.getHost(name).failingScripts.clear();
             await up();
             assert.equal(fewest, 3);
             assert.deepEqual(nodeNames(scene), ["c1", ...WORKERS]);

@@ -42,7 +42,7 @@ function components(
     { bootstrap = false, strategy = "replace-first", ...more }: Settings = {},
 ): PulumiFn {
     const addresses = (names: Readonly<Record<string, string>>): Record<string, string> =>
-        Object.fromEntries(Object.entries(names).map(([key, name]) => [key, sim.find(name).address]));
+        Object.fromEntries(Object.entries(names).map(([key, name]) => [key, sim.getHost(name).address]));
     return () => {
         const shared = { connection: sim.connectionArgs("c1"), ...more };
         const { cluster } = new MkeControlPlane("cp", {
@@ -108,8 +108,8 @@ describeEngine("a live preview through the engine", (start) => {
     it("predicts an upgrade with a new worker, and a controller that takes another's place @long", async () => {
         const scene = await start(["c2", "c3", "c4", "w1", "w2"], { wobble: false });
         const { sim, engine } = scene;
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
-        sim.addSettled("w1", "worker");
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
+        sim.addJoinedNode("w1", "worker");
         const controllers = { a: "c1", b: "c2", c: "c3" };
         await engine.up(components(scene, controllers, ["w1"], upgradeTo(sim, K0S_VERSION)));
 

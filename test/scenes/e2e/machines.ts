@@ -69,7 +69,7 @@ export class Cloud {
         const used = [...this.instances.values()];
         const host = address === "" ? this.newHost(used.length + 1) : this.hostAt(address);
         if (used.includes(host) && host.powered) return { refused: `${address} is in use` };
-        if (!host.powered) host.wipe();
+        if (!host.powered) host.replaceWithBlankMachine();
         const id = `i-${used.length + 1}`;
         this.instances.set(id, host);
         this.onMade(this.sim);
@@ -77,7 +77,9 @@ export class Cloud {
     }
 
     private newHost(count: number): SimHost {
-        return count === 1 ? this.sim.find(this.first) : this.sim.host(`m${count}`, { address: `10.77.1.${count}` });
+        return count === 1
+            ? this.sim.getHost(this.first)
+            : this.sim.addHost(`m${count}`, { address: `10.77.1.${count}` });
     }
 
     private hostAt(address: string): SimHost {

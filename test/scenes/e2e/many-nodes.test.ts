@@ -4,7 +4,7 @@ import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode } from "pu
 import { RESOURCES } from "../../world/sim";
 import { THE_END } from "./ends";
 import { leftOn } from "./machines";
-import { LOOKING } from "../../world/support/looking";
+import { READ_ONLY_SCRIPTS } from "../../world/support/read-only-scripts";
 import { describeEngine, type Scene } from "./scene";
 
 const CONTROLLERS = ["c1", "c2", "c3"];
@@ -31,7 +31,7 @@ describeEngine(
             assert.deepEqual(await engine.names("mke:ControllerNode"), [left]);
             assert.deepEqual(await engine.names("mke:WorkerNode"), []);
             const gone = [...CONTROLLERS, ...WORKERS].filter((name) => name !== left);
-            for (const name of gone) assert.deepEqual(leftOn(sim.find(name)), []);
+            for (const name of gone) assert.deepEqual(leftOn(sim.getHost(name)), []);
             assert.deepEqual(namesOfNodes(scene), [left]);
             assert.ok(atOnce(scene, WORKERS, began) > 1, "workers leave side by side");
             assert.equal(atOnce(scene, CONTROLLERS, began, ON_ITS_OWN), 1);
@@ -46,26 +46,26 @@ describeEngine(
             await engine.up(program([left], [], { onLastController: "reset" }));
             sim.assertInvariants();
             await engine.destroy();
-            for (const { name } of sim.hosts) assert.deepEqual(leftOn(sim.find(name)), []);
+            for (const { name } of sim.hosts) assert.deepEqual(leftOn(sim.getHost(name)), []);
             assert.deepEqual(await engine.names("mke:ControllerNode"), []);
         });
 
         it("go with the cluster in one destroy, also where few of them may go at a time @long", async () => {
             const scene = await start(["c2", "c3", "w1", "w2", "w3"]);
             const { sim, engine, program } = scene;
-            for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
-            for (const name of ["w1", "w2", "w3"]) sim.addSettled(name, "worker");
+            for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
+            for (const name of ["w1", "w2", "w3"]) sim.addJoinedNode(name, "worker");
             const controllers = program(CONTROLLERS, [], { onLastController: "reset" });
             const workers = program([], ["w1", "w2", "w3"]);
             await engine.up(() => Promise.all([controllers(), workers()]).then(() => undefined));
             await engine.destroy({ parallel: CONTROLLERS.length + 1 });
-            for (const { name } of sim.hosts) assert.deepEqual(leftOn(sim.find(name)), []);
+            for (const { name } of sim.hosts) assert.deepEqual(leftOn(sim.getHost(name)), []);
         });
 
         it("leave a worker that the cluster did not know any more to be reset after its end @long", async () => {
             const scene = await start(["w1"]);
             const { sim, engine } = scene;
-            sim.addSettled("w1", "worker");
+            sim.addJoinedNode("w1", "worker");
             await engine.up(() => {
                 const w1 = new MkeWorkerNode("w1", argsOf(scene, "w1"));
                 new MkeControllerNode("c1", { ...argsOf(scene, "c1"), onLastController: "reset" }, { dependsOn: w1 });
@@ -78,15 +78,15 @@ describeEngine(
             sim.cluster.store.delete(RESOURCES.nodes, "w1");
             await engine.destroy();
             assert.match(engine.output.join(""), /w1 .*its cluster was destroyed: resetting the host only/);
-            for (const { name } of sim.hosts) assert.deepEqual(leftOn(sim.find(name)), []);
+            for (const { name } of sim.hosts) assert.deepEqual(leftOn(sim.getHost(name)), []);
         });
     },
     THE_END,
 );
 
 function argsOf({ sim }: Scene, name: string): MkeControllerNodeArgs {
-    const { address } = sim.find(name);
-    const controllers = [{ host: sim.find("c1").address, connection: sim.connectionArgs("c1") }];
+    const { address } = sim.getHost(name);
+    const controllers = [{ host: sim.getHost("c1").address, connection: sim.connectionArgs("c1") }];
     return {
         host: address,
         connection: sim.connectionArgs(name),
@@ -105,7 +105,7 @@ const ON_ITS_OWN = /^(install-service|service|reset|clean-up)$/;
 /** How many of these hosts were between their first change and their last, at most. `since`: an earlier number of events. */
 function atOnce({ sim }: Scene, names: readonly string[], since = 0, programs = /./): number {
     const changes = sim.events.map(({ kind, what, host = "" }, at) => {
-        const isChange = at >= since && kind === "program" && !LOOKING.has(what) && programs.test(what);
+        const isChange = at >= since && kind === "program" && !READ_ONLY_SCRIPTS.has(what) && programs.test(what);
         return isChange ? host : "";
     });
     const spans = names

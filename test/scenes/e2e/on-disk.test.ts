@@ -3,7 +3,7 @@ import { symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "mocha";
 import { complaintsAbout } from "../../docs/compiler";
-import { skipWithout } from "../../world/support/real-parts";
+import { skipWithout } from "../../world/support/prerequisites";
 import { root } from "../../world/support/root";
 import { assertStopsAtCtrlC, WORKERS } from "./ctrl-c";
 import { hostsOf, outputOf, sharedInputs } from "./edits";
@@ -54,7 +54,7 @@ describeEngine("a program without the language host", (start) => {
         await engine.configure({ "mke:privateKey": sim.privateKey, "mke:port": String(sim.bastion.port) });
         await engine.up(inZone("a"));
         await engine.preview(inZone("b"));
-        sim.find("w1").stopService();
+        sim.getHost("w1").stopService();
         await engine.up(inZone("b"), { refresh: true });
         for (const line of [JOINED, RELABELLED, REPAIRED]) assert.match(engine.output.join(""), line);
     });
@@ -92,7 +92,7 @@ describeEngine("a project on disk (where pulumi-language-nodejs is beside the CL
         write("index.ts", program('labels: { zone: "b" }'));
         assert.equal(await pulumi("preview --non-interactive --diff"), 0, said.at(-1));
         assert.match(said.at(-1) ?? "", RELABELLED);
-        sim.find("w1").stopService();
+        sim.getHost("w1").stopService();
         assert.equal(await pulumi("up --refresh --yes --non-interactive"), 0, said.at(-1));
         assert.match(said.at(-1) ?? "", REPAIRED);
 
@@ -100,7 +100,7 @@ describeEngine("a project on disk (where pulumi-language-nodejs is beside the CL
         assert.ok(key.length > 20);
         assert.equal((await engine.stateFiles()).includes(key), false);
         assert.equal(await pulumi("destroy --yes --non-interactive"), 0, said.at(-1));
-        assert.equal(sim.find("w1").units.installed, undefined);
+        assert.equal(sim.getHost("w1").units.installed, undefined);
         assert.equal(said.join("").includes(key), false);
     });
 
@@ -108,7 +108,7 @@ describeEngine("a project on disk (where pulumi-language-nodejs is beside the CL
         skipWithout(this, "pulumi-language-nodejs");
         const scene = await start(WORKERS);
         const { sim, engine } = scene;
-        for (const name of WORKERS) sim.addSettled(name, "worker");
+        for (const name of WORKERS) sim.addJoinedNode(name, "worker");
         const folder = (await engine.shell("pwd")).stdout.trim();
         symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
         writeFileSync(join(folder, "Pulumi.yaml"), PROJECT);

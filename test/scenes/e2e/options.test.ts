@@ -46,7 +46,7 @@ describeEngine("a worker whose removal is skipped", (start) => {
     it("with its machine leaves a Node behind, which does not block the next join @long", async () => {
         const scene = await start(["c2", "w2"]);
         const { sim, engine } = scene;
-        sim.addSettled("c2", "controller+worker");
+        sim.addJoinedNode("c2", "controller+worker");
         const cloud = await Cloud.start(sim, "w2");
         try {
             const program = (worker: boolean, others: readonly string[]) => (): Promise<void> => {
@@ -62,10 +62,10 @@ describeEngine("a worker whose removal is skipped", (start) => {
                 ["w2"],
             );
             // Its Node does not wobble any more.
-            await sim.pass(150);
+            await sim.runFor(150);
             assert.deepEqual(await engine.refresh(), { same: 2 });
 
-            sim.host("c3", { address: "10.77.0.14" });
+            sim.addHost("c3", { address: "10.77.0.14" });
             await engine.up(program(false, ["c2", "c3"]));
             assert.deepEqual(scene.sim.memberNames(), ["c1", "c2", "c3"]);
             assert.ok(sim.cluster.store.get(RESOURCES.nodes, "w2"));
@@ -85,11 +85,11 @@ describeEngine("a worker whose removal is skipped", (start) => {
         const began = sim.events.length;
         await engine.up(() => Promise.resolve());
         assert.deepEqual(writesIn(sim, began), []);
-        assert.equal(sim.find("w1").units.installed?.active, "active");
+        assert.equal(sim.getHost("w1").units.installed?.active, "active");
         await engine.up(program);
         assert.deepEqual(writesOn(sim, "w1", began), ["w1: write-file"]);
         await engine.destroy();
-        assert.equal(sim.find("w1").units.installed?.active, "active");
+        assert.equal(sim.getHost("w1").units.installed?.active, "active");
     });
 });
 
@@ -101,7 +101,7 @@ describeEngine("a protected node", (start) => {
             ["c2", "controller+worker"],
             ["w1", "worker"],
         ] as const)
-            sim.addSettled(name, role);
+            sim.addJoinedNode(name, role);
         const program = (protect: boolean) => (): Promise<void> => {
             workerOn(scene, "w1", { protect });
             return controllers(scene, ["c2"], { protect });
@@ -119,7 +119,7 @@ describeEngine("a protected node", (start) => {
         // An update records a controller's `protect` in the cluster, and rewrites its marker.
         assert.deepEqual(writesIn(sim, began), ["c2: write-file"]);
         await engine.destroy();
-        for (const name of ["c2", "w1"]) assert.deepEqual(leftOn(sim.find(name)), []);
+        for (const name of ["c2", "w1"]) assert.deepEqual(leftOn(sim.getHost(name)), []);
     });
 });
 
@@ -129,14 +129,14 @@ function argsIn(
 ): Pick<MkeControllerNodeArgs, "cluster" | "connection" | "preflight"> {
     return {
         connection: sim.connectionArgs(connection),
-        cluster: { controllers: [{ host: sim.find("c1").address, connection: sim.connectionArgs("c1") }] },
+        cluster: { controllers: [{ host: sim.getHost("c1").address, connection: sim.connectionArgs("c1") }] },
         preflight: { os: false, minDiskMiB: false },
     };
 }
 
 function controllers(scene: Scene, names: readonly string[], options: CustomResourceOptions = {}): Promise<void> {
     for (const name of names) {
-        new MkeControllerNode(name, { ...argsIn(scene, name), host: scene.sim.find(name).address }, options);
+        new MkeControllerNode(name, { ...argsIn(scene, name), host: scene.sim.getHost(name).address }, options);
     }
     return Promise.resolve();
 }
@@ -144,7 +144,7 @@ function controllers(scene: Scene, names: readonly string[], options: CustomReso
 /** A worker on that host, or on that machine and gone with it. */
 function workerOn(scene: Scene, on: string | Machine, options: CustomResourceOptions = {}): void {
     if (typeof on === "string") {
-        new MkeWorkerNode(on, { ...argsIn(scene, on), host: scene.sim.find(on).address }, options);
+        new MkeWorkerNode(on, { ...argsIn(scene, on), host: scene.sim.getHost(on).address }, options);
     } else {
         new MkeWorkerNode("worker", { ...argsIn(scene, "c1"), host: on.address }, { ...options, deletedWith: on });
     }

@@ -41,8 +41,8 @@ export class Outage {
         const { sim } = scene;
         failFast(sim);
         for (const name of Object.values(layout.controllers).filter((one) => one !== "c1"))
-            sim.addSettled(name, "controller+worker");
-        for (const name of Object.values(layout.workers ?? [])) sim.addSettled(name, "worker");
+            sim.addJoinedNode(name, "controller+worker");
+        for (const name of Object.values(layout.workers ?? [])) sim.addJoinedNode(name, "worker");
         const outage = new Outage(scene, layout);
         await outage.up({});
         return outage;
@@ -54,15 +54,15 @@ export class Outage {
         const state = JSON.stringify(await engine.state(), (key, value: unknown) =>
             key === "lifecycle" ? undefined : value,
         );
-        await engine.takeOver(JSON.parse(state) as Deployment);
+        await engine.importState(JSON.parse(state) as Deployment);
         for (const name of this.members()) {
             sim.cluster.store.update(RESOURCES.etcdMembers, name, ({ metadata }) => void (metadata.annotations = {}));
         }
     }
 
     async powerOff(...names: readonly string[]): Promise<void> {
-        for (const name of names) this.scene.sim.find(name).powerOff();
-        await this.scene.sim.pass(300);
+        for (const name of names) this.scene.sim.getHost(name).powerOff();
+        await this.scene.sim.runFor(300);
     }
 
     /** Runs `pulumi up` with this edit of the initial layout. */
@@ -100,10 +100,10 @@ export class Outage {
             preflight: { os: false, minDiskMiB: false as const },
             ...permission,
         };
-        const addresses = (hosts: Hosts): string[] => Object.values(hosts).map((name) => sim.find(name).address);
+        const addresses = (hosts: Hosts): string[] => Object.values(hosts).map((name) => sim.getHost(name).address);
         const entries = (hosts: Hosts) =>
             Object.entries(hosts).map(
-                ([key, name]) => [key, { host: sim.find(name).address, opts: opts[key] ?? {} }] as const,
+                ([key, name]) => [key, { host: sim.getHost(name).address, opts: opts[key] ?? {} }] as const,
             );
         const hostsOf = (hosts: Hosts) =>
             Array.isArray(hosts) ? addresses(hosts) : Object.fromEntries(entries(hosts));

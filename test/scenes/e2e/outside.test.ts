@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { MkeWorkerNode } from "pulumi-mke";
-import { k0sProgram } from "../../world/sim";
+import { fakeK0sBinary } from "../../world/sim";
 import { describeEngine, type Scene, writesIn } from "./scene";
 
 const NEWER = "v1.37.0+k0s.0";
@@ -16,12 +16,15 @@ describeEngine(
             const nodes = program(["c2"], ["w1"], { k0s: { version: "v1.36.3+k0s.2" } });
             await engine.up(nodes);
             for (const { files, units } of sim.hosts) {
-                files.write("/usr/local/bin/k0s", k0sProgram(NEWER), 0o755);
-                sim.world.act(() => {
+                files.write("/usr/local/bin/k0s", fakeK0sBinary(NEWER), 0o755);
+                sim.world.runAtomically(() => {
                     units.installed?.stop();
                     units.installed?.start();
                 });
-                await sim.until("its k0s runs again", () => sim.cluster.etcd.works && sim.cluster.daemons.size === 3);
+                await sim.waitUntil(
+                    "its k0s runs again",
+                    () => sim.cluster.etcd.isAvailable && sim.cluster.daemons.size === 3,
+                );
             }
             await settledAgain(scene);
             const began = sim.events.length;
@@ -45,7 +48,10 @@ describeEngine(
             await engine.up(nodes);
             const before = sim.members().map(({ id }) => id);
             sim.restoreBackup();
-            await sim.until("etcd works again", () => sim.cluster.etcd.works && sim.cluster.daemons.size === 3);
+            await sim.waitUntil(
+                "etcd works again",
+                () => sim.cluster.etcd.isAvailable && sim.cluster.daemons.size === 3,
+            );
             await settledAgain(scene);
             assert.ok(sim.members().every(({ id }) => !before.includes(id)));
             const began = sim.events.length;
@@ -61,8 +67,8 @@ describeEngine(
             assert.deepEqual((await engine.up(nodes)).changes, { same: 3 });
             assert.deepEqual(writesIn(sim, began), []);
             // Without its host, only the ID in state tells which member is meant.
-            sim.find("c2").powerOff();
-            await sim.until("a leader is there", () => sim.cluster.etcd.leaderId !== undefined);
+            sim.getHost("c2").powerOff();
+            await sim.waitUntil("a leader is there", () => sim.cluster.etcd.leaderId !== undefined);
             await engine.up(program([], ["w1"], more));
             assert.deepEqual(scene.sim.memberNames(), ["c1", "c3"]);
         });
@@ -76,7 +82,7 @@ describeEngine("replacing a node on the machine it has", (start) => {
         const { sim, engine, program } = scene;
         settleAll(scene);
         await engine.up(program(["c2"], [], { triggers: ["instance-1"] }));
-        sim.find("c2").wipe();
+        sim.getHost("c2").replaceWithBlankMachine();
         const before = sim.members().find(({ name }) => name === "c2")?.id;
         const { changes } = await engine.up(program(["c2"], [], { triggers: ["instance-2"] }));
         assert.deepEqual(changes, { same: 1, replace: 1 });
@@ -90,14 +96,14 @@ describeEngine("replacing a node on the machine it has", (start) => {
         const { sim, engine, program } = scene;
         settleAll(scene);
         await engine.up(program(["c2"], ["w1"]));
-        const daemons = ["c2", "w1"].map((name) => sim.find(name).units.daemon);
+        const daemons = ["c2", "w1"].map((name) => sim.getHost(name).units.daemon);
         const tokens = async () =>
             Promise.all(["c2", "w1"].map(async (name) => (await engine.outputsOf(name))["token"]));
         const before = await tokens();
         const replace = await Promise.all(["c2", "w1"].map((name) => engine.urnOf(name)));
         assert.deepEqual((await engine.up(program(["c2"], ["w1"]), { replace })).changes, { same: 1, replace: 2 });
         assert.deepEqual(
-            ["c2", "w1"].map((name) => sim.find(name).units.daemon),
+            ["c2", "w1"].map((name) => sim.getHost(name).units.daemon),
             daemons,
         );
         assert.ok((await tokens()).every((token, index) => token !== before[index]));
@@ -110,11 +116,11 @@ describeEngine("replacing a node on the machine it has", (start) => {
         const { sim, engine, program } = scene;
         settleAll(scene);
         await engine.up(program([], ["w1"]));
-        const { daemon } = sim.find("w1").units;
+        const { daemon } = sim.getHost("w1").units;
         await assert.rejects(engine.up(renamed(scene, "unmarked")), /organization\/mke\/test\/w1/);
-        assert.equal(sim.find("w1").units.daemon, daemon);
+        assert.equal(sim.getHost("w1").units.daemon, daemon);
         await engine.up(renamed(scene, "takeOver"));
-        assert.equal(sim.find("w1").units.daemon, daemon);
+        assert.equal(sim.getHost("w1").units.daemon, daemon);
         assert.deepEqual(await engine.outputsOf("w1"), {});
         assert.equal((await engine.outputsOf("renamed"))["status"], "ready");
         assert.deepEqual(await engine.refresh(), { same: 2 });
@@ -122,21 +128,21 @@ describeEngine("replacing a node on the machine it has", (start) => {
 });
 
 function settleAll({ sim }: Scene): void {
-    for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
-    sim.addSettled("w1", "worker");
+    for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
+    sim.addJoinedNode("w1", "worker");
 }
 
 /** Until its Nodes are past what they go through after a restart. */
 async function settledAgain({ sim }: Scene): Promise<void> {
-    await sim.pass(120);
+    await sim.runFor(120);
 }
 
 function renamed({ sim }: Scene, adopt: "unmarked" | "takeOver"): () => Promise<void> {
     return () => {
         new MkeWorkerNode("renamed", {
-            host: sim.find("w1").address,
+            host: sim.getHost("w1").address,
             connection: sim.connectionArgs("w1"),
-            cluster: { controllers: [{ host: sim.find("c1").address }] },
+            cluster: { controllers: [{ host: sim.getHost("c1").address }] },
             adopt,
         });
         return Promise.resolve();

@@ -18,10 +18,10 @@ async function withPlugin(starting: Promise<Scene>): Promise<Scene> {
 function argsOf(
     scene: Scene,
     workers: readonly string[],
-    controller: pulumi.Input<string> = scene.sim.find("c1").address,
+    controller: pulumi.Input<string> = scene.sim.getHost("c1").address,
 ): object {
     const { connection, ...shared } = sharedInputs(scene);
-    const hosts = Object.fromEntries(workers.map((name) => [name, { host: scene.sim.find(name).address }]));
+    const hosts = Object.fromEntries(workers.map((name) => [name, { host: scene.sim.getHost(name).address }]));
     return {
         connection,
         controlPlane: { ...shared, hosts: { a: { host: controller } } },
@@ -70,7 +70,7 @@ describeEngine("the component for other languages", (start) => {
         const renamed = (aliases: string[]): object => ({
             ...argsOf(scene, []),
             pools: {
-                web: { ...sharedInputs(scene), hosts: { w1: { host: sim.find("w1").address, opts: { aliases } } } },
+                web: { ...sharedInputs(scene), hosts: { w1: { host: sim.getHost("w1").address, opts: { aliases } } } },
             },
         });
         await up(argsOf(scene, ["w1"]));
@@ -93,7 +93,7 @@ describeEngine("the component for other languages", (start) => {
         const up = (inputs: object) =>
             engine.up(async () => {
                 const site = new pulumi.ComponentResource("acme:index:Site", "site");
-                const hosts = { a: { host: sim.find("c1").address, ...inputs } };
+                const hosts = { a: { host: sim.getHost("c1").address, ...inputs } };
                 const ignored = { replaceWith: [site], replaceOnChanges: ["k0s"], customTimeouts: { create: "1m" } };
                 new RemoteCluster(
                     { controlPlane: { ...sharedInputs(scene), allowSkippedRemoval: true, hosts } },
@@ -112,7 +112,7 @@ describeEngine("the component for other languages", (start) => {
 
     it("stops removing workers at Ctrl-C @long", async () => {
         const scene = await withPlugin(start(WORKERS));
-        for (const name of WORKERS) scene.sim.addSettled(name, "worker");
+        for (const name of WORKERS) scene.sim.addJoinedNode(name, "worker");
         const up = (workers: string[]) =>
             scene.engine.up(async () => {
                 new RemoteCluster(argsOf(scene, workers));

@@ -11,7 +11,7 @@ describeEngine("a pool of workers that may miss one", (start) => {
     it("has one of them restarted or taken out at a time, and the others wait @long", async () => {
         const scene = await start(WORKERS);
         const { sim, engine } = scene;
-        for (const name of WORKERS) sim.addSettled(name, "worker");
+        for (const name of WORKERS) sim.addJoinedNode(name, "worker");
         await engine.up(pool(scene, WORKERS));
         const annotations = sim.cluster.store.get(RESOURCES.nodes, "w1")?.metadata.annotations;
         assert.equal(annotations?.["pulumi-mke/pool"]?.split("/").at(-1), "pool");
@@ -45,7 +45,7 @@ function watchServices({ sim }: Scene): { readonly host: string; readonly turns:
 }
 
 function pool({ sim }: Scene, names: readonly string[], installFlags: readonly string[] = []): PulumiFn {
-    const login = (name: string) => ({ host: sim.find(name).address, connection: sim.connectionArgs(name) });
+    const login = (name: string) => ({ host: sim.getHost(name).address, connection: sim.connectionArgs(name) });
     return () => {
         new MkeWorkerPool("pool", {
             hosts: Object.fromEntries(names.map((name) => [name, login(name)])),

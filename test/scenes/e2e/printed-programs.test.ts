@@ -7,7 +7,7 @@ import { after, before, describe, it } from "mocha";
 import { blocksOf, pages, programsOf } from "../../docs/blocks";
 import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
-import { skipWithout } from "../../world/support/real-parts";
+import { skipWithout } from "../../world/support/prerequisites";
 import { newSshKey } from "../../world/support/ssh-key";
 import { asProgram } from "./guide-program";
 import { TIME_LIMIT } from "./scene";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { EngineEvent } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { MkeControllerNode } from "pulumi-mke";
-import { messagesIn } from "../../world/support/messages";
+import { diagnosticsIn } from "../../world/support/diagnostics";
 import { describeEngine, setReady } from "./scene";
 
 describeEngine("what a person sees of an update", (start) => {
@@ -18,12 +18,12 @@ describeEngine("what a person sees of an update", (start) => {
         const ofKind = (kind: string): string => seen.filter((line) => line.startsWith(`${urn} ${kind} `)).join("");
         assert.match(ofKind("status"), /waiting for the Node/);
         assert.match(engine.output.join(""), /w2 creating .*waiting for the Node/);
-        assert.match(messagesIn(engine.output.join("")), /^(joined after [\d.]+ s \[w\d\]\n){2}$/);
+        assert.match(diagnosticsIn(engine.output.join("")), /^(joined after [\d.]+ s \[w\d\]\n){2}$/);
 
         await engine.preview(program([], ["w1"]));
         assert.match(ofKind("warning"), /ERASED/);
 
-        sim.find("w2").stopService();
+        sim.getHost("w2").stopService();
         await engine.refresh();
         assert.match(ofKind("info"), /drift: k0sworker is not running/);
         assert.match(ofKind("status"), /refreshed\s*$/);
@@ -33,8 +33,8 @@ describeEngine("what a person sees of an update", (start) => {
     it("is its reason in one line, what a long wait waits for, and a summary among the stack's outputs @long", async () => {
         const scene = await start(["c2"]);
         const { sim, engine } = scene;
-        sim.addSettled("c2", "controller+worker");
-        const login = (name: string) => ({ host: sim.find(name).address, connection: sim.connectionArgs(name) });
+        sim.addJoinedNode("c2", "controller+worker");
+        const login = (name: string) => ({ host: sim.getHost(name).address, connection: sim.connectionArgs(name) });
         const program =
             (labels = {}) =>
             () => {

@@ -15,7 +15,7 @@ describeEngine("a controller's disk wiped behind Pulumi's back, its host key ano
         const nodes = program(["c2", "c3"]);
         await engine.up(nodes);
         const dead = memberId(scene);
-        sim.find("c3").wipe();
+        sim.getHost("c3").replaceWithBlankMachine();
         const began = sim.events.length;
         assert.deepEqual((await engine.up(nodes)).changes, { same: 3 });
         assert.deepEqual(writesIn(sim, began), []);
@@ -37,7 +37,7 @@ describeEngine("a controller's disk wiped behind Pulumi's back, its host key ano
         const { sim, engine, program } = scene;
         settleAll(scene);
         await engine.up(program(["c3"]));
-        sim.find("c3").wipe();
+        sim.getHost("c3").replaceWithBlankMachine();
         const pinned: Partial<MkeControllerNodeArgs> = {
             connection: { ...sim.connectionArgs("c3"), hostKey: OLD_KEY },
         };
@@ -46,12 +46,12 @@ describeEngine("a controller's disk wiped behind Pulumi's back, its host key ano
         assert.deepEqual(writesIn(sim, began), []);
         await engine.up(program(["c3"]), { refresh: true });
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2", "c3"]);
-        assert.equal(sim.find("c3").units.installed?.active, "active");
+        assert.equal(sim.getHost("c3").units.installed?.active, "active");
     });
 });
 
 function settleAll({ sim }: Scene): void {
-    for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
+    for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
 }
 
 function memberId({ sim }: Scene): bigint | undefined {

@@ -29,13 +29,13 @@ describeEngine("other settings for nodes that run", (start) => {
         assert.equal(Math.max(...down), 1, "voters that were away at once");
         assert.deepEqual(sim.members(), members, "member IDs stay");
         for (const name of ["c1", "c2", "c3", "w1"]) {
-            const { installed } = sim.find(name).units;
+            const { installed } = sim.getHost(name).units;
             for (const flag of ["--debug=true", "--profile=large", "--taints=a:NoSchedule", ...THEIR_FLAGS])
                 assert.ok(installed?.args.includes(flag), `${name} has no ${flag}`);
-            assert.match(sim.find(name).files.text(installed?.file ?? "") ?? "", /Environment="theirs=1"/);
+            assert.match(sim.getHost(name).files.text(installed?.file ?? "") ?? "", /Environment="theirs=1"/);
         }
         for (const name of ["c1", "c2", "c3"])
-            assert.match(sim.find(name).files.text("/etc/k0s/k0s.yaml") ?? "", /enabled: false/);
+            assert.match(sim.getHost(name).files.text("/etc/k0s/k0s.yaml") ?? "", /enabled: false/);
         assert.deepEqual(taintsOf(sim), [THEIRS, OURS]);
 
         const settled = sim.events.length;
@@ -56,12 +56,12 @@ describeEngine("other settings for nodes that run", (start) => {
         const wanted = program([], ["w1"], { installFlags: FLAGS });
         await engine.up(wanted);
         assert.deepEqual(await engine.refresh(), { same: 2 });
-        const { files, units } = sim.find("w1");
+        const { files, units } = sim.getHost("w1");
         const file = units.installed?.file ?? "";
         const takeOut = (): void => {
             const text = files.text(file) ?? "";
             files.write(file, text.replace("--debug=true", "--debug").replace(/ \S*--profile=large\S*/, ""), 0o644);
-            sim.world.act(() => units.installed?.reread());
+            sim.world.runAtomically(() => units.installed?.reload());
         };
         takeOut();
         await engine.refresh();
@@ -88,7 +88,7 @@ describeEngine("other settings for nodes that run", (start) => {
         const scene = await start(["w1"]);
         const { sim, engine } = scene;
         const program = await adopted(scene, []);
-        const running = sim.find("w1").units.daemon;
+        const running = sim.getHost("w1").units.daemon;
         taintByHand(sim, [THEIRS]);
         const failure = await engine.up(program({ installFlags: ["--unknown=1"] })).then(
             () => "",
@@ -107,8 +107,8 @@ describeEngine("other settings for nodes that run", (start) => {
 
         await engine.up(program({ installFlags: ["--enable-cloud-provider"] }));
         assert.deepEqual(taintsOf(sim), [THEIRS]);
-        assert.ok(sim.find("w1").units.installed?.args.every((arg) => !arg.startsWith("--taints")));
-        assert.equal(sim.find("w1").units.daemon, running, "k0s was not restarted");
+        assert.ok(sim.getHost("w1").units.installed?.args.every((arg) => !arg.startsWith("--taints")));
+        assert.equal(sim.getHost("w1").units.daemon, running, "k0s was not restarted");
     });
 });
 
@@ -118,14 +118,14 @@ type Program = (more: Partial<MkeControllerNodeArgs>, controllers?: Partial<MkeC
 async function adopted(scene: Scene, controllers: readonly string[]): Promise<Program> {
     const { sim, engine } = scene;
     const all = [...controllers, "w1"];
-    for (const name of controllers.slice(1)) sim.addSettled(name, "controller+worker");
-    sim.addSettled("w1", "worker");
+    for (const name of controllers.slice(1)) sim.addJoinedNode(name, "controller+worker");
+    sim.addJoinedNode("w1", "worker");
     for (const name of all) {
-        const { files, units } = sim.find(name);
+        const { files, units } = sim.getHost(name);
         const file = units.installed?.file ?? "";
         const theirs = `$& "${THEIR_FLAGS.join('" "')}"\nEnvironment="theirs=1"`;
         files.write(file, (files.text(file) ?? "").replace(/^ExecStart=.*$/m, theirs), 0o644);
-        sim.world.act(() => units.installed?.reread());
+        sim.world.runAtomically(() => units.installed?.reload());
     }
     const program: Program =
         (more, forControllers = {}) =>
@@ -133,7 +133,7 @@ async function adopted(scene: Scene, controllers: readonly string[]): Promise<Pr
             await scene.program(controllers, [], { ...more, ...forControllers, allowStrandedWorkers: true })();
             await scene.program([], ["w1"], more)();
         };
-    const commands = (): unknown => all.map((name) => sim.find(name).units.installed?.command);
+    const commands = (): unknown => all.map((name) => sim.getHost(name).units.installed?.command);
     const found = commands();
     await engine.up(program({}));
     assert.deepEqual(commands(), found, "adoption changes no service");
@@ -149,7 +149,7 @@ function watchVoters(sim: Simulation): number[] {
 }
 
 function taintByHand(sim: Simulation, taints: readonly object[]): void {
-    sim.world.act(() =>
+    sim.world.runAtomically(() =>
         sim.cluster.store.update(RESOURCES.nodes, "w1", (node) => (node.spec = { ...node.spec, taints })),
     );
 }

@@ -48,7 +48,7 @@ describeEngine("controllers removed from the program", (start) => {
         settle(scene, ["c2", "c3"]);
         const all = ["c1", "c2", "c3"];
         await engine.up(controllers(scene, all));
-        sim.find("c2").powerOff();
+        sim.getHost("c2").powerOff();
         const began = sim.events.length;
         await assert.rejects(
             engine.up(controllers(scene, ["c1", "c2"], all)),
@@ -56,7 +56,7 @@ describeEngine("controllers removed from the program", (start) => {
         );
         assert.deepEqual(writesIn(sim, began), []);
         assert.deepEqual(apiWrites(scene, began), []);
-        sim.find("c2").powerOn();
+        sim.getHost("c2").powerOn();
         await backAgain(scene);
         await engine.up(controllers(scene, ["c1", "c2"], all));
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2"]);
@@ -81,7 +81,7 @@ describeEngine("a controller's own list of controllers", (start) => {
 
     it("may name another that nobody can log in to: those that the cluster names help @long", async () => {
         const scene = await onlyOne(["c3", "c2"]);
-        scene.sim.find("c2").firewall({ port: 22 });
+        scene.sim.getHost("c2").addFirewallRule({ port: 22 });
         await scene.engine.up(controllers(scene, []));
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2"]);
         assert.deepEqual(findNodeAndMember(scene, "c3"), []);
@@ -92,7 +92,7 @@ describeEngine("a controller's own list of controllers", (start) => {
         const { sim, engine } = scene;
         settle(scene, ["c2", "c3", "c4", "c5"]);
         await engine.up(controllers(scene, ["c5"], ["c5", "c2"], { timeouts: { ready: 30, connect: 30 } }));
-        sim.find("c2").powerOff();
+        sim.getHost("c2").powerOff();
         const began = sim.events.length;
         await assert.rejects(
             engine.up(controllers(scene, [])),
@@ -103,14 +103,14 @@ describeEngine("a controller's own list of controllers", (start) => {
             apiWrites(scene, began).filter((write) => !write.includes("/leases")),
             [],
         );
-        sim.find("c2").powerOn();
+        sim.getHost("c2").powerOn();
         await backAgain(scene);
     });
 
     it("must lead to one of the others: nothing is touched before @long", async () => {
         const scene = await onlyOne(["c3"]);
         const { sim, engine } = scene;
-        for (const name of ["c1", "c2"]) sim.find(name).firewall({ port: 22 });
+        for (const name of ["c1", "c2"]) sim.getHost(name).addFirewallRule({ port: 22 });
         const began = sim.events.length;
         await assert.rejects(engine.up(controllers(scene, [])), (error: Error) => {
             assert.match(error.message, /none of the controllers can be used/);
@@ -120,7 +120,7 @@ describeEngine("a controller's own list of controllers", (start) => {
         });
         assert.deepEqual(writesIn(sim, began), []);
         assert.deepEqual(apiWrites(scene, began), []);
-        for (const name of ["c1", "c2"]) sim.find(name).clearFirewall();
+        for (const name of ["c1", "c2"]) sim.getHost(name).clearFirewall();
         await engine.up(controllers(scene, []));
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2"]);
     });
@@ -133,7 +133,7 @@ function controllers(
     list = names,
     more: Partial<MkeControllerNodeArgs> = {},
 ): PulumiFn {
-    const addressOf = (name: string) => ({ host: sim.find(name).address, connection: sim.connectionArgs(name) });
+    const addressOf = (name: string) => ({ host: sim.getHost(name).address, connection: sim.connectionArgs(name) });
     return () => {
         for (const name of names) {
             new MkeControllerNode(name, {
@@ -148,12 +148,12 @@ function controllers(
 }
 
 function settle({ sim }: Scene, names: readonly string[]): void {
-    for (const name of names) sim.addSettled(name, "controller+worker");
+    for (const name of names) sim.addJoinedNode(name, "controller+worker");
 }
 
 function backAgain({ sim }: Scene): Promise<void> {
     const { etcd } = sim.cluster;
-    return sim.until("all members are back", () => etcd.voters.every(({ id }) => etcd.isAlive(id)));
+    return sim.waitUntil("all members are back", () => etcd.voters.every(({ id }) => etcd.isAlive(id)));
 }
 
 function leaderOf({ sim }: Scene): string {
@@ -189,7 +189,7 @@ function findNodeAndMember({ sim }: Scene, name: string): string[] {
         ...sim.memberNames().filter((member) => member === name),
         ...objects.map(({ kind }) => kind),
         ...leases.map(({ metadata }) => `Lease ${metadata.name}`),
-        ...leftOn(sim.find(name)),
+        ...leftOn(sim.getHost(name)),
     ];
 }
 

@@ -55,7 +55,7 @@ describeEngine("replacing the machines of all controllers in one up", (start) =>
             error.message.includes(`worker w1 reaches the API through ${address}`),
         );
         assert.ok(scene.sim.memberNames().includes(name));
-        assert.equal(sim.find(name).units.installed?.active, "active");
+        assert.equal(sim.getHost(name).units.installed?.active, "active");
         assert.equal(sim.cluster.store.get(RESOURCES.nodes, name)?.spec?.["unschedulable"], undefined);
         assert.ok(!cloud.ended.some((ended) => ended.name === name));
         // Said only now, to a removal that knows an earlier program.
@@ -87,13 +87,13 @@ function program(
         machines.forEach(({ address }, index) => {
             new MkeControllerNode(NAMES[index] ?? "", { ...args, ...more, host: address });
         });
-        new MkeWorkerNode("w1", { ...args, host: sim.find("w1").address }, { dependsOn: machines });
+        new MkeWorkerNode("w1", { ...args, host: sim.getHost("w1").address }, { dependsOn: machines });
         return Promise.resolve();
     };
 }
 
 function balanceAll({ sim }: Scene): void {
-    sim.balancer(
+    sim.addLoadBalancer(
         BALANCER,
         sim.hosts.map(({ name }) => name),
     );

@@ -22,9 +22,9 @@ function program({ sim }: Scene, controllers: readonly string[]): PulumiFn {
             k0s: { version: K0S_VERSION },
             files: { [BUNDLE]: { content: "images" } },
         };
-        const hosts = Object.fromEntries(controllers.map((name, index) => [`n${index}`, sim.find(name).address]));
+        const hosts = Object.fromEntries(controllers.map((name, index) => [`n${index}`, sim.getHost(name).address]));
         const { cluster } = new MkeControlPlane("cp", { ...shared, hosts, bootstrap: true });
-        new MkeWorkerPool("pool", { ...shared, cluster, hosts: WORKERS.map((name) => sim.find(name).address) });
+        new MkeWorkerPool("pool", { ...shared, cluster, hosts: WORKERS.map((name) => sim.getHost(name).address) });
         return Promise.resolve();
     };
 }
@@ -43,7 +43,7 @@ describeEngine(
             });
             failFast(scene.sim);
             await scene.engine.up(program(scene, OLD));
-            const { files } = scene.sim.find("c1");
+            const { files } = scene.sim.getHost("c1");
             writeFileSync(
                 folder.file("backup"),
                 files.read(`${BACKUP_DIRECTORY}/${files.list(BACKUP_DIRECTORY).at(-1)}`) ?? "",
@@ -53,8 +53,8 @@ describeEngine(
 
         async function recovers(scene: Scene, controllers: string[], on: string, gone: string[]): Promise<void> {
             const { sim, engine } = scene;
-            const addressOf = (name: string): string => sim.find(name).address;
-            await sim.pass(120);
+            const addressOf = (name: string): string => sim.getHost(name).address;
+            await sim.runFor(120);
             const since = sim.events.length;
             const stack = JSON.stringify(await engine.state());
             const args = ["--from", folder.file("backup"), "--on", addressOf(on), "--confirm", sim.cluster.id];
@@ -65,7 +65,7 @@ describeEngine(
             await engine.up(program(scene, controllers), { refresh: true });
             assert.deepEqual(differences(sim, [...controllers, ...WORKERS]), []);
             assert.deepEqual(sim.cluster.store.list(RESOURCES.leases, "kube-system"), []);
-            assert.equal(sim.find(on).files.text(BUNDLE), "images");
+            assert.equal(sim.getHost(on).files.text(BUNDLE), "images");
             for (const name of WORKERS) assert.ok(!writesOn(sim, name, since).includes(`${name}: reset`));
             assert.deepEqual(Object.keys((await engine.up(program(scene, controllers), { refresh: true })).changes), [
                 "same",
@@ -74,13 +74,13 @@ describeEngine(
 
         it("rebuild the cluster on three new machines, without onUnreachable @long", async () => {
             const scene = await backedUp();
-            for (const name of OLD) scene.sim.find(name).powerOff();
+            for (const name of OLD) scene.sim.getHost(name).powerOff();
             await recovers(scene, ["c4", "c5", "c6"], "c4", OLD);
         });
 
         it("rebuild the cluster on new machines at the old addresses @long", async () => {
             const scene = await backedUp();
-            for (const name of OLD) scene.sim.find(name).wipe();
+            for (const name of OLD) scene.sim.getHost(name).replaceWithBlankMachine();
             await recovers(scene, OLD, "c2", []);
         });
     },

@@ -4,8 +4,8 @@ import { before, describe } from "mocha";
 import { K0S_VERSION, type K0sConfig, RESOURCES, type Simulation, startSimulation } from "../../world/sim";
 import { Engine, type EngineOptions } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
-import { LOOKING } from "../../world/support/looking";
-import { skipWithout } from "../../world/support/real-parts";
+import { READ_ONLY_SCRIPTS } from "../../world/support/read-only-scripts";
+import { skipWithout } from "../../world/support/prerequisites";
 import { publishRelease } from "../../world/sim/release";
 
 /** Of one test: many times what it takes on an idle machine, because nothing here hangs by being slow. */
@@ -67,10 +67,10 @@ export function describeEngine(title: string, tests: (start: Start) => void, exc
 
 /** As a person at the machine: k0s stopped and reset. */
 export function resetByHand({ sim }: Pick<Scene, "sim">, name: string): void {
-    const host = sim.find(name);
+    const host = sim.getHost(name);
     const unit = host.units.installed;
     host.stopService();
-    sim.world.act(() => {
+    sim.world.runAtomically(() => {
         if (unit !== undefined) host.units.remove(unit.name);
         for (const folder of ["/var/lib/k0s", "/run/k0s"]) host.files.removeTree(folder);
     });
@@ -79,7 +79,7 @@ export function resetByHand({ sim }: Pick<Scene, "sim">, name: string): void {
 /** What the Node of that name says of itself, and has said for long. */
 export function setReady({ sim }: Pick<Scene, "sim">, name: string, status: "True" | "False"): void {
     const lastTransitionTime = new Date(Date.now() - 120_000).toISOString().replace(/\.\d+Z$/, "Z");
-    sim.world.act(() =>
+    sim.world.runAtomically(() =>
         sim.cluster.store.update(RESOURCES.nodes, name, (node) => {
             node.status = { ...node.status, conditions: [{ type: "Ready", status, lastTransitionTime }] };
         }),
@@ -102,7 +102,7 @@ export function watchVoters({ sim }: Pick<Scene, "sim">): number[] {
 /** A simulated cluster of one controller, blank machines beside it, and a stack of the real engine. */
 export async function startScene(pulumi: string, blank: readonly string[], options: SceneOptions = {}): Promise<Scene> {
     const sim = await startSimulation({ speed: options.speed ?? 30, wobble: options.wobble ?? true });
-    ["c1", ...blank].forEach((name, index) => sim.host(name, { address: `10.77.0.${11 + index}` }));
+    ["c1", ...blank].forEach((name, index) => sim.addHost(name, { address: `10.77.0.${11 + index}` }));
     if (options.isBlank === true) publishRelease(sim, K0S_VERSION);
     else sim.bootstrapController("c1", options.config);
     const engine = await Engine.start(pulumi, { fastStart: true, ...options.engine });
@@ -124,7 +124,7 @@ function programOf(
     more: Partial<MkeControllerNodeArgs>,
 ): PulumiFn {
     const argsOf = (name: string): MkeWorkerNodeArgs => ({
-        host: sim.find(name).address,
+        host: sim.getHost(name).address,
         connection: sim.connectionArgs(name),
         cluster: { controllers: ["c1", "c2", "c3"].flatMap((helper) => addressOf(sim, helper)) },
         preflight: { os: false, minDiskMiB: false },
@@ -142,14 +142,14 @@ function addressOf(
     name: string,
 ): { host: string; connection: ReturnType<Simulation["connectionArgs"]> }[] {
     const known = sim.hosts.some((host) => host.name === name);
-    return known ? [{ host: sim.find(name).address, connection: sim.connectionArgs(name) }] : [];
+    return known ? [{ host: sim.getHost(name).address, connection: sim.connectionArgs(name) }] : [];
 }
 
 /** Programs that changed something on a host, as `host: program`. */
 export function writesIn(sim: Simulation, since = 0): string[] {
     return sim.events
         .slice(since)
-        .filter(({ kind, what }) => kind === "program" && !LOOKING.has(what))
+        .filter(({ kind, what }) => kind === "program" && !READ_ONLY_SCRIPTS.has(what))
         .map(({ host, what }) => `${host ?? ""}: ${what}`);
 }
 

@@ -7,8 +7,8 @@ import type { EngineEvent, PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import { RESOURCES, type Simulation } from "../../world/sim";
-import { Planted, ProcessWatch } from "../../world/support/planted";
-import { temporaryFolder } from "../../world/support/program";
+import { SecretScanner, ProcessScanner } from "../../world/support/secret-scanner";
+import { temporaryFolder } from "../../world/support/server-process";
 import { describeEngine } from "./scene";
 
 /** One for each input that takes a secret, unlike anything else there is. */
@@ -43,11 +43,11 @@ describeEngine("secrets", (start) => {
             engine: { verbose: true, onEvent: (event) => events.push(event) },
         });
         const { sim, engine } = scene;
-        sim.host("w1", { address: "10.77.0.31", sudoPassword: SECRETS.sudoPassword });
-        sim.find("c1").files.write(ENCRYPTION, SECRETS.encryptionKey, 0o600);
+        sim.addHost("w1", { address: "10.77.0.31", sudoPassword: SECRETS.sudoPassword });
+        sim.getHost("c1").files.write(ENCRYPTION, SECRETS.encryptionKey, 0o600);
         sim.privateKey = newKey();
         const planted = plant(sim);
-        const watch = new ProcessWatch(planted);
+        const watch = new ProcessScanner(planted);
         const backups = temporaryFolder("secrets");
         const texts: Record<string, string> = {};
         const keep = async (when: string): Promise<void> => {
@@ -62,8 +62,8 @@ describeEngine("secrets", (start) => {
             assert.deepEqual(withOpenFiles(sim, planted), []);
 
             // A program on the host that fails, a key that cannot be read, and inputs that are refused.
-            sim.find("w1").stopService();
-            sim.find("w1").failing.set("service", "k0s said no");
+            sim.getHost("w1").stopService();
+            sim.getHost("w1").failingScripts.set("service", "k0s said no");
             const failures = [
                 program({ passphrase: SECRETS.newBackupPassphrase, labels: { zone: "a" } }),
                 program({ keyPassphrase: SECRETS.wrongPassphrase, labels: { zone: "b" } }),
@@ -78,11 +78,11 @@ describeEngine("secrets", (start) => {
                 texts[`the error of up ${index}`] = withoutLog(failure, events);
             }
             await keep("failures");
-            sim.find("w1").failing.clear();
+            sim.getHost("w1").failingScripts.clear();
             await engine.destroy();
             await keep("destroy");
         } finally {
-            const { commandLines, found } = watch.end();
+            const { commandLines, found } = watch.stop();
             assert.ok(commandLines > 0);
             assert.deepEqual(found, []);
             texts["names of backups"] = readdirSync(backups.path).join("\n");
@@ -97,11 +97,11 @@ describeEngine("secrets", (start) => {
         texts["the command lines on the hosts"] = sim.hosts.flatMap(({ commandLines }) => commandLines).join("\n");
         texts["the objects of the cluster"] = objectsOf(sim);
         // What is known to hold them, so that the scan would have found them.
-        assert.ok(planted.in(await engine.grpcLog()).includes("registryPassword"));
-        assert.ok(planted.in(engine.verboseLog.join("")).includes("registryPassword"));
+        assert.ok(planted.findIn(await engine.grpcLog()).includes("registryPassword"));
+        assert.ok(planted.findIn(engine.verboseLog.join("")).includes("registryPassword"));
         for (const [where, text] of Object.entries(texts)) {
             assert.notEqual(text, "", `${where} is empty`);
-            assert.deepEqual([where, planted.in(text)], [where, []]);
+            assert.deepEqual([where, planted.findIn(text)], [where, []]);
         }
     });
 });
@@ -128,8 +128,8 @@ function encrypted(key: string): string {
 }
 
 /** What is secret by itself: logins, keys of the cluster, and each join token as it is made. */
-function plant(sim: Simulation): Planted {
-    const planted = new Planted(SECRETS);
+function plant(sim: Simulation): SecretScanner {
+    const planted = new SecretScanner(SECRETS);
     planted.add("privateKey", sim.privateKey);
     planted.add("privateKey as it is given", encrypted(sim.privateKey));
     planted.add("proxy.privateKey", sim.bastion.privateKey);
@@ -171,7 +171,7 @@ function programOf(sim: Simulation, directory: string): (change: Change) => Pulu
             sudoPassword: SECRETS.helperSudoPassword,
         };
         const common = {
-            cluster: { controllers: [{ host: sim.find("c1").address, connection: helper }] },
+            cluster: { controllers: [{ host: sim.getHost("c1").address, connection: helper }] },
             registry: { username: "reader", password: SECRETS.registryPassword },
             preflight: { os: false, minDiskMiB: false as const },
             environment: { HTTP_PROXY: SECRETS.variable },
@@ -181,9 +181,9 @@ function programOf(sim: Simulation, directory: string): (change: Change) => Pulu
         };
         return () => {
             const backup = { directory, passphrase };
-            new MkeControllerNode("c2", { ...common, connection, backup, host: sim.find("c2").address });
+            new MkeControllerNode("c2", { ...common, connection, backup, host: sim.getHost("c2").address });
             const user = { ...connection, user: "admin" };
-            new MkeWorkerNode("w1", { ...common, connection: user, host: sim.find("w1").address });
+            new MkeWorkerNode("w1", { ...common, connection: user, host: sim.getHost("w1").address });
             return Promise.resolve();
         };
     };
@@ -212,14 +212,16 @@ function plain(line: string): string {
 }
 
 /** Files with a secret in them that others than their owner may read, as `host:path mode`. What k0s writes is its own matter. */
-function withOpenFiles(sim: Simulation, planted: Planted): string[] {
+function withOpenFiles(sim: Simulation, planted: SecretScanner): string[] {
     return sim.hosts.flatMap(({ name, files }) =>
         files
             .inventory()
             .filter((line) => !line.endsWith("/"))
             .map((line) => line.split(" ")[0] ?? "")
             .filter((path) => !path.startsWith("/var/lib/k0s/pki/"))
-            .filter((path) => ((files.mode(path) ?? 0) & 0o077) !== 0 && planted.in(files.text(path) ?? "").length > 0)
+            .filter(
+                (path) => ((files.mode(path) ?? 0) & 0o077) !== 0 && planted.findIn(files.text(path) ?? "").length > 0,
+            )
             .map((path) => `${name}:${path} ${files.mode(path)?.toString(8)}`),
     );
 }

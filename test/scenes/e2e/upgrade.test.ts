@@ -20,9 +20,9 @@ describeEngine("a rolling upgrade of components", (start) => {
     it("upgrades every node in one run, and refuses a downgrade in the preview @long", async () => {
         const scene = await start(["c2", "c3", ...WORKERS]);
         const { sim, engine } = scene;
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
         for (const name of WORKERS) {
-            sim.addSettled(name, "worker");
+            sim.addJoinedNode(name, "worker");
             sim.addPod(name, { name });
         }
         await engine.up(program(scene, K0S_VERSION));
@@ -41,26 +41,29 @@ describeEngine("a rolling upgrade of components", (start) => {
     it("checks a worker before the controllers, and warns about one whose address waits for them @long", async () => {
         const scene = await start(["c2", "c3", ...WORKERS]);
         const { sim, engine } = scene;
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
-        const controllers = ["c1", "c2", "c3"].map((name) => sim.find(name).address);
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
+        const controllers = ["c1", "c2", "c3"].map((name) => sim.getHost(name).address);
         const withPool =
             (version: string, workerBinary = version): PulumiFn =>
             () => {
                 const shared = { connection: sim.connectionArgs("c1"), ...upgradeTo(sim, version) };
                 const { cluster, members } = new MkeControlPlane("cp", { ...shared, hosts: controllers });
-                const hosts = { early: sim.find("w1").address, late: members.apply(() => sim.find("w2").address) };
+                const hosts = {
+                    early: sim.getHost("w1").address,
+                    late: members.apply(() => sim.getHost("w2").address),
+                };
                 const k0s = { ...upgradeTo(sim, workerBinary).k0s, version };
                 new MkeWorkerPool("pool", { ...shared, cluster, hosts, k0s });
                 return Promise.resolve();
             };
         await engine.up(withPool(K0S_VERSION));
         await assert.rejects(engine.up(withPool(NEXT_PATCH, K0S_VERSION)), /cannot be upgraded.* \[pool-early\]/);
-        sim.find("w1").hostName = "other";
+        sim.getHost("w1").hostName = "other";
         await assert.rejects(
             engine.up(withPool(NEXT_PATCH)),
             /cannot be upgraded: .*renamed to other.* \[pool-early\]/,
         );
-        sim.find("w1").hostName = "w1";
+        sim.getHost("w1").hostName = "w1";
         assert.deepEqual(sim.events.filter(isRestart), []);
         assert.match(engine.output.join(""), /warning: not checked before the controllers.* \[pool-late\]/);
 
@@ -71,7 +74,7 @@ describeEngine("a rolling upgrade of components", (start) => {
 });
 
 function program({ sim }: Scene, version: string): PulumiFn {
-    const addresses = (names: readonly string[]): string[] => names.map((name) => sim.find(name).address);
+    const addresses = (names: readonly string[]): string[] => names.map((name) => sim.getHost(name).address);
     const shared = { connection: sim.connectionArgs("c1"), ...upgradeTo(sim, version) };
     return () => {
         const { cluster } = new MkeControlPlane("cp", { ...shared, hosts: addresses(["c1", "c2", "c3"]) });

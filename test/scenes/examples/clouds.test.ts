@@ -67,17 +67,17 @@ describeEngine("the examples with machines of a cloud", (start) => {
         const { sim, engine } = scene;
         const config = { spec: { api: { externalAddress: BALANCER } } };
         const old = ["c1", "c2", "c3"];
-        const addresses = old.map((name) => sim.find(name).address);
-        sim.balancer(BALANCER, old);
+        const addresses = old.map((name) => sim.getHost(name).address);
+        sim.addLoadBalancer(BALANCER, old);
         sim.bootstrapController("c1", config);
-        for (const name of old.slice(1)) sim.addSettled(name, "controller+worker", config);
+        for (const name of old.slice(1)) sim.addJoinedNode(name, "controller+worker", config);
         const mke = new SimMke(
             sim.cluster,
             addresses.map((address) => hostEntry(address)),
         );
         cloud = await Cloud.start(sim, "c4");
         const program = exampleProgram(sim, "ec2-mke", packagesOf(cloud, sim));
-        sim.world.network.targetGroups.get(BALANCER)?.register(...old.map((name) => sim.find(name)));
+        sim.world.network.targetGroups.get(BALANCER)?.register(...old.map((name) => sim.getHost(name)));
         await configure(scene, "new");
         await engine.configure({
             "mke:targetType": "ip",
@@ -121,7 +121,7 @@ describeEngine("the examples with machines of a cloud", (start) => {
 
 /** Instances and the load balancer are simulated. Other network resources exist only in the state. */
 function packagesOf(cloud: Cloud, sim: Simulation): Record<string, unknown> {
-    const group = sim.networkBalancer(BALANCER);
+    const group = sim.addNetworkLoadBalancer(BALANCER);
     const inert = (type: string) =>
         class extends pulumi.ComponentResource {
             readonly id = pulumi.output(type);

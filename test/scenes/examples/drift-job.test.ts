@@ -25,12 +25,12 @@ describeEngine("the example of a drift job", (start) => {
         assert.deepEqual([install, others], ["npm ci", []]);
 
         const { sim, engine, program } = await start(["w1"]);
-        sim.addSettled("w1", "worker");
+        sim.addJoinedNode("w1", "worker");
         await engine.up(program([], ["w1"]));
         const folder = (await engine.shell("pwd")).stdout.trim();
         symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
         assert.equal((await engine.shell(look)).status, 0);
-        sim.find("w1").stopService();
+        sim.getHost("w1").stopService();
         const { status, stdout } = await engine.shell(look);
         assert.equal(status, 2);
         assert.match(stdout, /k0sworker is not running/);

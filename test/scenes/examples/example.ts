@@ -18,7 +18,7 @@ export function textOf(example: string, file = "index.ts"): string {
 export function addMachines(sim: Simulation, text: string): void {
     const addresses = text.match(/\b10\.77\.\d+\.\d+\b/g) ?? [];
     const missing = new Set(addresses.filter((address) => !sim.hosts.some((host) => host.address === address)));
-    for (const address of missing) sim.host(nameOf(address), { address });
+    for (const address of missing) sim.addHost(nameOf(address), { address });
 }
 
 export function nameOf(address: string): string {

@@ -44,9 +44,9 @@ describeEngine("the examples with machines that are there", (start) => {
         addMachines(sim, textOf("adopting-k0sctl", "k0sctl.yaml"));
         const program = exampleProgram(sim, "adopting-k0sctl");
         await withKeyAtHome(scene, async () => {
-            for (const last of [12, 13]) sim.addSettled(`host-${last}`, "controller+worker");
+            for (const last of [12, 13]) sim.addJoinedNode(`host-${last}`, "controller+worker");
             await assert.rejects(engine.up(program), /host-21|10\.77\.0\.21/);
-            sim.addSettled("host-21", "worker");
+            sim.addJoinedNode("host-21", "worker");
             await engine.up(program);
         });
         const marked = ["c1", "host-12", "host-13", "host-21"].map((name) => `${name}: write-file`);
@@ -68,7 +68,7 @@ describeEngine("the examples with machines that are there", (start) => {
     it("esc-keys has the key from the environment of the stack alone @long", async () => {
         const { sim, engine } = await start([]);
         const { environmentVariables, pulumiConfig } = (parse(textOf("esc-keys", "environment.yaml")) as Esc).values;
-        for (const address of pulumiConfig.workers) sim.host(nameOf(address), { address });
+        for (const address of pulumiConfig.workers) sim.addHost(nameOf(address), { address });
         // Another one than the bastion's, which is in the program here.
         sim.rotateKey();
         const config = Object.entries(pulumiConfig).map(([name, value]) => [`mke:${name}`, JSON.stringify(value)]);

@@ -2,32 +2,32 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { RESOURCES } from "../../world/sim";
-import { impatientLocks, killed, Watch, World } from "../../world/support/interruption";
+import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../../world/support/interruption";
 import { controller } from "../../world/support/provider";
 
 describe("a dead controller's removal that was killed, and another operation on the control plane after it", function () {
     this.timeout("10m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
 
     afterEach(() => world.close());
 
     it("is finished all the same, although nothing but its record explains what is left @long", async () => {
-        world = await World.start(["c2"]);
+        world = await TestCluster.start(["c2"]);
         const { sim } = world;
-        sim.addSettled("c3", "controller");
+        sim.addJoinedNode("c3", "controller");
         const gone: RawObject = { role: "controller", onUnreachable: "remove-from-cluster", timeouts: { connect: 4 } };
         const { id, outs } = await world.create("c3", gone);
-        sim.find("c3").powerOff();
-        const watch = new Watch(sim, { what: "etcd-write c1 MemberRemove ID", nth: 1 });
-        await killed(world, () => controller.delete(id, outs));
+        sim.getHost("c3").powerOff();
+        const watch = new ChangeRecorder(sim, { what: "etcd-write c1 MemberRemove ID", nth: 1 });
+        await runUntilKilled(world, () => controller.delete(id, outs));
         assert.ok(watch.hasKilled);
-        await world.rest();
+        await world.settle();
         const { annotations = {} } = sim.cluster.store.get(RESOURCES.etcdMembers, "c3")?.metadata ?? {};
         assert.equal(annotations["pulumi-mke/leave-member-id"], outs["memberId"]);
-        sim.host("c4", { address: sim.find("c3").address.replace(/\d+$/, "14") });
+        sim.addHost("c4", { address: sim.getHost("c3").address.replace(/\d+$/, "14") });
         const controllers = ["c1", "c2"].map((name) => ({
-            host: sim.find(name).address,
+            host: sim.getHost(name).address,
             connection: sim.connectionArgs(name),
         }));
         await world.create("c4", { cluster: { controllers } });

@@ -2,29 +2,29 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { RESOURCES } from "../../world/sim";
 import type { KubeObject } from "../../world/sim/model/store";
-import { impatientLocks, killed, Watch, World } from "../../world/support/interruption";
+import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../../world/support/interruption";
 import { worker } from "../../world/support/provider";
 
 describe("a cordon", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     afterEach(() => world.close());
     const node = (): KubeObject | undefined => world.sim.cluster.store.get(RESOURCES.nodes, "w1");
     const change = (by: (object: KubeObject) => void): void => {
         const { sim } = world;
-        sim.world.act(() => sim.cluster.store.update(RESOURCES.nodes, "w1", by));
+        sim.world.runAtomically(() => sim.cluster.store.update(RESOURCES.nodes, "w1", by));
     };
     const annotation = (): string | undefined => node()?.metadata.annotations?.["pulumi-mke/cordoned"];
     const isCordoned = (): boolean => node()?.spec?.["unschedulable"] === true;
 
     for (const uncordonedBy of ["the next up", "somebody else, who leaves our mark"]) {
         it(`of a person's stays, after one of ours was left by a killed removal and taken back by ${uncordonedBy}`, async () => {
-            world = await World.start(["w1"]);
+            world = await TestCluster.start(["w1"]);
             const { sim } = world;
             const made = await world.create("w1");
-            const watch = new Watch(sim, { what: "api-write c1 PATCH /api/v1/nodes/w1", nth: 1 });
-            await killed(world, () => worker.delete(made.id, made.outs));
+            const watch = new ChangeRecorder(sim, { what: "api-write c1 PATCH /api/v1/nodes/w1", nth: 1 });
+            await runUntilKilled(world, () => worker.delete(made.id, made.outs));
             assert.ok(watch.hasKilled);
             assert.deepEqual([isCordoned(), annotation() !== undefined], [true, true]);
             if (uncordonedBy !== "the next up") change((object) => delete object.spec?.["unschedulable"]);

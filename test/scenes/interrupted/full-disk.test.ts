@@ -5,9 +5,9 @@ import { isReadOnlyScript, type ScriptName } from "../../../provider/adapters/ho
 import { messageOf } from "../../../provider/basics/errors";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { type Simulation, startSimulation } from "../../world/sim";
-import { sideBySide } from "../../world/support/interruption";
+import { mapConcurrently } from "../../world/support/interruption";
 import { newRun, worker } from "../../world/support/provider";
-import { checked, programOf } from "../../world/sim/program-of";
+import { checkedInputs, nodeInputsFor } from "../../world/sim/node-inputs";
 
 const DISK_FULL = "cannot write: No space left on device";
 const EXTRA_INPUTS = {
@@ -29,26 +29,27 @@ describe("a full disk at any step of a worker's join @long", () => {
     before(async () => {
         newRun();
         sim = await startSimulation({ speed: 100, wobble: false });
-        sim.host("c1", { address: "10.77.0.11" });
+        sim.addHost("c1", { address: "10.77.0.11" });
         sim.bootstrapController("c1");
     });
     after(async () => {
         await sim.close();
     });
 
-    const inputsOf = (name: string): Promise<RawObject> => checked(worker, programOf(sim, name, EXTRA_INPUTS));
+    const inputsOf = (name: string): Promise<RawObject> =>
+        checkedInputs(worker, nodeInputsFor(sim, name, EXTRA_INPUTS));
 
     it("is reported in a single error, and the join succeeds after space is freed", async () => {
-        sim.host("w0", { address: "10.77.1.10" });
+        sim.addHost("w0", { address: "10.77.1.10" });
         await worker.create(await inputsOf("w0"));
         const executed = sim.events
             .filter(({ kind, host }) => kind === "program" && host === "w0")
             .map(({ what }) => what);
         const scripts = [...new Set(executed)].filter((name) => !isReadOnlyScript(name as ScriptName));
         assert.ok(scripts.length >= 7, scripts.join());
-        await sideBySide(scripts, 4, async (script) => {
-            const host = sim.host(`w-${script}`, { address: `10.77.1.${scripts.indexOf(script) + 11}` });
-            host.failing.set(script, DISK_FULL);
+        await mapConcurrently(scripts, 4, async (script) => {
+            const host = sim.addHost(`w-${script}`, { address: `10.77.1.${scripts.indexOf(script) + 11}` });
+            host.failingScripts.set(script, DISK_FULL);
             const inputs = await inputsOf(host.name);
             const error: unknown = await worker.create(inputs).then(
                 () => undefined,
@@ -57,7 +58,7 @@ describe("a full disk at any step of a worker's join @long", () => {
             const message = messageOf(error);
             assert.match(message, new RegExp(`^.+ on ${host.address}: .+\\n  ${DISK_FULL}`), `${script}: ${message}`);
             assert.equal(message.split(DISK_FULL).length, 2, message);
-            host.failing.clear();
+            host.failingScripts.clear();
             const { id, properties } = error as PartialState;
             const { outs } =
                 id === undefined || properties === undefined

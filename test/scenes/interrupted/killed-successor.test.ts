@@ -2,28 +2,28 @@ import type { RawObject } from "../../../provider/model/raw-object";
 import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
 import { failFast } from "../../world/sim/fail-fast";
-import { created } from "../../world/sim/program-of";
-import type { Moment, World } from "../../world/support/interruption";
+import { checkAndCreate } from "../../world/sim/node-inputs";
+import type { KillPoint, TestCluster } from "../../world/support/interruption";
 import { replaceNode } from "../../world/support/replacement";
 import { describeKilled, type Operation } from "./killing";
 
 const PERMITTED = { onUnreachable: "remove-from-cluster" };
 const COMPONENT = "organization/project/stack/mke:index:ControlPlane::controller-";
 
-function program(world: World, name: string, machine: string): RawObject {
+function program(world: TestCluster, name: string, machine: string): RawObject {
     const connection = { ...world.sim.connectionArgs(name), dialErrorLimit: 0 };
-    const controllers = ["c1", "c2"].map((one) => world.sim.find(one).address);
+    const controllers = ["c1", "c2"].map((one) => world.sim.getHost(one).address);
     return world.inputs(name, {
         ...PERMITTED,
         connection,
-        host: world.sim.find(machine).address,
+        host: world.sim.getHost(machine).address,
         cluster: { controllers, connection },
     });
 }
 
 /** The third child of a control plane, whose key is the name of its machine. */
-function child(world: World, machine: string): RawObject {
-    const hosts = ["c1", "c2", machine].map((key) => ({ key, host: world.sim.find(key).address }));
+function child(world: TestCluster, machine: string): RawObject {
+    const hosts = ["c1", "c2", machine].map((key) => ({ key, host: world.sim.getHost(key).address }));
     return {
         ...program(world, "c3", machine),
         owner: COMPONENT + machine,
@@ -35,7 +35,7 @@ function child(world: World, machine: string): RawObject {
 /** The node dies, and so does w1. The machine `c4` has the node's host name. */
 function afterOutage(
     node: string,
-    before: (world: World) => RawObject,
+    before: (world: TestCluster) => RawObject,
 ): Pick<Operation, "settled" | "node" | "prepare"> {
     return {
         node,
@@ -43,13 +43,13 @@ function afterOutage(
         prepare: async (world) => {
             const { sim } = world;
             failFast(sim);
-            sim.host("c4", { address: sim.find("c1").address.replace(/\d+$/, "99"), hostName: node });
-            const state = await created(
+            sim.addHost("c4", { address: sim.getHost("c1").address.replace(/\d+$/, "99"), hostName: node });
+            const state = await checkAndCreate(
                 createNodeProvider(node === "w1" ? "worker" : "controller", new Run()),
                 before(world),
             );
-            for (const name of new Set([node, "w1"])) sim.find(name).powerOff();
-            await sim.pass(300);
+            for (const name of new Set([node, "w1"])) sim.getHost(name).powerOff();
+            await sim.runFor(300);
             return state;
         },
     };
@@ -66,14 +66,14 @@ const OPERATIONS: readonly Operation[] = [
         ...afterOutage("c3", (world) => child(world, "c3")),
         run: async (world, { id, outs }) => {
             const provider = createNodeProvider("controller", new Run());
-            await created(provider, child(world, "c4"));
+            await checkAndCreate(provider, child(world, "c4"));
             await provider.delete(id, outs);
         },
     },
 ];
 
 /** Each write up to the first one on the new host. The join and the delete of a dead node are killed in killed.test.ts. */
-function beforeJoin(moments: readonly Moment[]): Moment[] {
+function beforeJoin(moments: readonly KillPoint[]): KillPoint[] {
     const first = moments.findIndex(({ what }) => what.startsWith("program c4 "));
     return moments.slice(0, first + 1).filter(({ what }) => /^(api-write|etcd-write|program) /.test(what));
 }

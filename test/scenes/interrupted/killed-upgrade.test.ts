@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
 import { NEXT_PATCH, runningVersion, upgradeLeftovers, upgradeTo } from "../../world/support/upgrade";
-import type { World } from "../../world/support/interruption";
+import type { TestCluster } from "../../world/support/interruption";
 import { describeKilled, type Operation, type State } from "./killing";
 import { everywhere } from "./spread";
 
 /** In a process of its own, as after a kill. */
-async function upgrade(world: World, node: string, { id, outs }: State): Promise<void> {
+async function upgrade(world: TestCluster, node: string, { id, outs }: State): Promise<void> {
     const provider = createNodeProvider(node.startsWith("w") ? "worker" : "controller", new Run());
-    await provider.update(id, outs, await world.checked(node, upgradeTo(world.sim, NEXT_PATCH)));
-    assert.equal(runningVersion(world.sim.find(node)), NEXT_PATCH);
+    await provider.update(id, outs, await world.checkedInputs(node, upgradeTo(world.sim, NEXT_PATCH)));
+    assert.equal(runningVersion(world.sim.getHost(node)), NEXT_PATCH);
 }
 
 /** A lone controller has no quorum while it restarts. */

@@ -2,7 +2,13 @@ import assert from "node:assert/strict";
 import { before, describe, it } from "mocha";
 import { Queue } from "../../../provider/basics/queue";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { impatientLocks, killed, type Moment, Watch, World } from "../../world/support/interruption";
+import {
+    useShortLockRelease,
+    runUntilKilled,
+    type KillPoint,
+    ChangeRecorder,
+    TestCluster,
+} from "../../world/support/interruption";
 
 /** So many clusters at once: most of the time they only wait. */
 const LANES = 8;
@@ -12,10 +18,10 @@ export interface Operation {
     readonly title: string;
     readonly settled: readonly string[];
     readonly node: string;
-    readonly prepare?: (world: World) => Promise<State>;
+    readonly prepare?: (world: TestCluster) => Promise<State>;
     /** What the simulation may see besides. */
     readonly except?: RegExp;
-    readonly run: (world: World, before: State) => Promise<unknown>;
+    readonly run: (world: TestCluster, before: State) => Promise<unknown>;
 }
 
 export type State = { readonly id: string; readonly outs: RawObject };
@@ -44,7 +50,7 @@ export function removing(node: string, settled: readonly string[]): Operation {
         settled,
         node,
         prepare: async (world) => world.create(node, ON_HOST),
-        run: (_world, state) => World.remove(node, state),
+        run: (_world, state) => TestCluster.remove(node, state),
     };
 }
 
@@ -56,8 +62,8 @@ export function rebuilding(node: string, settled: readonly string[]): Operation 
         node,
         prepare: async (world) => {
             const made = await world.create(node);
-            world.sim.find(node).wipe();
-            await world.rest();
+            world.sim.getHost(node).replaceWithBlankMachine();
+            await world.settle();
             return { id: made.id, outs: await world.refresh(node, made) };
         },
         run: async (world, { id, outs }) => world.update(node, id, outs),
@@ -85,16 +91,16 @@ export function reinstalling(node: string, settled: readonly string[]): Operatio
 /** How it ends when nobody interrupts it, and every change that was made on the way. */
 async function undisturbed(
     operation: Operation,
-): Promise<{ readonly end: object; readonly moments: readonly Moment[] }> {
-    const world = await World.start(operation.settled);
+): Promise<{ readonly end: object; readonly moments: readonly KillPoint[] }> {
+    const world = await TestCluster.start(operation.settled);
     try {
         const before = (await operation.prepare?.(world)) ?? NO_STATE;
-        const watch = new Watch(world.sim, undefined);
+        const watch = new ChangeRecorder(world.sim, undefined);
         await operation.run(world, before);
         world.sim.onEvent(undefined);
-        await world.restAtOnce();
+        await world.settleInstantly();
         world.sim.assertInvariants(operation.except);
-        return { end: world.snapshot(), moments: watch.moments };
+        return { end: world.snapshot(), moments: watch.killPoints };
     } finally {
         await world.close();
     }
@@ -108,20 +114,20 @@ const K0S_OWN = /^(object|node) /;
 /** After the request to leave, a second change asks k0s to look, unless it has by then. */
 const ASKS_K0S = /PATCH .*\/etcdmembers\//;
 
-function mayPass({ what, nth }: Moment): boolean {
+function mayPass({ what, nth }: KillPoint): boolean {
     return K0S_OWN.test(what) || (nth > 1 && ASKS_K0S.test(what));
 }
 
 /** Killed at that moment, run again, and at rest. */
-async function interrupted(operation: Operation, moment: Moment): Promise<object> {
-    const world = await World.start(operation.settled);
+async function interrupted(operation: Operation, moment: KillPoint): Promise<object> {
+    const world = await TestCluster.start(operation.settled);
     try {
         const before = (await operation.prepare?.(world)) ?? NO_STATE;
-        const watch = new Watch(world.sim, moment);
-        await killed(world, () => operation.run(world, before));
+        const watch = new ChangeRecorder(world.sim, moment);
+        await runUntilKilled(world, () => operation.run(world, before));
         assert.ok(watch.hasKilled || mayPass(moment), "it never came to that");
         if (watch.hasKilled) await operation.run(world, before);
-        await world.restAtOnce();
+        await world.settleInstantly();
         world.sim.assertInvariants(operation.except ?? CUT_SHORT);
         return world.snapshot();
     } finally {
@@ -130,7 +136,7 @@ async function interrupted(operation: Operation, moment: Moment): Promise<object
 }
 
 /** What went otherwise than without the kill; undefined: nothing. */
-async function difference(operation: Operation, moment: Moment, end: object): Promise<string | undefined> {
+async function difference(operation: Operation, moment: KillPoint, end: object): Promise<string | undefined> {
     try {
         assert.deepEqual(await interrupted(operation, moment), end);
         return undefined;
@@ -149,12 +155,12 @@ interface Outcome {
 /** First each undisturbed, in order to know its changes; then all kills of all operations, and no wait for the slowest of one. */
 async function startAll(
     operations: readonly Operation[],
-    choose: (moments: readonly Moment[]) => readonly Moment[],
+    choose: (moments: readonly KillPoint[]) => readonly KillPoint[],
 ): Promise<readonly Promise<Outcome>[]> {
     const lanes = new Queue(LANES);
     const models = await Promise.all(operations.map((operation) => lanes.run(() => undisturbed(operation))));
     const plans = models.map(({ end, moments }, index) => {
-        const kill = (moment: Moment): Promise<string | undefined> =>
+        const kill = (moment: KillPoint): Promise<string | undefined> =>
             lanes.run(() => difference(operations[index] as Operation, moment, end));
         return { changes: moments.length, chosen: choose(moments), kill };
     });
@@ -170,11 +176,11 @@ async function startAll(
 export function describeKilled(
     title: string,
     operations: readonly Operation[],
-    choose: (moments: readonly Moment[]) => readonly Moment[],
+    choose: (moments: readonly KillPoint[]) => readonly KillPoint[],
 ): void {
     describe(title, function () {
         this.timeout("50m");
-        impatientLocks();
+        useShortLockRelease();
         let outcomes: readonly Promise<Outcome>[] = [];
 
         before(async () => {

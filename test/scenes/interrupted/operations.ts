@@ -1,4 +1,4 @@
-import { World } from "../../world/support/interruption";
+import { TestCluster } from "../../world/support/interruption";
 import { adding, type Operation, rebuilding, reinstalling, removing } from "./killing";
 
 export const ON_MACHINES_THAT_LIVE: readonly Operation[] = [
@@ -13,7 +13,7 @@ export const ON_MACHINES_THAT_LIVE: readonly Operation[] = [
         settled: [],
         node: "c1",
         prepare: async (world) => world.create("c1", { onLastController: "reset" }),
-        run: (_world, state) => World.remove("c1", state),
+        run: (_world, state) => TestCluster.remove("c1", state),
         except: /quorum|ghost|no member|not a pulumi-mke program/,
     },
 ];
@@ -25,12 +25,12 @@ export const ON_LOST_MACHINES: readonly Operation[] = [
         node: "c3",
         prepare: async (world) => {
             const { id, outs } = await world.create("c3", { onUnreachable: "remove-from-cluster" });
-            world.sim.find("c3").powerOff();
-            await world.rest();
+            world.sim.getHost("c3").powerOff();
+            await world.settle();
             // In vain from now on; for a login on a busy machine it would be short.
             return { id, outs: { ...outs, timeouts: { ...(outs["timeouts"] as object), connect: 5 } } };
         },
-        run: (_world, state) => World.remove("c3", state),
+        run: (_world, state) => TestCluster.remove("c3", state),
         except: /no member|not a pulumi-mke program/,
     },
     rebuilding("c3", ["c2", "c3"]),

@@ -3,19 +3,19 @@ import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../../provider/basics/errors";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { RESOURCES, type SimEvent } from "../../world/sim";
-import { impatientLocks, World } from "../../world/support/interruption";
-import { LOOKING } from "../../world/support/looking";
+import { useShortLockRelease, TestCluster } from "../../world/support/interruption";
+import { READ_ONLY_SCRIPTS } from "../../world/support/read-only-scripts";
 import { MKE_CRDS } from "../../world/support/mke-crds";
 
 /** safety.md 22: an upgrade by autopilot and k0sctl come first, whatever is asked for. */
 describe("while somebody else works on a cluster", function () {
     this.timeout("10m");
-    impatientLocks();
+    useShortLockRelease();
     const quick = (name: string): RawObject => ({
         timeouts: { ready: 2 },
         ...(name.startsWith("w") ? {} : { backup: { skip: true } }),
     });
-    let world: World;
+    let world: TestCluster;
 
     afterEach(() => world.close());
 
@@ -26,8 +26,8 @@ describe("while somebody else works on a cluster", function () {
         "a create that would adopt": async (name) => () => world.create(name, quick(name)),
         "a repair": async (name) => {
             const made = await world.create(name, quick(name));
-            world.sim.find(name).stopService();
-            await world.rest();
+            world.sim.getHost(name).stopService();
+            await world.settle();
             const outs = await world.refresh(name, made);
             return () => world.update(name, made.id, outs, quick(name));
         },
@@ -45,15 +45,15 @@ describe("while somebody else works on a cluster", function () {
         },
         "a rebuild": async (name) => {
             const made = await world.create(name, quick(name));
-            world.sim.world.act(() => world.sim.find(name).wipe());
-            await world.rest();
+            world.sim.world.runAtomically(() => world.sim.getHost(name).replaceWithBlankMachine());
+            await world.settle();
             const outs = await world.refresh(name, made);
             assert.match(String(outs["state"]), /^rebuild/);
             return () => world.update(name, made.id, outs, quick(name));
         },
         "a removal": async (name) => {
             const { id, outs } = await world.create(name, quick(name));
-            return () => World.remove(name, { id, outs });
+            return () => TestCluster.remove(name, { id, outs });
         },
     };
 
@@ -65,7 +65,7 @@ describe("while somebody else works on a cluster", function () {
         world.sim.events.filter(
             ({ kind, what }) =>
                 (["api-write", "etcd-write", "stream"].includes(kind) && !what.includes("/leases")) ||
-                (kind === "program" && !LOOKING.has(what)),
+                (kind === "program" && !READ_ONLY_SCRIPTS.has(what)),
         );
 
     async function refusedWithout(begin: Begun, topic: string, what: RegExp): Promise<void> {
@@ -82,7 +82,7 @@ describe("while somebody else works on a cluster", function () {
     function beginPlan(): void {
         const { store } = world.sim.cluster;
         const [definition] = MKE_CRDS.filter(({ spec }) => spec.names.plural === "plans");
-        world.sim.world.act(() => {
+        world.sim.world.runAtomically(() => {
             store.create(RESOURCES.crds, definition as never);
             store.create(PLANS, { metadata: { name: "autopilot" }, spec: {}, status: { state: "SchedulableWait" } });
         });
@@ -93,7 +93,7 @@ describe("while somebody else works on a cluster", function () {
             if (name === "w1" && !OF_WORKERS.includes(way)) continue;
 
             it(`${way} of ${name} changes nothing beside an unfinished plan, and the error tells how to end that${tagOf(name)}`, async () => {
-                world = await World.start(["c2", "c3", "w1"]);
+                world = await TestCluster.start(["c2", "c3", "w1"]);
                 const begin = await prepare(name);
                 beginPlan();
                 await refusedWithout(
@@ -101,14 +101,14 @@ describe("while somebody else works on a cluster", function () {
                     "version-mismatch",
                     /plan autopilot is unfinished.*\n[^]*k0s kubectl delete plan autopilot/,
                 );
-                world.sim.world.act(() => world.sim.cluster.store.delete(PLANS as never, "autopilot"));
+                world.sim.world.runAtomically(() => world.sim.cluster.store.delete(PLANS as never, "autopilot"));
                 await begin();
             });
 
             it(`${way} of ${name} changes nothing beside k0sctl, and goes on after it${tagOf(name)}`, async () => {
-                world = await World.start(["c2", "c3", "w1"]);
+                world = await TestCluster.start(["c2", "c3", "w1"]);
                 const begin = await prepare(name);
-                const { files } = world.sim.find(name);
+                const { files } = world.sim.getHost(name);
                 files.write("/run/lock/k0sctl", "3 admin@laptop:4711");
                 await refusedWithout(
                     begin,

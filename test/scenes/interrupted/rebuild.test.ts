@@ -4,16 +4,16 @@ import { fingerprintOf } from "../../../provider/adapters/ssh/host-key";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { RESOURCES, type SimHost } from "../../world/sim";
 import { parseKey } from "../../world/sim/servers/ssh-server";
-import { LOOKING } from "../../world/support/looking";
-import { linesOf, World } from "../../world/support/interruption";
+import { READ_ONLY_SCRIPTS } from "../../world/support/read-only-scripts";
+import { captureLog, TestCluster } from "../../world/support/interruption";
 
 const OTHER_MACHINE = "the host's machine ID differs from the one in state";
 
 describe("a node that was lost behind our back", function () {
     this.timeout("10m");
-    let world: World;
+    let world: TestCluster;
 
-    const start = async (...settled: string[]): Promise<World> => (world = await World.start(settled));
+    const start = async (...settled: string[]): Promise<TestCluster> => (world = await TestCluster.start(settled));
 
     afterEach(() => world.close());
 
@@ -25,20 +25,20 @@ describe("a node that was lost behind our back", function () {
         const cluster = { ...(world.inputs("c3")["cluster"] as object), minControllers: 3 };
         const made = await world.create("c3", { cluster });
         const before = idOf("c3");
-        world.sim.find("c3").wipe();
-        await world.rest();
+        world.sim.getHost("c3").replaceWithBlankMachine();
+        await world.settle();
         const outs = await world.refresh("c3", made);
         assert.deepEqual(outs["drift"], [OTHER_MACHINE]);
         assert.deepEqual(await world.refresh("c3", { id: made.id, outs }), outs);
 
         let found = outs;
-        const lines = await linesOf(async () => (found = await world.update("c3", made.id, outs, { cluster })));
+        const lines = await captureLog(async () => (found = await world.update("c3", made.id, outs, { cluster })));
         assert.ok(
             lines.some((line) => line.endsWith(`: rebuild: ${OTHER_MACHINE}`)),
             lines.join("\n"),
         );
         assert.equal(found["status"], "ready");
-        assert.equal(found["machineId"], world.sim.find("c3").machineId);
+        assert.equal(found["machineId"], world.sim.getHost("c3").machineId);
         assert.equal(found["memberId"], idOf("c3")?.toString(16));
         assert.notEqual(idOf("c3"), before);
         assert.equal(world.sim.members().length, 3);
@@ -54,10 +54,10 @@ describe("a node that was lost behind our back", function () {
             ["w1", "n4"],
         ] as const) {
             const made = await world.create(name);
-            const host = world.sim.find(name);
-            host.wipe();
+            const host = world.sim.getHost(name);
+            host.replaceWithBlankMachine();
             host.hostName = later;
-            await world.rest();
+            await world.settle();
             const outs = await world.refresh(name, made);
             const found = await world.update(name, made.id, outs);
             assert.equal(found["nodeName"], later);
@@ -71,20 +71,20 @@ describe("a node that was lost behind our back", function () {
     it("may come back under the name of another one, which has its name now and is rebuilt at the same time", async () => {
         await start();
         const { sim } = world;
-        const first = { name: "w1", host: sim.find("w1"), later: "w2" };
+        const first = { name: "w1", host: sim.getHost("w1"), later: "w2" };
         const address = first.host.address.replace(/\d+$/, "32");
-        const both = [first, { name: "w2", host: sim.host("w2", { address }), later: "w1" }];
+        const both = [first, { name: "w2", host: sim.addHost("w2", { address }), later: "w1" }];
         const made = await Promise.all(both.map(({ name }) => world.create(name)));
         for (const { host, later } of both) {
-            host.wipe();
+            host.replaceWithBlankMachine();
             host.hostName = later;
         }
-        await world.rest();
+        await world.settle();
         const seen = await Promise.all(
             both.map(({ name }, index) => world.refresh(name, made[index] ?? assert.fail())),
         );
         // As the runbook has it for names that are taken.
-        sim.world.act(() => both.forEach(({ name }) => sim.cluster.store.delete(RESOURCES.nodes, name)));
+        sim.world.runAtomically(() => both.forEach(({ name }) => sim.cluster.store.delete(RESOURCES.nodes, name)));
         const found = await Promise.all(
             both.map(({ name }, index) => world.update(name, made[index]?.id ?? "", seen[index] ?? {})),
         );
@@ -97,13 +97,13 @@ describe("a node that was lost behind our back", function () {
     it("joins again on the machine it was reset on by hand: its dead member goes first", async () => {
         await start("c2", "c3");
         const made = await world.create("c3");
-        const host = world.sim.find("c3");
+        const host = world.sim.getHost("c3");
         host.stopService();
-        world.sim.world.act(() => {
+        world.sim.world.runAtomically(() => {
             host.units.remove("k0scontroller");
             for (const directory of ["/var/lib/k0s", "/etc/k0s", "/etc/pulumi-mke"]) host.files.removeTree(directory);
         });
-        await world.rest();
+        await world.settle();
         const outs = await world.refresh("c3", made);
         assert.deepEqual(outs["drift"], ["k0s is not installed as a service"]);
         await world.update("c3", made.id, outs);
@@ -114,9 +114,9 @@ describe("a node that was lost behind our back", function () {
     it("joins again where etcd does not know it any more, although its k0s still runs", async () => {
         await start("c2", "c3");
         const made = await world.create("c3");
-        world.sim.removeMemberFromOutside(idOf("c3") ?? 0n);
-        await world.rest();
-        world.sim.world.act(() => world.sim.cluster.store.delete(RESOURCES.etcdMembers, "c3"));
+        world.sim.removeEtcdMember(idOf("c3") ?? 0n);
+        await world.settle();
+        world.sim.world.runAtomically(() => world.sim.cluster.store.delete(RESOURCES.etcdMembers, "c3"));
         const outs = await world.refresh("c3", made);
         assert.deepEqual(outs["drift"], ["etcd does not list it as a member"]);
         await world.update("c3", made.id, outs);
@@ -136,9 +136,9 @@ describe("a node that was lost behind our back", function () {
         it(`is not said to be unchanged where it was taken out, and a ${by} refuses to add it again`, async () => {
             await start("w1");
             const made = await world.create("w1");
-            const host = world.sim.find("w1");
-            host.wipe();
-            await world.rest();
+            const host = world.sim.getHost("w1");
+            host.replaceWithBlankMachine();
+            await world.settle();
             const outs = await world.refresh("w1", made);
             world.sim.onEvent(({ what }) => {
                 if (what.includes("DELETE /api/v1/nodes/w1")) refuse(host);
@@ -157,15 +157,18 @@ describe("a node that was lost behind our back", function () {
         beforeEach(() => {
             writes = () =>
                 world.sim.events
-                    .filter(({ kind, what }) => kind === "etcd-write" || (kind === "program" && !LOOKING.has(what)))
+                    .filter(
+                        ({ kind, what }) =>
+                            kind === "etcd-write" || (kind === "program" && !READ_ONLY_SCRIPTS.has(what)),
+                    )
                     .map(({ host, what }) => `${host ?? ""}: ${what}`);
         });
 
         it("where somebody else removed it from etcd and the objects disagree", async () => {
             await start("c2", "c3");
             const made = await world.create("c3");
-            world.sim.removeMemberFromOutside(idOf("c3") ?? 0n);
-            await world.rest();
+            world.sim.removeEtcdMember(idOf("c3") ?? 0n);
+            await world.settle();
             const outs = await world.refresh("c3", made);
             const before = writes();
             await assert.rejects(world.update("c3", made.id, outs), /runbook\.md#removed-out-of-band/);
@@ -175,13 +178,13 @@ describe("a node that was lost behind our back", function () {
         it("where its k0s is stopped, and k0s.yaml says that its etcd keeps its data elsewhere", async () => {
             await start("c2", "c3");
             const made = await world.create("c3");
-            const host = world.sim.find("c3");
+            const host = world.sim.getHost("c3");
             host.stopService();
             // To the simulation, where all etcd data lie with k0s, they are lost.
             host.files.removeTree("/var/lib/k0s/etcd");
             const given = "spec: { storage: { etcd: { extraArgs: { data-dir: /srv/etcd } } } }";
-            world.sim.world.act(() => host.files.write("/etc/k0s/k0s.yaml", given));
-            await world.rest();
+            world.sim.world.runAtomically(() => host.files.write("/etc/k0s/k0s.yaml", given));
+            await world.settle();
             const outs = await world.refresh("c3", made);
             const before = writes();
             await assert.rejects(
@@ -197,8 +200,8 @@ describe("a node that was lost behind our back", function () {
             await start("c2", "c3");
             const pinned = { connection: { ...world.sim.connectionArgs("c3"), hostKey: keyOf("c3") } };
             const made = await world.create("c3", pinned);
-            world.sim.find("c3").wipe();
-            await world.rest();
+            world.sim.getHost("c3").replaceWithBlankMachine();
+            await world.settle();
             closeAll();
             const outs = await world.refresh("c3", made);
             const before = writes();
@@ -214,11 +217,11 @@ describe("a node that was lost behind our back", function () {
         it("where the rest of the cluster is not healthy enough to add it again", async () => {
             await start("c2", "c3");
             const made = await world.create("c3");
-            world.sim.find("c3").wipe();
-            await world.rest();
+            world.sim.getHost("c3").replaceWithBlankMachine();
+            await world.settle();
             const outs = await world.refresh("c3", made);
             const before = writes();
-            world.sim.find("c2").powerOff();
+            world.sim.getHost("c2").powerOff();
             // Without quorum nothing proves that the old node is dead, so the new host key is not accepted.
             await assert.rejects(world.update("c3", made.id, outs), { name: "HostKeyError" });
             assert.deepEqual(writes(), before);
@@ -228,11 +231,11 @@ describe("a node that was lost behind our back", function () {
         it("where the new machine is not blank", async () => {
             await start("c2", "c3", "w1");
             const made = await world.create("w1");
-            const host = world.sim.find("w1");
-            host.wipe();
+            const host = world.sim.getHost("w1");
+            host.replaceWithBlankMachine();
             host.files.write("/usr/local/bin/k0s", "#!k0s", 0o755);
             host.units.install("k0sworker", ["/usr/local/bin/k0s", "worker"]);
-            await world.rest();
+            await world.settle();
             const outs = await world.refresh("w1", made);
             const before = writes();
             await assert.rejects(world.update("w1", made.id, outs), /machine ID differs/);
@@ -242,6 +245,6 @@ describe("a node that was lost behind our back", function () {
 
     /** As `ssh-keygen -l` shows the host key. */
     function keyOf(name: string): string {
-        return fingerprintOf(parseKey(world.sim.find(name).hostKey).getPublicSSH());
+        return fingerprintOf(parseKey(world.sim.getHost(name).hostKey).getPublicSSH());
     }
 });

@@ -2,28 +2,34 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { SimMke } from "../../world/sim/mke";
-import { impatientLocks, killed, linesOf, Watch, World } from "../../world/support/interruption";
+import {
+    useShortLockRelease,
+    runUntilKilled,
+    captureLog,
+    ChangeRecorder,
+    TestCluster,
+} from "../../world/support/interruption";
 
 const MARKED = "program w1 write-file /etc/pulumi-mke/node.json";
 const DRIFT = ["an earlier change of its k0s settings was interrupted"];
 
 describe("a change of k0s settings", function () {
     this.timeout("10m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
 
     afterEach(() => world.close());
 
-    const argsOf = (name: string): readonly string[] => world.sim.find(name).units.installed?.args ?? [];
-    const invocation = (name: string): string | undefined => world.sim.find(name).units.daemon?.invocationId;
+    const argsOf = (name: string): readonly string[] => world.sim.getHost(name).units.installed?.args ?? [];
+    const invocation = (name: string): string | undefined => world.sim.getHost(name).units.daemon?.invocationId;
     const settings = (outs: RawObject): unknown[] => [outs["status"], outs["drift"]];
 
     it("that was killed before the restart is seen by a refresh, and taken back where the program took it back", async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const made = await world.create("c3");
         const unit = "program c3 service reread";
-        new Watch(world.sim, { what: unit, nth: 1 });
-        await killed(world, () => world.update("c3", made.id, made.outs, { installFlags: ["--debug"] }));
+        new ChangeRecorder(world.sim, { what: unit, nth: 1 });
+        await runUntilKilled(world, () => world.update("c3", made.id, made.outs, { installFlags: ["--debug"] }));
         assert.ok(argsOf("c3").includes("--debug=true"));
         const running = invocation("c3");
 
@@ -34,13 +40,13 @@ describe("a change of k0s settings", function () {
         assert.deepEqual(settings(found), ["ready", []]);
         assert.equal(argsOf("c3").includes("--debug=true"), false);
         assert.notEqual(invocation("c3"), running, "it may have started with the flag");
-        await world.rest();
+        await world.settle();
         assert.deepEqual(settings(await world.refresh("c3", { id: made.id, outs: found })), ["ready", []]);
         world.sim.assertInvariants(/not a pulumi-mke program/);
     });
 
     it("reaches MkeConfig, also after it was killed between the restart and that", async () => {
-        world = await World.start(["c2", "w1"]);
+        world = await TestCluster.start(["c2", "w1"]);
         const { sim } = world;
         const mke = new SimMke(sim.cluster, []);
         const flags = (): unknown => mke.hosts.map((host) => (host as { installFlags?: unknown }).installFlags);
@@ -49,9 +55,9 @@ describe("a change of k0s settings", function () {
         assert.deepEqual(flags(), [undefined]);
         const more = { ...key, installFlags: ["--debug"] };
         const restarted = "program w1 service restart";
-        const watch = new Watch(sim, { what: MARKED, nth: 3 });
-        await killed(world, () => world.update("w1", made.id, made.outs, more));
-        assert.ok(watch.hasKilled && watch.moments.some(({ what }) => what === restarted));
+        const watch = new ChangeRecorder(sim, { what: MARKED, nth: 3 });
+        await runUntilKilled(world, () => world.update("w1", made.id, made.outs, more));
+        assert.ok(watch.hasKilled && watch.killPoints.some(({ what }) => what === restarted));
         assert.deepEqual(flags(), [undefined]);
 
         const outs = await world.refresh("w1", made);
@@ -63,8 +69,10 @@ describe("a change of k0s settings", function () {
 
         // Killed once more, after the entry was written, and taken back by the program.
         const listed = "api-write c1 PATCH /apis/mke.mirantis.com/v1alpha1/namespaces/mke/mkeconfigs/mke";
-        const again = new Watch(sim, { what: listed, nth: 1 });
-        await killed(world, () => world.update("w1", made.id, found, { ...key, installFlags: ["--profile=x"] }));
+        const again = new ChangeRecorder(sim, { what: listed, nth: 1 });
+        await runUntilKilled(world, () =>
+            world.update("w1", made.id, found, { ...key, installFlags: ["--profile=x"] }),
+        );
         assert.ok(again.hasKilled);
         assert.deepEqual(flags(), [["--profile=x"]]);
         const drifted = await world.refresh("w1", { id: made.id, outs: found });
@@ -75,8 +83,8 @@ describe("a change of k0s settings", function () {
     });
 
     it("gives k0s its variables, and gives them back where somebody took them away", async () => {
-        world = await World.start(["w1"]);
-        const { files } = world.sim.find("w1");
+        world = await TestCluster.start(["w1"]);
+        const { files } = world.sim.getHost("w1");
         const given = { environment: { HTTP_PROXY: "http://user:word@proxy" } };
         const made = await world.create("w1");
         const first = invocation("w1");
@@ -84,7 +92,7 @@ describe("a change of k0s settings", function () {
         const second = invocation("w1");
         assert.deepEqual([settings(outs), second === first], [["ready", []], false]);
         assert.doesNotMatch(files.text("/etc/pulumi-mke/node.json") ?? "", /word/);
-        await world.rest();
+        await world.settle();
         assert.deepEqual(settings(await world.refresh("w1", { id: made.id, outs })), ["ready", []]);
 
         files.remove("/etc/systemd/system/k0sworker.service.d/pulumi-mke.conf");
@@ -95,7 +103,7 @@ describe("a change of k0s settings", function () {
         ]);
         const found = await world.update("w1", made.id, drifted, given);
         assert.deepEqual([settings(found), invocation("w1") === second], [["ready", []], false]);
-        await world.rest();
+        await world.settle();
         assert.deepEqual(settings(await world.refresh("w1", { id: made.id, outs: found })), ["ready", []]);
 
         const without = await world.update("w1", made.id, found);
@@ -104,12 +112,12 @@ describe("a change of k0s settings", function () {
     });
 
     it("after which a worker does not come up is put back, and told", async () => {
-        world = await World.start(["w1"]);
+        world = await TestCluster.start(["w1"]);
         const made = await world.create("w1");
         const before = argsOf("w1");
         const { sim } = world;
         sim.onEvent(({ kind, what, host }) => {
-            const { installed } = sim.find("w1").units;
+            const { installed } = sim.getHost("w1").units;
             if (kind === "host" && host === "w1" && what === "k0sworker runs" && installed?.flag("profile") === "wrong")
                 sim.world.clock.after(0, () => installed.crash("Error: cannot start"));
         });
@@ -122,7 +130,7 @@ describe("a change of k0s settings", function () {
         );
         assert.deepEqual(argsOf("w1"), before);
         sim.onEvent(undefined);
-        await world.rest();
+        await world.settle();
         assert.deepEqual(settings(await world.refresh("w1", made)), ["degraded", DRIFT]);
         const found = await world.update("w1", made.id, made.outs, { installFlags: ["--profile=right"] });
         assert.deepEqual(settings(found), ["ready", []]);
@@ -130,13 +138,13 @@ describe("a change of k0s settings", function () {
     });
 
     it("after which a controller does not come up is put back, and the next one is not touched", async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const made = await world.create("c3");
         const before = argsOf("c3");
         const { sim } = world;
         // k0s ends at each start for as long as it has the flag.
         sim.onEvent(({ kind, what, host }) => {
-            const { installed } = sim.find("c3").units;
+            const { installed } = sim.getHost("c3").units;
             if (
                 kind === "host" &&
                 host === "c3" &&
@@ -145,7 +153,7 @@ describe("a change of k0s settings", function () {
             )
                 sim.world.clock.after(0, () => installed.crash("Error: cannot start"));
         });
-        const lines = await linesOf(async () => {
+        const lines = await captureLog(async () => {
             await assert.rejects(
                 world.update("c3", made.id, made.outs, { installFlags: ["--debug"], timeouts: { api: 20 } }),
                 /old settings were restored/,
@@ -157,7 +165,7 @@ describe("a change of k0s settings", function () {
         );
         assert.deepEqual(argsOf("c3"), before);
         sim.onEvent(undefined);
-        await world.rest();
+        await world.settle();
         const outs = await world.refresh("c3", made);
         assert.deepEqual(settings(outs), ["degraded", DRIFT]);
         const found = await world.update("c3", made.id, outs);
@@ -166,10 +174,10 @@ describe("a change of k0s settings", function () {
     });
 
     it("is given to a node whose join failed because of what k0s was given", async () => {
-        world = await World.start([]);
+        world = await TestCluster.start([]);
         const { sim } = world;
         sim.onEvent(({ kind, what, host }) => {
-            const { installed } = sim.find("w1").units;
+            const { installed } = sim.getHost("w1").units;
             if (kind === "host" && host === "w1" && what === "k0sworker runs" && installed?.flag("profile") === "wrong")
                 sim.world.clock.after(0, () => installed.crash("Error: cannot start"));
         });
@@ -188,24 +196,24 @@ describe("a change of k0s settings", function () {
     });
 
     it("is refused while another controller is broken, with nothing changed", async () => {
-        world = await World.start(["c2", "c3"]);
+        world = await TestCluster.start(["c2", "c3"]);
         const made = await world.create("c3");
         const [before, running] = [argsOf("c3"), invocation("c3")];
-        world.sim.find("c2").stopService();
+        world.sim.getHost("c2").stopService();
         await assert.rejects(
             world.update("c3", made.id, made.outs, { installFlags: ["--debug"] }),
             /c2 .*is not healthy/,
         );
         assert.deepEqual([argsOf("c3"), invocation("c3")], [before, running]);
-        assert.equal(world.sim.find("c3").files.text("/etc/pulumi-mke/node.json")?.includes("reinstall"), false);
+        assert.equal(world.sim.getHost("c3").files.text("/etc/pulumi-mke/node.json")?.includes("reinstall"), false);
     });
 
     it("reaches the only controller there is, and each of two", async () => {
         for (const others of [[], ["c2"]]) {
-            world = await World.start(others);
+            world = await TestCluster.start(others);
             const made = await world.create("c1");
             const members = world.sim.members();
-            const lines = await linesOf(async () => {
+            const lines = await captureLog(async () => {
                 const outs = await world.update("c1", made.id, made.outs, { installFlags: ["--debug"] });
                 assert.deepEqual(settings(outs), ["ready", []]);
             });

@@ -1,10 +1,10 @@
-import type { Moment } from "../../world/support/interruption";
+import type { KillPoint } from "../../world/support/interruption";
 
 /** Of the changes whose kind was seen before, one in so many is taken as well. */
 const ONE_IN = 36;
 
 /** What is left of a change without the machine, address and member that it is about. */
-function kindOf({ what }: Moment): string {
+function kindOf({ what }: KillPoint): string {
     return what.replace(/\b10\.77\.0\.\d+/g, "ADDRESS").replace(/\b[cw]\d\b/g, "NODE");
 }
 
@@ -12,7 +12,7 @@ function kindOf({ what }: Moment): string {
  * Chooses where operations are killed, one operation after the other: each kind of change in the first operation that makes it,
  * and a few more of each.
  */
-export function spread(): (moments: readonly Moment[]) => Moment[] {
+export function spread(): (moments: readonly KillPoint[]) => KillPoint[] {
     const seen = new Set<string>();
     let operations = 0;
     return (moments) => {
@@ -26,6 +26,6 @@ export function spread(): (moments: readonly Moment[]) => Moment[] {
     };
 }
 
-export function everywhere(moments: readonly Moment[]): readonly Moment[] {
+export function everywhere(moments: readonly KillPoint[]): readonly KillPoint[] {
     return moments;
 }

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { parse } from "yaml";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { impatientLocks } from "../../world/support/interruption";
+import { useShortLockRelease } from "../../world/support/interruption";
 import { startSimulation, type Simulation } from "../../world/sim";
-import { created } from "../../world/sim/program-of";
-import type { K0sConfig } from "../../world/sim/scene";
+import { checkAndCreate } from "../../world/sim/node-inputs";
+import type { K0sConfig } from "../../world/sim/cluster-setup";
 import { controller, newRun, worker } from "../../world/support/provider";
 
 const SPEED = 60;
@@ -36,7 +36,7 @@ const VARIANTS: Readonly<Record<string, Variant>> = {
 
 describe("the provider on a cluster with custom API settings", function () {
     this.timeout("10m");
-    impatientLocks();
+    useShortLockRelease();
     let sim: Simulation;
 
     afterEach(async () => {
@@ -44,12 +44,12 @@ describe("the provider on a cluster with custom API settings", function () {
     });
 
     const inputs = (name: string): RawObject => ({
-        host: sim.find(name).address,
+        host: sim.getHost(name).address,
         connection: sim.connectionArgs(name),
         cluster: {
             controllers: ["c1", "c2", "c3"]
                 .filter((other) => other !== name)
-                .map((other) => ({ host: sim.find(other).address, connection: sim.connectionArgs(other) })),
+                .map((other) => ({ host: sim.getHost(other).address, connection: sim.connectionArgs(other) })),
         },
         owner: `organization/project/stack/${name}`,
         preflight: { os: false, minDiskMiB: false },
@@ -59,18 +59,18 @@ describe("the provider on a cluster with custom API settings", function () {
     for (const [title, { config, api }] of Object.entries(VARIANTS)) {
         it(title, async () => {
             sim = await startSimulation({ speed: SPEED, wobble: false });
-            NAMES.forEach((name, index) => sim.host(name, { address: `10.70.0.${11 + index}` }));
-            const { address } = sim.find("c1");
+            NAMES.forEach((name, index) => sim.addHost(name, { address: `10.70.0.${11 + index}` }));
+            const { address } = sim.getHost("c1");
             sim.bootstrapController("c1", config(address));
             const providerOf = (name: string) => (name === "w1" ? worker : controller);
             const nodes = new Map<string, { id: string; outs: RawObject }>();
             const add = async (name: string): Promise<void> => {
-                nodes.set(name, await created(providerOf(name), inputs(name)));
+                nodes.set(name, await checkAndCreate(providerOf(name), inputs(name)));
             };
             for (const name of NAMES) await add(name);
             assert.deepEqual(sim.memberNames(), ["c1", "c2", "c3"]);
             for (const name of ["c1", "c2", "c3"]) {
-                const { files, address: hostAddress } = sim.find(name);
+                const { files, address: hostAddress } = sim.getHost(name);
                 const { spec } = parse(files.text("/etc/k0s/k0s.yaml") ?? "") as { spec: { api: RawObject } };
                 const { k0sApiPort: _, ...found } = spec.api;
                 assert.deepEqual({ port: 6443, ...found }, { port: 6443, ...api(hostAddress) }, name);
@@ -94,14 +94,15 @@ describe("the provider on a cluster with custom API settings", function () {
 
     it("discovers the other controllers through the node's own API on a custom port if the listed controller is down", async () => {
         sim = await startSimulation({ speed: SPEED, wobble: false });
-        for (const name of ["c1", "c2", "c3"]) sim.host(name, { address: `10.70.0.1${name.slice(1)}` });
+        for (const name of ["c1", "c2", "c3"]) sim.addHost(name, { address: `10.70.0.1${name.slice(1)}` });
         sim.bootstrapController("c1", { spec: { api: { port: 7443 } } });
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker", { spec: { api: { port: 7443 } } });
-        const { address: host } = sim.find("c1");
+        for (const name of ["c2", "c3"])
+            sim.addJoinedNode(name, "controller+worker", { spec: { api: { port: 7443 } } });
+        const { address: host } = sim.getHost("c1");
         const connection = { ...sim.connectionArgs("c1"), perDialTimeout: 1, dialErrorLimit: 0 };
         const cluster = { controllers: [{ host, connection }] };
-        const { id, outs } = await created(controller, { ...inputs("c3"), cluster });
-        sim.find("c1").powerOff();
+        const { id, outs } = await checkAndCreate(controller, { ...inputs("c3"), cluster });
+        sim.getHost("c1").powerOff();
         newRun();
         const { props } = await controller.read(id, outs);
         assert.equal(props?.["status"], "ready", String(props?.["drift"]));

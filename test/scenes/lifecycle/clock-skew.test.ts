@@ -2,23 +2,23 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../../provider/basics/errors";
-import { impatientLocks, World } from "../../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../../world/support/interruption";
 import { RESOURCES } from "../../world/sim";
 
 const HOUR_SECONDS = 3600;
 
 describe("clock skew", function () {
     this.timeout("5m");
-    impatientLocks();
-    let world: World;
+    useShortLockRelease();
+    let world: TestCluster;
     afterEach(() => world.close());
 
     it("does not affect joins or the age of a NotReady Node if the machine that runs Pulumi is two hours behind", async () => {
-        world = await World.start(["c2"], 40, 2 * HOUR_SECONDS);
+        world = await TestCluster.start(["c2"], 40, 2 * HOUR_SECONDS);
         const { sim } = world;
         await world.create("w1");
-        sim.find("w1").powerOff();
-        await sim.until("the Node is NotReady for more than a minute", () => isNotReadyFor(world, "w1", 61));
+        sim.getHost("w1").powerOff();
+        await sim.waitUntil("the Node is NotReady for more than a minute", () => isNotReadyFor(world, "w1", 61));
         await assert.rejects(
             // The refusal must be immediate. If the provider treated the Node as briefly flapping, it would wait and time out.
             world.create("c3", { backup: { skip: true }, timeouts: { ready: 60 } }),
@@ -27,9 +27,9 @@ describe("clock skew", function () {
     });
 
     it("of a joining host is refused before anything is written, unless the check is disabled", async () => {
-        world = await World.start(["c2"]);
+        world = await TestCluster.start(["c2"]);
         const { sim } = world;
-        Object.assign(sim.find("w1").options, { clockSkew: -600 });
+        Object.assign(sim.getHost("w1").options, { clockSkew: -600 });
         const start = sim.events.length;
         await assert.rejects(world.create("w1"), /pre-flight on .*: its clock is (599|60\d) s behind the API server's/);
         const written = sim.events.slice(start).filter(({ kind, what }) => kind === "stream" || /install/.test(what));
@@ -38,12 +38,12 @@ describe("clock skew", function () {
     });
 });
 
-function isNotReadyFor({ sim }: World, name: string, seconds: number): boolean {
+function isNotReadyFor({ sim }: TestCluster, name: string, seconds: number): boolean {
     const { clock } = sim.world;
     const { conditions = [] } = (sim.cluster.store.get(RESOURCES.nodes, name)?.status ?? {}) as {
         conditions?: { status: string; lastTransitionTime: string }[];
     };
     const [ready] = conditions;
     if (ready === undefined || ready.status === "True") return false;
-    return clock.wallOf(clock.now) - Date.parse(ready.lastTransitionTime) >= seconds * 1000;
+    return clock.toEpochMs(clock.now) - Date.parse(ready.lastTransitionTime) >= seconds * 1000;
 }

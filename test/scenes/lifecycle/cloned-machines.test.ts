@@ -4,7 +4,7 @@ import { after, before, describe, it } from "mocha";
 import { messageOf } from "../../../provider/basics/errors";
 import { type Simulation, startSimulation } from "../../world/sim";
 import { newRun, worker } from "../../world/support/provider";
-import { created, programOf } from "../../world/sim/program-of";
+import { checkAndCreate, nodeInputsFor } from "../../world/sim/node-inputs";
 
 describe("two cloned machines with the same machine ID", () => {
     let sim: Simulation;
@@ -12,8 +12,8 @@ describe("two cloned machines with the same machine ID", () => {
     before(async () => {
         newRun();
         sim = await startSimulation({ speed: 60, wobble: false });
-        sim.host("c1", { address: "10.77.0.11" });
-        for (const last of [1, 2]) sim.host(`w${last}`, { address: `10.77.0.3${last}`, machineId: "c0ffee" });
+        sim.addHost("c1", { address: "10.77.0.11" });
+        for (const last of [1, 2]) sim.addHost(`w${last}`, { address: `10.77.0.3${last}`, machineId: "c0ffee" });
         sim.bootstrapController("c1");
     });
     after(async () => {
@@ -21,7 +21,7 @@ describe("two cloned machines with the same machine ID", () => {
     });
 
     it("cannot both join: the second is refused without changes, and joins after it gets a new ID", async () => {
-        const joins = ["w1", "w2"].map((name) => created(worker, programOf(sim, name)));
+        const joins = ["w1", "w2"].map((name) => checkAndCreate(worker, nodeInputsFor(sim, name)));
         const results = await Promise.all(joins.map((join) => join.then(() => "joined", messageOf)));
         const refused = results.findIndex((result) => result !== "joined");
         assert.equal(results[1 - refused], "joined", results.join("\n"));
@@ -29,10 +29,10 @@ describe("two cloned machines with the same machine ID", () => {
             results[refused] ?? "",
             /the host has the same machine ID as 10\.77\.0\.3[12]: their disks were probably cloned\n[^]*systemd-machine-id-setup[^]*#other-machine$/,
         );
-        const host = sim.find(`w${refused + 1}`);
+        const host = sim.getHost(`w${refused + 1}`);
         assert.deepEqual([host.units.installed, host.files.exists("/etc/pulumi-mke")], [undefined, false]);
         host.machineId = "decaf";
-        await created(worker, programOf(sim, host.name));
+        await checkAndCreate(worker, nodeInputsFor(sim, host.name));
         sim.assertInvariants();
     });
 });

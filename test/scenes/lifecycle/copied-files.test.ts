@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { type SimHost, type Simulation, startSimulation } from "../../world/sim";
-import { checked, created } from "../../world/sim/program-of";
+import { checkedInputs, checkAndCreate } from "../../world/sim/node-inputs";
 import { controller, newRun, worker } from "../../world/support/provider";
 
 const ENCRYPTION = "/var/lib/k0s/encryption.cfg";
@@ -31,16 +31,16 @@ describe("copying cluster files to a new node", () => {
     beforeEach(async () => {
         newRun();
         sim = await startSimulation({ speed: 30 });
-        c1 = sim.host("c1", { address: "10.77.0.11" });
-        c2 = sim.host("c2", { address: "10.77.0.12" });
-        w1 = sim.host("w1", { address: "10.77.0.31" });
+        c1 = sim.addHost("c1", { address: "10.77.0.11" });
+        c2 = sim.addHost("c2", { address: "10.77.0.12" });
+        w1 = sim.addHost("w1", { address: "10.77.0.31" });
         sim.bootstrapController("c1", { spec: { api: { extraArgs } } });
         for (const name of ["etcd", "kube-apiserver"]) c1.users.add(name);
         c1.files.write(POLICY, "rules: []", 0o644);
         c1.files.write(ENCRYPTION, SECRET, 0o600);
-        c1.files.own(ENCRYPTION, { user: "kube-apiserver", group: "root", mode: 0o600 });
+        c1.files.setOwner(ENCRYPTION, { user: "kube-apiserver", group: "root", mode: 0o600 });
         c1.files.mkdir("/var/log/k0s/audit");
-        c1.files.own("/var/log/k0s/audit", { user: "kube-apiserver", group: "kube-apiserver", mode: 0o700 });
+        c1.files.setOwner("/var/log/k0s/audit", { user: "kube-apiserver", group: "kube-apiserver", mode: 0o700 });
     });
 
     afterEach(async () => {
@@ -60,12 +60,12 @@ describe("copying cluster files to a new node", () => {
         host: SimHost,
         overrides: RawObject = {},
     ): Promise<{ id: string; outs: RawObject }> {
-        return created(kind, inputs(host, overrides));
+        return checkAndCreate(kind, inputs(host, overrides));
     }
 
     /** Fails c2's join partway, and returns the state that Pulumi would store. */
     async function interruptedJoin(): Promise<{ readonly id: string; readonly properties: RawObject }> {
-        c2.failing.set("install-service", "no space left on device");
+        c2.failingScripts.set("install-service", "no space left on device");
         let state: { readonly id: string; readonly properties: RawObject } | undefined;
         await create(controller, c2).catch((error: unknown) => {
             state = error as typeof state;
@@ -117,9 +117,13 @@ describe("copying cluster files to a new node", () => {
     it("lets an interrupted join resume on a host that already has the copies", async () => {
         const state = await interruptedJoin();
         assert.equal(c2.files.text(ENCRYPTION), SECRET);
-        c2.failing.clear();
+        c2.failingScripts.clear();
         newRun();
-        const { outs } = await controller.update(state.id, state.properties, await checked(controller, inputs(c2)));
+        const { outs } = await controller.update(
+            state.id,
+            state.properties,
+            await checkedInputs(controller, inputs(c2)),
+        );
         assert.equal(outs["status"], "ready");
         assert.equal(c2.files.owner(ENCRYPTION).user, "kube-apiserver");
         await controller.delete(state.id, outs);

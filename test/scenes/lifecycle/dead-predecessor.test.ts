@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { World } from "../../world/support/interruption";
+import { TestCluster } from "../../world/support/interruption";
 import { controller, newRun } from "../../world/support/provider";
-import { replaceNode, type Stored } from "../../world/support/replacement";
+import { replaceNode, type StoredResource } from "../../world/support/replacement";
 import { failFast } from "../../world/sim/fail-fast";
 import { RESOURCES } from "../../world/sim";
 import type { HostOptions } from "../../world/sim/model/host";
@@ -14,8 +14,8 @@ const ALLOW_REMOVAL = { onUnreachable: "remove-from-cluster" };
 
 describe("the replacement of an unreachable node", function () {
     this.timeout("5m");
-    let world: World;
-    let old: Stored;
+    let world: TestCluster;
+    let old: StoredResource;
     let name: string;
 
     afterEach(() => world.close());
@@ -26,22 +26,22 @@ describe("the replacement of an unreachable node", function () {
 
     async function adopt(node: string, overrides: RawObject = {}, successor: Partial<HostOptions> = {}): Promise<void> {
         name = node;
-        world = await World.start(["c2", "c3", "w1"], 80);
+        world = await TestCluster.start(["c2", "c3", "w1"], 80);
         failFast(world.sim);
-        world.sim.host("new", { address: world.sim.find("c1").address.replace(/\d+$/, "99"), ...successor });
+        world.sim.addHost("new", { address: world.sim.getHost("c1").address.replace(/\d+$/, "99"), ...successor });
         old = await world.create(name, { ...connectionInputs(), ...overrides });
         newRun();
     }
 
     async function powerOff(): Promise<void> {
-        world.sim.find(name).powerOff();
-        await world.sim.pass(300);
+        world.sim.getHost(name).powerOff();
+        await world.sim.runFor(300);
     }
 
-    const replace = (overrides: RawObject = ALLOW_REMOVAL): Promise<Stored> =>
+    const replace = (overrides: RawObject = ALLOW_REMOVAL): Promise<StoredResource> =>
         replaceNode(
             old,
-            world.inputs(name, { ...connectionInputs(), host: world.sim.find("new").address, ...overrides }),
+            world.inputs(name, { ...connectionInputs(), host: world.sim.getHost("new").address, ...overrides }),
         );
 
     async function assertRefused(expected: RegExp, overrides?: RawObject): Promise<void> {
@@ -72,7 +72,7 @@ describe("the replacement of an unreachable node", function () {
     it("is refused if the backup fails", async () => {
         await adopt("c3");
         await powerOff();
-        world.sim.find("c1").failing.set("backup", "no space left on device");
+        world.sim.getHost("c1").failingScripts.set("backup", "no space left on device");
         await assertRefused(/no space left/);
     });
 
@@ -84,14 +84,14 @@ describe("the replacement of an unreachable node", function () {
 
     it("does not remove a broken controller that responds to SSH", async () => {
         await adopt("c3");
-        world.sim.find("c3").stopService();
-        await world.sim.pass(300);
+        world.sim.getHost("c3").stopService();
+        await world.sim.runFor(300);
         await assertRefused(/responds to SSH/);
     });
 
     it("does not remove an unreachable controller that still sends heartbeats", async () => {
         await adopt("c3", { timeouts: { ready: 1 } });
-        for (const port of [22, 6443]) world.sim.find("c3").firewall({ port });
+        for (const port of [22, 6443]) world.sim.getHost("c3").addFirewallRule({ port });
         closeAll();
         await assertRefused(/not proven dead: the kubelet of Node c3 renews its Lease/);
     });
@@ -104,7 +104,7 @@ describe("the replacement of an unreachable node", function () {
             if (kind !== "program" || what !== "backup") return;
             sim.onEvent(undefined);
             setImmediate(() => {
-                sim.find("c3").powerOn();
+                sim.getHost("c3").powerOn();
                 sim.advance(120);
             });
         });
@@ -115,7 +115,7 @@ describe("the replacement of an unreachable node", function () {
         await adopt("c3", ALLOW_REMOVAL);
         const healthy = await world.create("c2", {
             ...connectionInputs(),
-            cluster: { controllers: [world.sim.find("c1").address], ...connectionInputs() },
+            cluster: { controllers: [world.sim.getHost("c1").address], ...connectionInputs() },
         });
         await powerOff();
         const slow = {

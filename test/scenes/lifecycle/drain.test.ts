@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { type Simulation, startSimulation } from "../../world/sim";
-import { created, programOf } from "../../world/sim/program-of";
+import { checkAndCreate, nodeInputsFor } from "../../world/sim/node-inputs";
 import { RESOURCES } from "../../world/sim/model/store";
 import { newRun, worker } from "../../world/support/provider";
 
@@ -18,7 +18,7 @@ describe("removing a worker", () => {
     beforeEach(async () => {
         newRun();
         sim = await startSimulation({ speed: 30, wobble: false });
-        sim.host("c1", { address: "10.77.0.11" });
+        sim.addHost("c1", { address: "10.77.0.11" });
         sim.bootstrapController("c1");
     });
 
@@ -28,10 +28,10 @@ describe("removing a worker", () => {
     });
 
     async function addWorkers(drain: RawObject, names: readonly string[], overrides: RawObject = {}): Promise<void> {
-        for (const name of names) sim.host(name, { address: `10.77.0.3${name.slice(1)}` });
+        for (const name of names) sim.addHost(name, { address: `10.77.0.3${name.slice(1)}` });
         await Promise.all(
             names.map(async (name) => {
-                workers.set(name, await created(worker, programOf(sim, name, { drain, ...overrides })));
+                workers.set(name, await checkAndCreate(worker, nodeInputsFor(sim, name, { drain, ...overrides })));
             }),
         );
     }
@@ -68,7 +68,7 @@ describe("removing a worker", () => {
         });
         newRun();
         assert.equal(node("w1")?.spec?.["unschedulable"], undefined);
-        assert.equal(sim.find("w1").units.get("k0sworker")?.active, "active");
+        assert.equal(sim.getHost("w1").units.get("k0sworker")?.active, "active");
         for (const name of ["db", "hooked", "queue"]) sim.cluster.store.delete(RESOURCES.pods, name, "shop");
         await remove("w1");
         assert.equal(node("w1"), undefined);
@@ -110,7 +110,7 @@ describe("removing a worker", () => {
         for (const name of ["w1", "w2"]) sim.addPod(name, { name: `app-${name}`, blocked: true });
         const removing = Promise.all([remove("w1"), remove("w2")]);
         const isDraining = (name: string): boolean => indexOfWrite(new RegExp(`app-${name}/eviction`)) >= 0;
-        await sim.until("both Nodes are draining", () => isDraining("w1") && isDraining("w2"));
+        await sim.waitUntil("both Nodes are draining", () => isDraining("w1") && isDraining("w2"));
         const leaseRelease = new RegExp(`DELETE ${LEASES}/pulumi-mke-drain-`);
         assert.equal(indexOfWrite(leaseRelease), -1, "both drains must start before either finishes");
         for (const name of ["w1", "w2"]) sim.cluster.store.delete(RESOURCES.pods, `app-${name}`, "default");
@@ -124,7 +124,7 @@ describe("removing a worker", () => {
             timeouts: { connect: 5 },
         });
         sim.addPod("w1", { name: "app" });
-        sim.find("w1").powerOff();
+        sim.getHost("w1").powerOff();
         await remove("w1");
         assert.equal(node("w1"), undefined);
     });

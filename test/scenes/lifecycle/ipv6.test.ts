@@ -4,10 +4,10 @@ import { afterEach, describe, it } from "mocha";
 import { parse } from "yaml";
 import type { NodeProvider } from "../../../provider";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { impatientLocks } from "../../world/support/interruption";
+import { useShortLockRelease } from "../../world/support/interruption";
 import { RESOURCES, type Simulation, startSimulation } from "../../world/sim";
 import { peerUrl } from "../../world/sim/model/etcd";
-import { checked, created, programOf } from "../../world/sim/program-of";
+import { checkedInputs, checkAndCreate, nodeInputsFor } from "../../world/sim/node-inputs";
 import { controller, newRun, worker } from "../../world/support/provider";
 
 const FLAGS = ["--feature-gates=IPv6SingleStack=true"];
@@ -40,7 +40,7 @@ const VARIANTS: Readonly<Record<string, Variant>> = {
 
 describe("an IPv6 single-stack cluster", function () {
     this.timeout("10m");
-    impatientLocks();
+    useShortLockRelease();
     let sim: Simulation;
 
     afterEach(async () => {
@@ -62,22 +62,22 @@ describe("an IPv6 single-stack cluster", function () {
         );
     };
     const apiOf = (name: string): RawObject => {
-        const { spec } = parse(sim.find(name).files.text("/etc/k0s/k0s.yaml") ?? "") as { spec: { api: RawObject } };
+        const { spec } = parse(sim.getHost(name).files.text("/etc/k0s/k0s.yaml") ?? "") as { spec: { api: RawObject } };
         return spec.api;
     };
 
     it("does not replace a controller when only the notation of its address changes", async () => {
         sim = await startSimulation({ speed: 60, wobble: false });
-        for (const name of ["c1", "c2"] as const) sim.host(name, { address: ADDRESSES[name] });
+        for (const name of ["c1", "c2"] as const) sim.addHost(name, { address: ADDRESSES[name] });
         sim.bootstrapController("c1", { spec: { api: { address: ADDRESSES.c1 }, network: NETWORK } }, { flags: FLAGS });
         const args = {
-            ...programOf(sim, "c2"),
+            ...nodeInputsFor(sim, "c2"),
             preflight: { os: false, minDiskMiB: false },
             backup: { skip: true },
         };
-        const { id, outs } = await created(controller, { ...args, privateAddress: "fd00::12" });
+        const { id, outs } = await checkAndCreate(controller, { ...args, privateAddress: "fd00::12" });
         const respelled = { host: "FD00:0::12", privateAddress: "fd00:0:0::12" };
-        const news = await checked(controller, { ...args, ...respelled });
+        const news = await checkedInputs(controller, { ...args, ...respelled });
         assert.deepEqual((await controller.diff(id, outs, news)).replaces, []);
         const { outs: updated } = await controller.update(id, outs, news);
         assert.deepEqual(updated, { ...outs, ...respelled });
@@ -87,15 +87,15 @@ describe("an IPv6 single-stack cluster", function () {
     for (const [title, { api, notation = (address: string) => address }] of Object.entries(VARIANTS)) {
         it(title, async () => {
             sim = await startSimulation({ speed: 60, wobble: false });
-            for (const [name, address] of Object.entries(ADDRESSES)) sim.host(name, { address });
+            for (const [name, address] of Object.entries(ADDRESSES)) sim.addHost(name, { address });
             sim.bootstrapController("c1", { spec: { api: api(ADDRESSES.c1), network: NETWORK } }, { flags: FLAGS });
             const connectionInputs = (name: string): RawObject => ({
-                host: notation(sim.find(name).address),
+                host: notation(sim.getHost(name).address),
                 connection: sim.connectionArgs(name),
             });
             const add = (name: string, ...helpers: string[]): Promise<Resource> =>
-                created(providerOf(name), {
-                    ...programOf(sim, name),
+                checkAndCreate(providerOf(name), {
+                    ...nodeInputsFor(sim, name),
                     ...connectionInputs(name),
                     cluster: { controllers: helpers.map(connectionInputs) },
                     preflight: { os: false, minDiskMiB: false },
@@ -127,7 +127,7 @@ describe("an IPv6 single-stack cluster", function () {
                 nodes.map(({ metadata }) => metadata.name),
                 ["c1"],
             );
-            for (const name of ["c2", "c3", "w1"]) assert.equal(sim.find(name).units.installed, undefined, name);
+            for (const name of ["c2", "c3", "w1"]) assert.equal(sim.getHost(name).units.installed, undefined, name);
             await assertNoDrift({ c1 });
             sim.assertInvariants();
         });

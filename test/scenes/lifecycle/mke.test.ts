@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { artifact } from "../../world/support/registry-content";
-import { fakeRegistry, LOGIN, REPOSITORY } from "../../world/support/registry-server";
-import { K0S_VERSION, k0sProgram, RESOURCES, type Simulation, startSimulation } from "../../world/sim";
+import { fakeRegistry, CREDENTIALS, REPOSITORY } from "../../world/support/registry-server";
+import { K0S_VERSION, fakeK0sBinary, RESOURCES, type Simulation, startSimulation } from "../../world/sim";
 import type { KubeObject } from "../../world/sim/model/store";
 import { hostEntry, MKE_CONFIGS, SimMke } from "../../world/sim/mke";
-import { checked, created } from "../../world/sim/program-of";
+import { checkedInputs, checkAndCreate } from "../../world/sim/node-inputs";
 import { controller, newRun, worker } from "../../world/support/provider";
 
 const RESTARTED = "kubectl.kubernetes.io/restartedAt";
@@ -22,10 +22,10 @@ describe("the provider on a simulated MKE cluster", () => {
     beforeEach(async () => {
         newRun();
         sim = await startSimulation({ speed: 30 });
-        for (const index of [1, 2, 3]) sim.host(`c${index}`, { address: `10.77.0.1${index}` });
-        sim.host("w1", { address: "10.77.0.31" });
+        for (const index of [1, 2, 3]) sim.addHost(`c${index}`, { address: `10.77.0.1${index}` });
+        sim.addHost("w1", { address: "10.77.0.31" });
         sim.bootstrapController("c1");
-        sim.addSettled("c2", "controller+worker");
+        sim.addJoinedNode("c2", "controller+worker");
         mke = new SimMke(sim.cluster, existingEntries);
     });
 
@@ -35,11 +35,11 @@ describe("the provider on a simulated MKE cluster", () => {
 
     function inputs(name: string, overrides: RawObject): RawObject {
         return {
-            host: sim.find(name).address,
+            host: sim.getHost(name).address,
             connection: sim.connectionArgs(name),
             cluster: {
                 controllers: ["c1", "c2"].map((other) => ({
-                    host: sim.find(other).address,
+                    host: sim.getHost(other).address,
                     connection: sim.connectionArgs(other),
                 })),
             },
@@ -53,7 +53,7 @@ describe("the provider on a simulated MKE cluster", () => {
         name: string,
         overrides: RawObject = {},
     ): Promise<{ id: string; outs: RawObject }> {
-        return created(kind, inputs(name, overrides));
+        return checkAndCreate(kind, inputs(name, overrides));
     }
 
     const addresses = (): unknown[] => mke.hosts.map((host) => (host as { ssh: { address: string } }).ssh.address);
@@ -133,7 +133,7 @@ describe("the provider on a simulated MKE cluster", () => {
     it("retries while the webhook is unavailable", async () => {
         mke.webhook = "unavailable";
         const adding = create(worker, "w1");
-        await sim.until("the webhook has rejected a write", () => mke.rejected.length > 0);
+        await sim.waitUntil("the webhook has rejected a write", () => mke.rejected.length > 0);
         mke.webhook = undefined;
         await adding;
         assert.equal(addresses().at(-1), "10.77.0.31");
@@ -154,10 +154,10 @@ describe("the provider on a simulated MKE cluster", () => {
             },
         );
         assert.deepEqual(mke.hosts, existingEntries);
-        assert.equal(sim.find("w1").units.get("k0sworker")?.active, "active");
+        assert.equal(sim.getHost("w1").units.get("k0sworker")?.active, "active");
 
         mke.webhook = undefined;
-        const { outs } = await worker.update("id", partialState ?? {}, await checked(worker, inputs("w1", {})));
+        const { outs } = await worker.update("id", partialState ?? {}, await checkedInputs(worker, inputs("w1", {})));
         assert.equal(outs["status"], "ready");
         assert.equal(addresses().at(-1), "10.77.0.31");
     });
@@ -193,21 +193,21 @@ describe("the provider on a simulated MKE cluster", () => {
     it("changes nothing if MkeConfig lists the host with another role", async () => {
         mke.edit((spec) => (spec["hosts"] = [hostEntry("10.77.0.31", "controller+worker")]));
         await assert.rejects(create(worker, "w1"), /MkeConfig lists 10\.77\.0\.31 with role "controller\+worker"/);
-        assert.equal(sim.find("w1").units.installed, undefined);
+        assert.equal(sim.getHost("w1").units.installed, undefined);
         assert.deepEqual(writes(), []);
     });
 
     it("installs k0s with --enable-cloud-provider if MkeConfig enables a cloud provider", async () => {
         mke.edit((spec) => (spec["cloudProvider"] = { enabled: true, provider: "aws" }));
         await create(worker, "w1");
-        assert.ok(sim.find("w1").units.installed?.args.includes("--enable-cloud-provider"));
+        assert.ok(sim.getHost("w1").units.installed?.args.includes("--enable-cloud-provider"));
     });
 
     it("downloads k0s from MkeConfig's registry without sending the credentials to the host", async () => {
         const registry = await fakeRegistry("basic");
         try {
-            await registry.push("v1", artifact({ content: k0sProgram(K0S_VERSION), title: "k0s" }));
-            const auths = { [registry.name]: LOGIN };
+            await registry.push("v1", artifact({ content: fakeK0sBinary(K0S_VERSION), title: "k0s" }));
+            const auths = { [registry.name]: CREDENTIALS };
             sim.cluster.store.create(RESOURCES.secrets, {
                 metadata: { name: "pull", namespace: "mke" },
                 data: { ".dockerconfigjson": Buffer.from(JSON.stringify({ auths })).toString("base64") },
@@ -215,10 +215,10 @@ describe("the provider on a simulated MKE cluster", () => {
             const imageRegistry = { url: registry.name, caData: registry.ca, credentialsSecretName: "pull" };
             mke.edit((spec) => (spec["registries"] = { imageRegistry }));
             await create(worker, "w1", { k0s: { ociArtifact: `${registry.name}/${REPOSITORY}:v1` } });
-            assert.equal(sim.find("w1").units.get("k0sworker")?.active, "active");
+            assert.equal(sim.getHost("w1").units.get("k0sworker")?.active, "active");
             assert.ok(registry.requests.some((line) => line.startsWith("storage")));
             const events = JSON.stringify(sim.events);
-            assert.ok(!events.includes(LOGIN.password));
+            assert.ok(!events.includes(CREDENTIALS.password));
         } finally {
             await registry.close();
         }
@@ -236,6 +236,6 @@ describe("the provider on a simulated MKE cluster", () => {
             create(worker, "w1"),
             /MkeConfig specifies version v4\.2\.2, but its status reports v4\.2\.1/,
         );
-        assert.equal(sim.find("w1").units.installed, undefined);
+        assert.equal(sim.getHost("w1").units.installed, undefined);
     });
 });

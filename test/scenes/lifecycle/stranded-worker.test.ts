@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { RESOURCES, type Simulation, startSimulation } from "../../world/sim";
-import { created, programOf } from "../../world/sim/program-of";
+import { checkAndCreate, nodeInputsFor } from "../../world/sim/node-inputs";
 import { controller, newRun } from "../../world/support/provider";
 
 describe("removing a controller while a worker reaches the API through a DNS name", () => {
@@ -11,12 +11,12 @@ describe("removing a controller while a worker reaches the API through a DNS nam
     beforeEach(async () => {
         newRun();
         sim = await startSimulation({ speed: 60, wobble: false });
-        sim.host("c1", { address: "10.77.0.11" });
-        sim.host("c2", { address: "10.77.0.12" });
-        sim.host("w1", { address: "10.77.0.31" });
+        sim.addHost("c1", { address: "10.77.0.11" });
+        sim.addHost("c2", { address: "10.77.0.12" });
+        sim.addHost("w1", { address: "10.77.0.31" });
         sim.bootstrapController("c1");
-        sim.addSettled("c2", "controller+worker");
-        sim.addSettled("w1", "worker");
+        sim.addJoinedNode("c2", "controller+worker");
+        sim.addJoinedNode("w1", "worker");
         sim.cluster.store.update(RESOURCES.nodes, "w1", ({ metadata }) => {
             metadata.annotations = { "pulumi-mke/api-server": "https://api.lab.test:6443" };
         });
@@ -27,10 +27,10 @@ describe("removing a controller while a worker reaches the API through a DNS nam
     });
 
     const resolveTo = (...addresses: readonly string[]): unknown =>
-        sim.world.network.names.set("api.lab.test", addresses);
+        sim.world.network.dnsRecords.set("api.lab.test", addresses);
 
     it("is refused until the name also resolves to another running controller", async () => {
-        const { id, outs } = await created(controller, programOf(sim, "c2"));
+        const { id, outs } = await checkAndCreate(controller, nodeInputsFor(sim, "c2"));
         await assert.rejects(controller.delete(id, outs), {
             message: /worker w1 reaches the API through api\.lab\.test, and /,
         });

@@ -4,8 +4,8 @@ import type { Scenario } from "../../../provider/decide/tables/matrix";
 import { RESOURCES } from "../../world/sim";
 import type { SimCluster } from "../../world/sim/k0s/cluster";
 import type { EtcdMember } from "../../world/sim/model/etcd";
-import { resetHost } from "../../world/sim/programs/k0s";
-import { settle } from "../../world/sim/scene";
+import { resetHost } from "../../world/sim/scripts/k0s";
+import { startEstablishedNode } from "../../world/sim/cluster-setup";
 import type { World } from "./world";
 
 /**
@@ -80,7 +80,7 @@ const CAUSES: Readonly<Record<Verdict, Cause>> = {
     // removed by ID and told to k0s, as this package does it, while the k0s leader hangs
     VerdictLeftCRNotUpdated: {
         before: (world) => {
-            clusterOf(world).leader.hangs = true;
+            clusterOf(world).leader.isHung = true;
             removeFromOutside(world);
             askToLeave(world, true);
         },
@@ -102,7 +102,7 @@ const CAUSES: Readonly<Record<Verdict, Cause>> = {
     // our leave is taken back by a restart (k0s#8141), and then somebody else removes the member
     VerdictCorruptedRemoval: {
         before: (world) => {
-            world.sim.revokeLeave(world.name);
+            world.sim.interruptNextLeave(world.name);
             askToLeave(world, true);
             world.sim.advance(60);
             removeFromOutside(world);
@@ -124,7 +124,7 @@ const CAUSES: Readonly<Record<Verdict, Cause>> = {
             world.sim.advance(15);
             resetByHand(world);
             world.target.losesMemberStatus = true;
-            world.sim.addSettled(world.name, "controller+worker");
+            world.sim.addJoinedNode(world.name, "controller+worker");
         },
     },
     // renamed and back: two objects for one member (k0s#5369)
@@ -142,10 +142,10 @@ const CAUSES: Readonly<Record<Verdict, Cause>> = {
 /** What was held up goes on: the k0s leader, the controller's lease, the kubelet; or five minutes pass for a dead member. */
 export function letItGoOn(world: Subject): void {
     const cluster = clusterOf(world);
-    world.sim.world.act(() => {
-        cluster.leader.hangs = false;
-        const daemon = cluster.daemonAt(world.target);
-        if (daemon !== undefined) cluster.takeLease(daemon);
+    world.sim.world.runAtomically(() => {
+        cluster.leader.isHung = false;
+        const daemon = cluster.daemonOnHost(world.target);
+        if (daemon !== undefined) cluster.acquireLease(daemon);
         const kubelet = cluster.kubelets.get(world.name);
         if (kubelet?.running === false && world.target.units.daemon !== undefined) kubelet.start(1);
     });
@@ -163,19 +163,19 @@ function memberOf(world: Subject): EtcdMember {
 }
 
 function removeFromOutside(world: Subject): void {
-    world.sim.removeMemberFromOutside(memberOf(world).id);
+    world.sim.removeEtcdMember(memberOf(world).id);
 }
 
 function deleteObject(world: Subject): void {
-    world.sim.world.act(() => clusterOf(world).store.delete(RESOURCES.etcdMembers, world.name));
+    world.sim.world.runAtomically(() => clusterOf(world).store.delete(RESOURCES.etcdMembers, world.name));
 }
 
 function deleteNode(world: Subject): void {
-    world.sim.world.act(() => clusterOf(world).store.delete(RESOURCES.nodes, world.name));
+    world.sim.world.runAtomically(() => clusterOf(world).store.delete(RESOURCES.nodes, world.name));
 }
 
 function askToLeave(world: Subject, asThisPackage: boolean): void {
-    world.sim.world.act(() =>
+    world.sim.world.runAtomically(() =>
         clusterOf(world).store.update(RESOURCES.etcdMembers, world.name, (object) => {
             object.spec = { ...object.spec, leave: true };
             if (!asThisPackage) return;
@@ -191,16 +191,18 @@ function idOf(status: Record<string, unknown> | undefined): string {
 
 /** kubectl patch; a live controller whose lease is missing is waited for without end, a dead one for five minutes. */
 function requestLeaveThatHangs(world: Subject): void {
-    const isAlive = clusterOf(world).daemonAt(world.target) !== undefined;
+    const isAlive = clusterOf(world).daemonOnHost(world.target) !== undefined;
     if (isAlive) {
         const { store } = clusterOf(world);
-        world.sim.world.act(() => store.delete(RESOURCES.leases, `k0s-ctrl-${world.name}`, "kube-node-lease"));
+        world.sim.world.runAtomically(() =>
+            store.delete(RESOURCES.leases, `k0s-ctrl-${world.name}`, "kube-node-lease"),
+        );
     }
     askToLeave(world, false);
 }
 
 function kubeletDies(world: Subject): void {
-    world.sim.world.act(() => clusterOf(world).kubelets.get(world.name)?.stop());
+    world.sim.world.runAtomically(() => clusterOf(world).kubelets.get(world.name)?.stop());
     world.sim.advance(SETTLED);
 }
 
@@ -218,7 +220,7 @@ function restart(world: Subject): void {
 /** `systemctl stop`, `k0s reset`. */
 function resetByHand(world: Subject): void {
     stopK0s(world);
-    world.sim.world.act(() => resetHost(world.target, DATA_DIR, `${DATA_DIR}/kubelet`));
+    world.sim.world.runAtomically(() => resetHost(world.target, DATA_DIR, `${DATA_DIR}/kubelet`));
 }
 
 /** Taken out and reset properly, then made a node of a second cluster. */
@@ -231,8 +233,8 @@ function movedToAnotherCluster(world: World): void {
     resetByHand(world);
     deleteNode(world);
     const other = world.machine("x1", 21);
-    sim.world.act(() => {
-        const cluster = settle(other, "controller+worker", undefined, {});
-        settle(world.target, kind === "worker" ? "worker" : "controller+worker", cluster, {});
+    sim.world.runAtomically(() => {
+        const cluster = startEstablishedNode(other, "controller+worker", undefined, {});
+        startEstablishedNode(world.target, kind === "worker" ? "worker" : "controller+worker", cluster, {});
     });
 }

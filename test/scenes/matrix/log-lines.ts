@@ -1,4 +1,4 @@
-import { logAt } from "../../world/support/log-level";
+import { setLogLevel } from "../../world/support/log-level";
 
 /** Catches all progress lines of the provider, which go to stdout, by the name of their resource. */
 export class LogLines {
@@ -13,7 +13,7 @@ export class LogLines {
     start(): void {
         const original = process.stdout.write.bind(process.stdout);
         this.original = original;
-        this.backToLevel = logAt();
+        this.backToLevel = setLogLevel();
         const own = new RegExp(`^(${this.names.source}): (.*)\\n$`, "s");
         process.stdout.write = (chunk: string | Uint8Array, ...rest: []) => {
             const [, resource, line] = own.exec(String(chunk)) ?? [];

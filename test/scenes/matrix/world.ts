@@ -5,7 +5,7 @@ import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
 import { RESOURCES, type Simulation, startSimulation, type SimHost } from "../../world/sim";
 import { hostEntry, SimMke } from "../../world/sim/mke";
-import { created } from "../../world/sim/program-of";
+import { checkAndCreate } from "../../world/sim/node-inputs";
 
 /** Seconds for waits that end without their state, and for looking again at states that may pass. */
 const IMPATIENCE = 1.5;
@@ -37,9 +37,9 @@ export class World {
         const world = new World(sim, kind, `matrix-${number}`, network);
         ["c1", "c2", world.name].forEach((name, index) => world.machine(name, 11 + index));
         sim.bootstrapController("c1");
-        sim.addSettled("c2", "controller+worker");
-        sim.addSettled(world.name, kind === "worker" ? "worker" : "controller+worker");
-        const others = ["c1", "c2"].map((name) => hostEntry(sim.find(name).address));
+        sim.addJoinedNode("c2", "controller+worker");
+        sim.addJoinedNode(world.name, kind === "worker" ? "worker" : "controller+worker");
+        const others = ["c1", "c2"].map((name) => hostEntry(sim.getHost(name).address));
         world.mke = new SimMke(sim.cluster, others);
         return world;
     }
@@ -49,7 +49,7 @@ export class World {
     }
 
     get target(): SimHost {
-        return this.sim.find(this.name);
+        return this.sim.getHost(this.name);
     }
 
     /** Whether MkeConfig lists the host. */
@@ -74,7 +74,7 @@ export class World {
     }
 
     machine(name: string, last: number): SimHost {
-        return this.sim.host(name, { address: `${this.network}.${last}` });
+        return this.sim.addHost(name, { address: `${this.network}.${last}` });
     }
 
     /** The node becomes a resource in state, as it would long before anything happens to it. */
@@ -83,7 +83,7 @@ export class World {
     }
 
     async create(timeouts: Readonly<Record<string, number>>): Promise<{ id: string; outs: RawObject }> {
-        return created(this.provider, this.inputs(timeouts));
+        return checkAndCreate(this.provider, this.inputs(timeouts));
     }
 
     async delete(timeouts: Readonly<Record<string, number>>): Promise<void> {
@@ -99,7 +99,7 @@ export class World {
     private inputs(timeouts: Readonly<Record<string, number>>): RawObject {
         const { sim } = this;
         const controllers = ["c1", "c2"].map((name) => ({
-            host: sim.find(name).address,
+            host: sim.getHost(name).address,
             connection: sim.connectionArgs(name),
         }));
         return {

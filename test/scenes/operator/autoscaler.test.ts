@@ -29,7 +29,7 @@ describeScenes("an autoscaler's Nodes", __filename, [
         start: { ...start, all: { hooks: { afterAdd: ["sleep 60"] } } },
         async play(scene) {
             launchUnmanaged(scene.sim, "auto", 1);
-            scene.once(ran("sleep 60", "c2"), () => scene.sim.find("auto").powerOff());
+            scene.once(ran("sleep 60", "c2"), () => scene.sim.getHost("auto").powerOff());
             assert.match(await scene.tryUp({ cp: "c2" }), /Node auto is NotReady/);
             assert.deepEqual(scene.erased, []);
         },

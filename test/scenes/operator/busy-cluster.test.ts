@@ -11,7 +11,7 @@ describeScenes("a busy cluster", __filename, [
             await scene.up({ pools: { pool: "w3 w4" } });
             await scene.wait(40);
             assert.deepEqual(scene.erased.sort(), ["w1", "w2"]);
-            assert.deepEqual([web.fewest, web.serving, web.nodes], [1, 2, ["w3", "w4"]]);
+            assert.deepEqual([web.minServing, web.serving, web.nodes], [1, 2, ["w3", "w4"]]);
         },
     },
     {

@@ -6,12 +6,12 @@ import { describeScenes } from "./scenes";
 const start = { cp: "c1 c2 c3", plane: { onDestroy: "reset" } } as const;
 
 async function addForeignWorker(scene: Scene): Promise<void> {
-    scene.sim.addSettled("w6", "worker");
+    scene.sim.addJoinedNode("w6", "worker");
     await scene.wait(30);
 }
 
 function resourceOf({ stack, sim }: Scene, name: string): string {
-    const resource = [...stack.state].find(([, { outs }]) => outs["host"] === sim.find(name).address);
+    const resource = [...stack.state].find(([, { outs }]) => outs["host"] === sim.getHost(name).address);
     return resource?.[0] ?? assert.fail(`${name} has no resource`);
 }
 
@@ -25,7 +25,7 @@ describeScenes("a destroy beside a worker that the stack does not own", __filena
                 assert.match(await scene.destroy(), /does not own remain: w6\b/);
                 assert.deepEqual(scene.erased, ["w1"]);
             }
-            scene.sim.find("w6").powerOff();
+            scene.sim.getHost("w6").powerOff();
             scene.sim.cluster.store.delete(RESOURCES.nodes, "w6");
             assert.equal(await scene.destroy(), "");
             assert.equal(scene.erased.length, 4);
@@ -54,7 +54,7 @@ describeScenes("a destroy beside a worker that the stack does not own", __filena
         start: { ...start, all: { onUnreachable: "remove-from-cluster" } },
         async play(scene) {
             await addForeignWorker(scene);
-            scene.sim.find("c3").powerOff();
+            scene.sim.getHost("c3").powerOff();
             await scene.wait(100);
             for (let attempt = 0; attempt < 2; attempt += 1) assert.match(await scene.destroy(), /does not own remain/);
             assert.deepEqual(scene.erased, []);

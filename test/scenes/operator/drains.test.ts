@@ -79,12 +79,12 @@ describeScenes("a drain", __filename, [
         start,
         async play(scene) {
             const db = scene.apps.add({ name: "db", kind: "StatefulSet", on: OLD, volume: "local", ordered: true });
-            scene.sim.find("w1").missingImages.add("db");
-            scene.sim.world.act(() => db.pods[0]?.terminate());
+            scene.sim.getHost("w1").missingImages.add("db");
+            scene.sim.world.runAtomically(() => db.pods[0]?.terminate());
             await scene.wait(60);
             assert.match(await scene.tryUp(REBOOT), /would not recreate db-1 while db-0 is not Ready/);
             assert.deepEqual([db.serving, scene.usable], [2, OLD]);
-            scene.sim.find("w1").missingImages.clear();
+            scene.sim.getHost("w1").missingImages.clear();
             await scene.up(REBOOT);
             assert.equal(db.serving, 3);
         },
@@ -135,7 +135,7 @@ describeScenes("a drain", __filename, [
             scene.apps.label("w1", { gpu: "true" });
             scene.apps.label("w2", { gpu: "true" }, 45);
             scene.apps.add({ name: "driver", kind: "DaemonSet", nodeSelector: { gpu: "true" } });
-            scene.sim.find("w2").missingImages.add("driver");
+            scene.sim.getHost("w2").missingImages.add("driver");
             assert.match(await scene.tryUp({ pools: { pool: "w2" } }), /w2 cannot do its work yet.*driver/);
         },
     },

@@ -51,7 +51,7 @@ describeScenes("a containerd drop-in", __filename, [
         title: "that is already on a host is reported by a refresh, and blocks only a restart",
         start: { cp: "c1", pools: { pool: "w1" } },
         async play(scene) {
-            const { files } = scene.sim.find("w1");
+            const { files } = scene.sim.getHost("w1");
             files.write(DROP_IN, LEGACY_DROP_IN);
             await scene.refresh();
             assert.match(scene.warnings, /next start: .*runtime.toml is in containerd 1 format/);
@@ -68,7 +68,7 @@ describeScenes("a containerd drop-in", __filename, [
         title: "is checked after the maintenance commands, which may correct it, and before the reboot",
         start: { cp: "c1", pools: { pool: "w1" } },
         async play(scene) {
-            const { files } = scene.sim.find("w1");
+            const { files } = scene.sim.getHost("w1");
             const withCommand = (id: string) => ({
                 args: { pool: { maintenance: { id, reboot: "always" as const, commands: [`echo ${id}`] } } },
             });
@@ -85,9 +85,9 @@ describeScenes("a containerd drop-in", __filename, [
         async play(scene) {
             const valid = withDropIn("version = 3\n");
             await scene.up({ args: { pool: valid } });
-            scene.sim.find("w1").files.write(DROP_IN, TYPO);
+            scene.sim.getHost("w1").files.write(DROP_IN, TYPO);
             await scene.up({ args: { pool: { ...valid, restartTriggers: [1] } } });
-            scene.sim.find("w1").files.write(DROP_IN, TYPO);
+            scene.sim.getHost("w1").files.write(DROP_IN, TYPO);
             await scene.up({ args: { pool: { restartTriggers: [2] } } });
             assert.deepEqual(hostsWith(scene, DROP_IN), []);
         },
@@ -96,7 +96,7 @@ describeScenes("a containerd drop-in", __filename, [
         title: "on the host stops an upgrade before its restart, even if maintenance commands follow",
         start: { cp: "c1", role: "controller", balancer: "none", pools: { pool: "w1" } },
         async play(scene) {
-            scene.sim.find("w1").files.write(DROP_IN, LEGACY_DROP_IN);
+            scene.sim.getHost("w1").files.write(DROP_IN, LEGACY_DROP_IN);
             const maintenance = { id: "1", reboot: "never" as const, commands: ["echo patch"] };
             const errors = await scene.tryUp({
                 all: upgradeTo(scene.sim, NEXT_PATCH),
@@ -112,7 +112,7 @@ describeScenes("a containerd drop-in", __filename, [
         async play(scene) {
             const registry =
                 '[plugins."io.containerd.grpc.v1.cri".registry]\nconfig_path = "/etc/containerd/certs.d"\n';
-            scene.sim.find("c1").files.write(DROP_IN, `version = 2\n${registry}`);
+            scene.sim.getHost("c1").files.write(DROP_IN, `version = 2\n${registry}`);
             assert.match(await scene.tryUp({ cp: "c1 c2" }), /would copy a drop-in.*containerd 1 format/);
             assert.deepEqual(scene.sim.memberNames(), ["c1"]);
             await scene.up({ cp: "c1 c2", per: { c2: withDropIn("version = 3\n") } });
@@ -122,7 +122,7 @@ describeScenes("a containerd drop-in", __filename, [
         title: "in a new machine's image refuses its join until it is removed",
         start,
         async play(scene) {
-            const [{ files }, grown] = [scene.sim.find("w3"), { pools: { pool: "w1 w2 w3" } }];
+            const [{ files }, grown] = [scene.sim.getHost("w3"), { pools: { pool: "w1 w2 w3" } }];
             files.write(DROP_IN, LEGACY_DROP_IN);
             assert.match(await scene.tryUp(grown), /containerd 1 format[^]*Nothing was changed/);
             files.remove(DROP_IN);

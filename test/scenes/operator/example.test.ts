@@ -12,7 +12,7 @@ describeScenes("the example in the engine's README", __filename, [
             await scene.tryUp({ pools: { pool: "w3 w2" } });
             assert.deepEqual(scene.erased, []);
             await scene.up({ pools: { pool: "w3 w2" } });
-            assert.deepEqual([scene.erased, web.fewest], [["w1"], 1]);
+            assert.deepEqual([scene.erased, web.minServing], [["w1"], 1]);
         },
     },
 ]);

@@ -11,16 +11,16 @@ const lone = { ...quick, cp: "c1", balancer: "spread", targets: "c1" } as const;
 /** Sets the targets of each zone. */
 function setZones(sim: Simulation, ...targets: string[]): void {
     for (const [at, names] of targets.entries())
-        sim.world.network.balance(
+        sim.world.network.addLoadBalancer(
             ZONES[at] ?? "",
-            names.split(" ").map((name) => sim.find(name)),
+            names.split(" ").map((name) => sim.getHost(name)),
         );
 }
 
 function zonal(name: string, ...targets: string[]): (sim: Simulation) => string {
     return (sim) => {
         setZones(sim, ...targets);
-        sim.world.network.names.set(name, ZONES.slice(0, targets.length));
+        sim.world.network.dnsRecords.set(name, ZONES.slice(0, targets.length));
         return name;
     };
 }
@@ -134,7 +134,7 @@ describeScenes("the external address", __filename, [
         start: { ...lone, cp: "c1 c2", plane: { onDestroy: "reset" } },
         async play(scene) {
             const target = { targets: ["cp-n2"] };
-            scene.sim.addSettled("w1", "worker");
+            scene.sim.addJoinedNode("w1", "worker");
             scene.retarget("");
             assert.match(await scene.destroy(target), /store it with a `pulumi up` that keeps/);
             await scene.up({ plane: { allowStrandedWorkers: true } });
@@ -150,7 +150,7 @@ describeScenes("the external address", __filename, [
             await scene.tryUp({ plane: { restartTriggers: [1] } });
             await scene.wait();
             assert.match(await scene.tryUp({ cp: "c2" }), /run the commands of `hooks.afterStart`/);
-            scene.sim.find("c1").rejectedPorts = [];
+            scene.sim.getHost("c1").rejectedPorts = [];
             await scene.up({ cp: "c2" });
         },
     },

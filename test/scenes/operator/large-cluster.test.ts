@@ -46,7 +46,7 @@ describeScenes("a cluster with more than 100 Nodes", __filename, [
             addOtherNodes(scene);
             scene.once(isRestart, ({ host }) => {
                 const victim = host === "w3" ? "w1" : "w3";
-                scene.sim.find(victim).powerOff();
+                scene.sim.getHost(victim).powerOff();
                 scene.sim.cluster.store.update(RESOURCES.nodes, victim, (node) => {
                     node.status = { ...node.status, conditions: [{ type: "Ready", status: "Unknown" }] };
                 });
@@ -62,11 +62,11 @@ describeScenes("a cluster with more than 100 Nodes", __filename, [
             addOtherNodes(scene);
             const evictions = (): number => scene.sim.events.filter(isEviction).length;
             scene.apps.add({ name: "web", on: ["w1", "w2", "w3"] });
-            scene.sim.find("w3").powerOff();
+            scene.sim.getHost("w3").powerOff();
             await scene.wait(70);
             await scene.up({ pools: { pool: "w1 w2" } });
             assert.deepEqual([scene.node("w3"), evictions()], [undefined, 0]);
-            scene.sim.find("w2").firewall({ port: 22 });
+            scene.sim.getHost("w2").addFirewallRule({ port: 22 });
             await scene.up({ pools: { pool: "w1" } });
             assert.equal(scene.node("w2"), undefined);
             assert.ok(evictions() > 0);
@@ -81,7 +81,7 @@ describeScenes("a cluster with more than 100 Nodes", __filename, [
             await scene.up({ cp: "c4 c5 c6", pools: { pool: "w4 w5 w6" } });
             assert.equal(scene.sim.events.filter(isReset).length, 6);
             assert.deepEqual(scene.sim.memberNames().sort(), ["c4", "c5", "c6"]);
-            assert.ok(app.fewest >= 1);
+            assert.ok(app.minServing >= 1);
         },
     },
     {
@@ -89,8 +89,8 @@ describeScenes("a cluster with more than 100 Nodes", __filename, [
         start: { ...start, all: { onUnreachable: "remove-from-cluster" } },
         async play(scene) {
             addOtherNodes(scene);
-            scene.sim.host("twin", { address: "10.93.0.99", hostName: "w3" });
-            scene.sim.find("w3").powerOff();
+            scene.sim.addHost("twin", { address: "10.93.0.99", hostName: "w3" });
+            scene.sim.getHost("w3").powerOff();
             await scene.wait(32);
             await scene.up({ pools: { pool: "w1 w2 twin" } });
             assert.ok(scene.usable.includes("w3"));

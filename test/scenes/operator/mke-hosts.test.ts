@@ -20,9 +20,9 @@ function tutorialCluster({ hasCloudInit }: { readonly hasCloudInit: boolean }): 
         };
         for (const [index, address] of hasCloudInit ? PUBLIC.entries() : []) {
             const data = JSON.stringify({ ds: { "meta-data": { "public-ipv4": address } } }, undefined, 1);
-            sim.find(`c${index + 1}`).files.write("/run/cloud-init/instance-data.json", data);
+            sim.getHost(`c${index + 1}`).files.write("/run/cloud-init/instance-data.json", data);
         }
-        sim.balancer(ADDRESS, ["c1", "c2", "c3", "c4", "c5", "c6"]);
+        sim.addLoadBalancer(ADDRESS, ["c1", "c2", "c3", "c4", "c5", "c6"]);
         return ADDRESS;
     };
     return { cp: "c1 c2 c3", balancer };
@@ -44,7 +44,7 @@ describeScenes("MkeConfig with public addresses", __filename, [
             assert.doesNotMatch(scene.warnings, /MkeConfig/);
             assert.deepEqual(
                 listed(scene),
-                ["c4", "c5", "c6"].map((name) => scene.sim.find(name).address),
+                ["c4", "c5", "c6"].map((name) => scene.sim.getHost(name).address),
             );
         },
     },
@@ -53,9 +53,9 @@ describeScenes("MkeConfig with public addresses", __filename, [
         start: tutorialCluster({ hasCloudInit: true }),
         async play(scene) {
             const path = "/run/cloud-init/instance-data.json";
-            scene.sim.find("c4").files.write(path, scene.sim.find("c3").files.text(path) ?? assert.fail());
+            scene.sim.getHost("c4").files.write(path, scene.sim.getHost("c3").files.text(path) ?? assert.fail());
             await scene.up({ cp: "c1 c2 c4" });
-            assert.deepEqual(listed(scene), [scene.sim.find("c4").address, ...PUBLIC.slice(0, 2)]);
+            assert.deepEqual(listed(scene), [scene.sim.getHost("c4").address, ...PUBLIC.slice(0, 2)]);
         },
     },
     {
@@ -66,7 +66,7 @@ describeScenes("MkeConfig with public addresses", __filename, [
             assert.match(scene.warnings, /not added.*203.0.113.1, 203.0.113.2, 203.0.113.3/);
             await scene.up({ cp: "c1 c2 c4" });
             assert.match(scene.warnings, /none was removed.*203.0.113.1, 203.0.113.2, 203.0.113.3/);
-            assert.deepEqual(listed(scene), [scene.sim.find("c4").address, ...PUBLIC]);
+            assert.deepEqual(listed(scene), [scene.sim.getHost("c4").address, ...PUBLIC]);
         },
     },
 ]);

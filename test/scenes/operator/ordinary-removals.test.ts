@@ -47,7 +47,7 @@ const REQUESTS: Record<string, (scene: Scene) => Promise<void>> = {
         assert.doesNotMatch(scene.warnings, /coredns/);
         await scene.up({ pools: { pool: "w3" }, all: { hooks: { afterAdd: ["sleep 40"] } } });
         assert.doesNotMatch(scene.warnings, /coredns/);
-        assert.equal(dns.fewest, 1);
+        assert.equal(dns.minServing, 1);
     },
     async "does not wait for Argo Workflows, Tekton and Spark pods"(scene) {
         for (const [index, preset] of [ARGO_WORKFLOW, TEKTON_TASK, SPARK_APPLICATION].entries())
@@ -79,11 +79,11 @@ const REQUESTS: Record<string, (scene: Scene) => Promise<void>> = {
     },
     async "moves a single replica whose rollout is stuck"(scene) {
         const web = scene.apps.add({ name: "web", on: ["w2"] });
-        scene.sim.find("w1").missingImages.add("web");
+        scene.sim.getHost("w1").missingImages.add("web");
         web.rollOut();
         await scene.wait(20);
         assert.deepEqual([web.nodes, web.serving], [OLD, 1]);
-        scene.once(isCordon, () => scene.sim.find("w1").missingImages.clear());
+        scene.once(isCordon, () => scene.sim.getHost("w1").missingImages.clear());
         await scene.up(SHRUNK);
     },
     async "accepts an operator that is scaled down during the drain"(scene) {
@@ -106,7 +106,7 @@ const REQUESTS: Record<string, (scene: Scene) => Promise<void>> = {
         for (const name of ["w3", "w4"]) scene.apps.label(name, { [ZONE]: "a" }, 50);
         const db = scene.apps.add({ name: "db", kind: "StatefulSet", on: OLD, volume: "zonal" });
         await scene.up(REPLACED);
-        assert.deepEqual([db.serving, db.fewest], [2, 1]);
+        assert.deepEqual([db.serving, db.minServing], [2, 1]);
     },
 };
 

@@ -38,7 +38,7 @@ describeScenes("a file that a worker profile names", __filename, [
         title: "is copied to a joining host that lacks it, unless it is a serving certificate",
         start: { cp: "c1" },
         async play(scene) {
-            const filesOf = (name: string) => scene.sim.find(name).files;
+            const filesOf = (name: string) => scene.sim.getHost(name).files;
             filesOf("c1").write(RESOLV, "of c1");
             filesOf("c1").write(CERT, "of c1");
             filesOf("c3").write(RESOLV, "of c3");

@@ -35,7 +35,7 @@ describeScenes("drain.protection", __filename, [
             await scene.up(BOTH_POOLS);
             const error = await scene.tryUp(GREEN);
             assert.match(error, /exists only on Node w\d[^]*store `drain.deleteLocalData: "recreate"`/);
-            assert.deepEqual([scene.erased, db.fewest, scene.sim.events.filter(isCordon)], [[], 3, []]);
+            assert.deepEqual([scene.erased, db.minServing, scene.sim.events.filter(isCordon)], [[], 3, []]);
             await scene.up(GREEN, advisedOverride(error));
             assert.deepEqual(scene.erased.sort(), OLD);
         },
@@ -63,9 +63,9 @@ describeScenes("drain.protection", __filename, [
         start: strict,
         async play(scene) {
             const web = scene.apps.add({ name: "web", on: ["w3", "w3"] });
-            for (const name of ["w1", "w2"]) scene.sim.find(name).missingImages.add("web");
+            for (const name of ["w1", "w2"]) scene.sim.getHost(name).missingImages.add("web");
             assert.match(await scene.tryUp(SHRUNK), /Deployment default\/web has 1 of 2/);
-            assert.deepEqual([scene.erased, web.fewest], [[], 1]);
+            assert.deepEqual([scene.erased, web.minServing], [[], 1]);
             await scene.up({ ...SHRUNK, all: { drain: { timeout: 20, protection: "none" } } });
             assert.deepEqual(scene.erased, ["w3"]);
         },
@@ -112,8 +112,8 @@ describeScenes("drain.protection", __filename, [
         async play(scene) {
             const web = scene.apps.add({ name: "web", on: ["w1"], startSeconds: 60, nodeSelector: { web: "true" } });
             for (const name of ["w1", "w4"]) scene.apps.label(name, { web: "true" });
-            scene.sim.find("w4").missingImages.add("web");
-            scene.sim.world.act(() => web.pods[0]?.terminate());
+            scene.sim.getHost("w4").missingImages.add("web");
+            scene.sim.world.runAtomically(() => web.pods[0]?.terminate());
             assert.match(await scene.tryUp({ pools: { pool: "w4 w2 w3" } }), /web has 0 of 1/);
         },
     },
@@ -121,13 +121,13 @@ describeScenes("drain.protection", __filename, [
         title: "strict keeps the last Ready replica while its sibling fails on the node that would take over",
         start: strict,
         async play(scene) {
-            for (const name of ["w1", "w2"]) scene.sim.find(name).missingImages.add("web");
+            for (const name of ["w1", "w2"]) scene.sim.getHost(name).missingImages.add("web");
             const web = scene.apps.add({ name: "web", on: ["w3", "w1"] });
             assert.match(
                 await scene.tryUp(SHRUNK),
                 /web has its last Ready pod here, and .* is not Ready on w1: Image/,
             );
-            assert.equal(web.fewest, 1);
+            assert.equal(web.minServing, 1);
         },
     },
     {
@@ -207,7 +207,7 @@ describeScenes("drain.protection", __filename, [
             scene.once(({ what }) => what === "reset", scene.kill);
             await scene.tryUp(change);
             await scene.up(change);
-            assert.deepEqual([volumeNames(), db.serving, db.fewest, scene.usable], [before, 3, 2, OLD]);
+            assert.deepEqual([volumeNames(), db.serving, db.minServing, scene.usable], [before, 3, 2, OLD]);
         },
     },
     {
@@ -215,11 +215,11 @@ describeScenes("drain.protection", __filename, [
         start: standard,
         async play(scene) {
             scene.apps.add({ name: "agent", kind: "DaemonSet" });
-            for (const name of NEW) scene.sim.find(name).missingImages.add("agent");
+            for (const name of NEW) scene.sim.getHost(name).missingImages.add("agent");
             await scene.up(BOTH_POOLS);
             assert.match(await scene.tryUp(GREEN), /DaemonSet default\/agent works here, but not on w4, w5, w6.*Image/);
             assert.deepEqual(scene.erased, []);
-            scene.sim.find("w5").missingImages.clear();
+            scene.sim.getHost("w5").missingImages.clear();
             await scene.wait(30);
             await scene.up(GREEN);
         },
@@ -234,7 +234,7 @@ describeScenes("drain.protection", __filename, [
                 web.pods[0]?.terminate();
             });
             assert.match(await scene.tryUp({ pools: { pool: "w4 w2 w3" } }), /web has 0 of 1/);
-            assert.deepEqual([scene.erased, scene.sim.find("w1").rejectedPorts], [[], []]);
+            assert.deepEqual([scene.erased, scene.sim.getHost("w1").rejectedPorts], [[], []]);
         },
     },
     {
@@ -248,7 +248,7 @@ describeScenes("drain.protection", __filename, [
             for (const name of OLD) scene.apps.label(name, { [ZONE]: name });
             scene.apps.add({ ...DB, budget: { minAvailable: 3 } });
             scene.apps.add({ ...DB, name: "queue", volume: "zonal" });
-            scene.sim.find("w3").powerOff();
+            scene.sim.getHost("w3").powerOff();
             await scene.wait();
             await scene.up(SHRUNK);
             assert.equal(await scene.destroy(), "");

@@ -37,7 +37,7 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
             async play(scene: Scene) {
                 const db = scene.apps.add(options);
                 await scene.up(REPLACED);
-                assert.deepEqual([db.nodes, db.serving, db.fewest, scene.warnings], [NEW, 3, 2, ""]);
+                assert.deepEqual([db.nodes, db.serving, db.minServing, scene.warnings], [NEW, 3, 2, ""]);
                 assert.equal(scene.sim.events.filter(isClaimDeletion).length, 3);
             },
         },
@@ -49,7 +49,7 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
                 scene.once(matches, scene.kill);
                 await scene.tryUp(REPLACED);
                 await scene.up(REPLACED);
-                assert.deepEqual([db.nodes, db.serving, db.fewest], [NEW, 3, 2]);
+                assert.deepEqual([db.nodes, db.serving, db.minServing], [NEW, 3, 2]);
             },
         })),
     ]),
@@ -67,9 +67,12 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
         start: { ...start, all: { drain: { ...drain, protection: "standard" } } },
         async play(scene) {
             const db = scene.apps.add(DB);
-            for (const name of NEW) scene.sim.find(name).missingImages.add("db");
+            for (const name of NEW) scene.sim.getHost(name).missingImages.add("db");
             for (const run of [1, 2]) assert.match(await scene.tryUp(REPLACED), /db has 2 of 3/, `run ${run}`);
-            assert.deepEqual([scene.sim.events.filter(isClaimDeletion).length, db.fewest, scene.erased], [1, 2, []]);
+            assert.deepEqual(
+                [scene.sim.events.filter(isClaimDeletion).length, db.minServing, scene.erased],
+                [1, 2, []],
+            );
         },
     },
     {
@@ -77,8 +80,8 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
         start,
         async play(scene) {
             const db = scene.apps.add(DB);
-            scene.sim.find("w3").missingImages.add("db");
-            scene.sim.world.act(() => db.pods[2]?.terminate());
+            scene.sim.getHost("w3").missingImages.add("db");
+            scene.sim.world.runAtomically(() => db.pods[2]?.terminate());
             await scene.wait(30);
             const error = await scene.tryUp({ pools: { pool: "w4 w5 w3" } });
             assert.match(error, /its peers are missing or not Ready[^]*Get the other replicas Ready first/);
@@ -101,7 +104,7 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
         async play(scene) {
             const db = scene.apps.add(DB);
             scene.once(isEviction, () => {
-                scene.sim.find("w2").missingImages.add("db");
+                scene.sim.getHost("w2").missingImages.add("db");
                 db.pods[1]?.terminate();
             });
             assert.match(await scene.tryUp({ pools: { pool: "w4 w2 w3" } }), /waits until the other replicas/);
@@ -115,7 +118,7 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
         async play(scene) {
             const db = scene.apps.add({ ...DB, on: ["w3"] });
             assert.match(await scene.tryUp({ pools: { pool: "w1 w2" } }), /its peers are missing/);
-            assert.deepEqual([scene.erased, db.fewest], [[], 1]);
+            assert.deepEqual([scene.erased, db.minServing], [[], 1]);
         },
     },
     {
@@ -176,7 +179,7 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
             await scene.tryUp({ pools: { pool: "w4 w2 w3" } });
             await scene.up();
             await scene.wait(60);
-            assert.deepEqual([pg.nodes, pg.serving, pg.fewest], [OLD, 3, 2]);
+            assert.deepEqual([pg.nodes, pg.serving, pg.minServing], [OLD, 3, 2]);
         },
     },
 ]);

@@ -18,7 +18,7 @@ describeScenes("a node with a successor", __filename, [
         async play(scene: Scene) {
             scene.once(({ what }) => what === "w2 Ready", scene.cancel);
             await scene.tryUp(change);
-            scene.sim.find("w2").powerOff();
+            scene.sim.getHost("w2").powerOff();
             await scene.wait();
             assert.match(await scene.tryUp(change), /Node w2 is NotReady/);
             scene.sim.cluster.store.delete(RESOURCES.nodes, "w2");
@@ -30,16 +30,16 @@ describeScenes("a node with a successor", __filename, [
         title: "returns to service if the successor dies after the drain",
         start: { ...start, args: { pool: { hooks: HOOKS } } },
         async play(scene) {
-            scene.once(ran(CLOSE), () => scene.sim.find("w2").powerOff());
+            scene.once(ran(CLOSE), () => scene.sim.getHost("w2").powerOff());
             assert.match(await scene.tryUp(REPLACED), /w2 cannot do its work/);
-            assert.deepEqual([scene.usable, scene.sim.find("w1").rejectedPorts], [["c1", "w1"], []]);
+            assert.deepEqual([scene.usable, scene.sim.getHost("w1").rejectedPorts], [["c1", "w1"], []]);
         },
     },
     {
         title: "stays if no pod starts on a successor whose join did not check that",
         start: { ...start, all: { waitFor: "registered" } },
         async play(scene) {
-            scene.sim.find("w2").cniError = "no such module";
+            scene.sim.getHost("w2").cniError = "no such module";
             assert.match(await scene.tryUp(REPLACED), /a new pod gets no address on Node w2/);
         },
     },
@@ -56,7 +56,7 @@ describeScenes("a node with a successor", __filename, [
         title: "quotes the scheduler about a DaemonSet that does not fit, which does not block a shrink",
         start: { cp: "c1", pools: { pool: "w1 w2" } },
         async play(scene) {
-            scene.sim.host("small", { address: "10.93.0.99", cpus: 1 });
+            scene.sim.addHost("small", { address: "10.93.0.99", cpus: 1 });
             scene.apps.add({ name: "agent", kind: "DaemonSet", cpu: 1.5 });
             assert.match(
                 await scene.tryUp({ pools: { pool: "w1 small" } }),
@@ -127,7 +127,7 @@ describeScenes("a node with a successor", __filename, [
         async play(scene) {
             scene.once(({ what }) => what === "c6 Ready", scene.cancel);
             await scene.tryUp({ cp: "c4 c5 c6" });
-            scene.sim.find("c4").powerOff();
+            scene.sim.getHost("c4").powerOff();
             await scene.wait();
             const error = await scene.tryUp({ cp: "c4 c5 c6" });
             assert.match(error, /give its resource the address of a new machine/);

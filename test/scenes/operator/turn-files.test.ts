@@ -12,7 +12,7 @@ const NO_ADDRESS = DAMAGES["pods get no address"];
 
 /** As in k0s, containerd restarts some seconds after a drop-in has changed. With the drop-in, it starts no pods. */
 function watchDropIns(scene: Scene, name: string): void {
-    const host = scene.sim.find(name);
+    const host = scene.sim.getHost(name);
     let hasDropIn = false;
     const restart = (): void => {
         host.files.write("/run/k0s/containerd.pid", scene.sim.now.toFixed(0));
@@ -31,7 +31,7 @@ describeScenes("an update of files", __filename, [
         title: "keeps a file that k0s.yaml names until the setting is overridden",
         start: { cp: "c1" },
         async play(scene) {
-            const host = scene.sim.find("c1");
+            const host = scene.sim.getHost("c1");
             await scene.up({ plane: { files, k0sConfig } });
             for (const plane of [{}, { k0sConfig }, { k0sConfig, restartTriggers: [1] }])
                 assert.match(await scene.tryUp({ plane }), /still needs: .*audit.yaml[^]*Nothing was changed/);
@@ -64,14 +64,14 @@ describeScenes("an update of files", __filename, [
             await scene.up({ args: { pool: { files, installFlags } } });
             assert.match(await scene.tryUp({ args: { pool: { installFlags } } }), /still needs/);
             await scene.up();
-            assert.ok(!scene.sim.find("w1").files.exists(POLICY));
+            assert.ok(!scene.sim.getHost("w1").files.exists(POLICY));
         },
     },
     {
         title: "reports a missing file in a refresh, and refuses only a restart without it",
         start: { cp: "c1" },
         async play(scene) {
-            const host = scene.sim.find("c1");
+            const host = scene.sim.getHost("c1");
             host.files.write(POLICY, "kind: Policy\n");
             await scene.up({ plane: { k0sConfig } });
             host.files.remove(POLICY);
@@ -87,7 +87,7 @@ describeScenes("an update of files", __filename, [
         start: { cp: "c1", pools: { pool: "w1 w2" } },
         async play(scene) {
             const workers = ["w1", "w2"];
-            const harmed = () => workers.filter((name) => scene.sim.find(name).files.exists(DROP_IN));
+            const harmed = () => workers.filter((name) => scene.sim.getHost(name).files.exists(DROP_IN));
             for (const name of workers) watchDropIns(scene, name);
             const program = { args: { pool: { files: { [DROP_IN]: { content: "version = 3\n" } } } } };
             assert.match(await scene.tryUp(program), NO_ADDRESS.error);

@@ -23,7 +23,7 @@ function harmAt(scene: Scene, matches: (event: SimEvent) => boolean): Set<string
     scene.on((event) => {
         if (event.host === undefined || !matches(event)) return;
         harmed.add(event.host);
-        NO_ADDRESS.set(scene.sim.find(event.host), true);
+        NO_ADDRESS.set(scene.sim.getHost(event.host), true);
     });
     return harmed;
 }
@@ -48,7 +48,7 @@ const HARMFUL_HOOKS = ["beforeUpgrade", "afterStart", "afterUpgrade"].map((hook)
             ...inPool({ hooks: { [hook]: commands } }),
         });
         assert.match(await scene.tryUp(program("echo harm", "exit 1")), /\[1\] failed/);
-        if (hook !== "beforeUpgrade") for (const name of harmed) NO_ADDRESS.set(scene.sim.find(name), false);
+        if (hook !== "beforeUpgrade") for (const name of harmed) NO_ADDRESS.set(scene.sim.getHost(name), false);
         assert.match(await scene.tryUp(program("echo harm")), NO_ADDRESS.error);
         assert.equal(harmed.size, 1);
     },
@@ -61,8 +61,8 @@ describeScenes("a node's turn", __filename, [
         start: ONE,
         async play(scene) {
             const { sim } = scene;
-            scene.once(ran("echo pause"), () => ADD_ON.set(sim.find("w1"), true, sim));
-            scene.once(ran("echo resume"), () => ADD_ON.set(sim.find("w1"), false, sim));
+            scene.once(ran("echo pause"), () => ADD_ON.set(sim.getHost("w1"), true, sim));
+            scene.once(ran("echo resume"), () => ADD_ON.set(sim.getHost("w1"), false, sim));
             const hooks = { beforeUpgrade: ["echo pause"], afterUpgrade: ["echo resume"] };
             assert.equal(await scene.tryUp({ all: upgradeTo(sim, NEXT_PATCH), ...inPool({ hooks }) }), "");
         },
@@ -91,14 +91,14 @@ describeScenes("a node's turn", __filename, [
             const server = scene.apps.add({ name: "server", kind: "StatefulSet", on: ["w1"], volume: "local" });
             const agent = failingPod("agent");
             addDaemonSet(sim.cluster, "agent", "identity");
-            agent.set(sim.find("w1"), false, sim);
+            agent.set(sim.getHost("w1"), false, sim);
             const followServer = (): void => {
-                agent.set(sim.find("w1"), server.serving === 0, sim);
+                agent.set(sim.getHost("w1"), server.serving === 0, sim);
                 if (server.serving === 0) sim.world.clock.after(5, followServer);
             };
             scene.once(isReboot, followServer);
             await scene.up({ per: { w1: PATCH } });
-            assert.deepEqual([sim.find("w1").boots, server.serving], [1, 1]);
+            assert.deepEqual([sim.getHost("w1").bootCount, server.serving], [1, 1]);
         },
     },
     {
@@ -161,7 +161,7 @@ describeScenes("a node's turn", __filename, [
                 sim.addPod("w1", { name: "db", blocked: true });
             });
             assert.match(await scene.tryUp({ per: { w1: { ...PATCH, drain: { timeout: 20 } } } }), /draining.*db/);
-            assert.equal(sim.find("w1").boots, 0);
+            assert.equal(sim.getHost("w1").bootCount, 0);
         },
     },
     {

@@ -20,7 +20,7 @@ describeScenes("data on a node that leaves", __filename, [
             assert.match(await scene.tryUp(REPLACED), /StatefulSet default\/db\) exists only on Node w\d/);
             assert.deepEqual(scene.sim.events.filter(isCordon), []);
             await scene.up();
-            assert.deepEqual([scene.usable, db.fewest], [["c1", "w1", "w2"], 2]);
+            assert.deepEqual([scene.usable, db.minServing], [["c1", "w1", "w2"], 2]);
             await scene.up(REPLACED, advisedOverride(await scene.tryUp(REPLACED)));
             assert.match(scene.warnings, /the removal strands data/);
             assert.deepEqual(scene.usable, ["c1", "w3", "w4"]);
@@ -42,7 +42,7 @@ describeScenes("data on a node that leaves", __filename, [
             for (const name of ["w1", "w2", "w3", "w4"]) scene.apps.label(name, { [ZONE]: name < "w3" ? "a" : "b" });
             const db = scene.apps.add({ ...DB, volume: "zonal" });
             assert.match(await scene.tryUp(REPLACED), /node affinity that no remaining Node matches/);
-            assert.equal(db.fewest, 2);
+            assert.equal(db.minServing, 2);
             scene.apps.label("w4", { [ZONE]: "a" });
             await scene.up(REPLACED);
             assert.deepEqual([db.nodes, db.serving], [["w4", "w4"], 2]);
@@ -85,7 +85,7 @@ describeScenes("data on a node that leaves", __filename, [
             const db = scene.apps.add({ ...DB, startSeconds: 20 });
             scene.on((event) => isReset(event) && db.deleteClaim(`data-db-${event.host === "w1" ? 0 : 1}`));
             await scene.up(DISCARDING);
-            assert.deepEqual([db.fewest, db.serving], [1, 2]);
+            assert.deepEqual([db.minServing, db.serving], [1, 2]);
         },
     },
     {
@@ -95,7 +95,7 @@ describeScenes("data on a node that leaves", __filename, [
             const db = scene.apps.add({ ...DB, startSeconds: 20 });
             scene.on((event) => isReset(event) && db.deleteClaim(`data-db-${event.host === "w1" ? 0 : 1}`));
             await scene.up(REPLACED);
-            assert.deepEqual([db.fewest, db.serving], [1, 2]);
+            assert.deepEqual([db.minServing, db.serving], [1, 2]);
         },
     },
     {
@@ -122,7 +122,7 @@ describeScenes("data on a node that leaves", __filename, [
         async play(scene) {
             scene.apps.add(DB);
             await scene.tryUp(REPLACED);
-            scene.sim.find("w1").stopService();
+            scene.sim.getHost("w1").stopService();
             await scene.tryUp(REPLACED);
             assert.deepEqual(scene.erased, []);
         },
@@ -141,7 +141,7 @@ describeScenes("data on a node that leaves", __filename, [
         start: { ...start, all: { onUnreachable: "remove-from-cluster" } },
         async play(scene) {
             scene.apps.add({ ...DB, budget: { minAvailable: 2 } });
-            scene.sim.find("w2").powerOff();
+            scene.sim.getHost("w2").powerOff();
             await scene.wait();
             await scene.up({ pools: { pool: "w1 w3" } });
             assert.match(scene.warnings, /exists only on Node w2/);
@@ -161,7 +161,7 @@ describeScenes("data on a node that leaves", __filename, [
         async play(scene: Scene) {
             const storage = scene.apps.add(STORAGE);
             assert.match(await scene.tryUp(SHRUNK), /disruption budget[^]*holds data of default\/db-1/);
-            assert.deepEqual([scene.usable, storage.fewest], [["c1", "w1", "w2"], 2]);
+            assert.deepEqual([scene.usable, storage.minServing], [["c1", "w1", "w2"], 2]);
             await scene.up({ ...SHRUNK, all: { drain: { ...drain, ...permission } } });
             assert.deepEqual(scene.erased, ["w2"]);
         },

@@ -27,7 +27,7 @@ describeScenes("the workloads of a drained node", __filename, [
             async play(scene: Scene) {
                 const web = scene.apps.add({ ...WEB, antiAffinity });
                 await scene.up(change);
-                assert.deepEqual([web.fewest, web.serving], [1, 2]);
+                assert.deepEqual([web.minServing, web.serving], [1, 2]);
                 assert.match(scene.log.join("\n"), /so far: Deployment default\/web/);
             },
         })),
@@ -41,7 +41,7 @@ describeScenes("the workloads of a drained node", __filename, [
             await scene.tryUp(change);
             const error = await scene.tryUp(change);
             assert.match(error, /Deployment default\/web has 1 of 2 Ready pods .*didn't match Pod's node affinity/);
-            assert.deepEqual([scene.erased, scene.usable, web.fewest], [[], ["c1", "w1", "w2", "w3"], 1]);
+            assert.deepEqual([scene.erased, scene.usable, web.minServing], [[], ["c1", "w1", "w2", "w3"], 1]);
             await scene.up(change, advisedOverride(error));
             assert.match(scene.warnings, /Deployment default\/web/);
             assert.deepEqual(scene.erased, ["w1"]);
@@ -55,7 +55,7 @@ describeScenes("the workloads of a drained node", __filename, [
             scene.once(isEviction, () => scene.sim.world.clock.after(20, scene.kill));
             await scene.tryUp(REPLACED);
             assert.match(await scene.tryUp(REPLACED), /web has 1 of 2/);
-            assert.deepEqual([scene.erased, scene.usable.length, web.fewest], [[], 5, 1]);
+            assert.deepEqual([scene.erased, scene.usable.length, web.minServing], [[], 5, 1]);
         },
     },
     ...["w3 w2", "- w2 w3"].map((pool) => ({
@@ -63,7 +63,7 @@ describeScenes("the workloads of a drained node", __filename, [
         start,
         async play(scene: Scene) {
             const web = scene.apps.add({ ...WEB, antiAffinity: true });
-            scene.sim.find("w3").missingImages.add("web");
+            scene.sim.getHost("w3").missingImages.add("web");
             assert.match(await scene.tryUp({ pools: { pool } }), /is not Ready on w3: .*Image/);
             await scene.up();
             assert.equal(web.serving, 2);
@@ -98,7 +98,7 @@ describeScenes("the workloads of a drained node", __filename, [
         async play(scene) {
             scene.once(ran("sleep 30"), scene.cancel);
             assert.match(await scene.tryUp({ pools: { pool: "w1" } }), /cancelled/);
-            assert.deepEqual([scene.usable, scene.sim.find("w2").rejectedPorts], [["c1", "w1", "w2"], []]);
+            assert.deepEqual([scene.usable, scene.sim.getHost("w2").rejectedPorts], [["c1", "w1", "w2"], []]);
         },
     },
     {
@@ -106,9 +106,9 @@ describeScenes("the workloads of a drained node", __filename, [
         start: { ...start, pools: { pool: "w1" } },
         async play(scene) {
             const web = scene.apps.add({ ...WEB, on: ["w1", "w1"] });
-            scene.sim.find("w3").missingImages.add("web");
+            scene.sim.getHost("w3").missingImages.add("web");
             for (const run of [1, 2]) assert.match(await scene.tryUp({ pools: { pool: "w3" } }), /Image/, `run ${run}`);
-            assert.equal(web.fewest, 1);
+            assert.equal(web.minServing, 1);
         },
     },
     {
@@ -116,10 +116,10 @@ describeScenes("the workloads of a drained node", __filename, [
         start: { ...start, all: { onUnreachable: "remove-from-cluster" } },
         async play(scene) {
             const web = scene.apps.add(WEB);
-            scene.sim.find("w2").powerOff();
+            scene.sim.getHost("w2").powerOff();
             await scene.wait();
             await scene.up(REPLACED);
-            assert.equal(web.fewest, 1);
+            assert.equal(web.minServing, 1);
         },
     },
     {
@@ -141,7 +141,7 @@ describeScenes("the workloads of a drained node", __filename, [
             scene.once(isReset, scene.kill);
             await scene.tryUp(IN_PLACE);
             await scene.up(IN_PLACE);
-            assert.deepEqual([web.fewest, web.serving], [1, 2]);
+            assert.deepEqual([web.minServing, web.serving], [1, 2]);
         },
     },
     {
@@ -168,7 +168,7 @@ describeScenes("the workloads of a drained node", __filename, [
         async play(scene) {
             const web = scene.apps.add({ name: "web", replicas: 4, spread: HOSTNAME, startSeconds: 20 });
             await scene.up(REPLACED);
-            assert.deepEqual([web.fewest, web.serving], [2, 4]);
+            assert.deepEqual([web.minServing, web.serving], [2, 4]);
         },
     },
     {
@@ -214,9 +214,9 @@ describeScenes("the workloads of a drained node", __filename, [
         start,
         async play(scene) {
             const web = scene.apps.add({ ...WEB, antiAffinity: true });
-            scene.once(isReset, ({ host = "" }) => scene.sim.find(host).missingImages.add("web"));
+            scene.once(isReset, ({ host = "" }) => scene.sim.getHost(host).missingImages.add("web"));
             for (const run of [1, 2]) assert.match(await scene.tryUp(IN_PLACE), /web has 1 of 2 .*Image/, `run ${run}`);
-            assert.deepEqual([scene.erased.length, web.fewest], [1, 1]);
+            assert.deepEqual([scene.erased.length, web.minServing], [1, 1]);
         },
     },
     ...[{ enabled: false }, { onFailure: "continue" as const }].map((drain) => ({

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "mocha";
-import { skipWithout } from "../../world/support/real-parts";
+import { skipWithout } from "../../world/support/prerequisites";
 import { root } from "../../world/support/root";
 import { describeEngine } from "../e2e/scene";
 import { pathIn, textOf } from "../examples/example";
@@ -31,14 +31,14 @@ describeEngine("the Python example, from the packed tarball", (start) => {
         await run("pulumi config set --secret privateKey < key");
         const up = (...names: string[]): Promise<string> =>
             run(
-                `pulumi config set controllers '${JSON.stringify(names.map((name) => sim.find(name).address))}' && pulumi up --yes`,
+                `pulumi config set controllers '${JSON.stringify(names.map((name) => sim.getHost(name).address))}' && pulumi up --yes`,
             );
 
         await up("c1", "c2");
         assert.equal(sim.members().length, 2);
         await run("pulumi refresh --yes --expect-no-changes");
         assert.match(await up("c1"), /warning: .* removed from etcd and ERASED/);
-        assert.deepEqual([sim.members().length, sim.find("c2").units.installed], [1, undefined]);
+        assert.deepEqual([sim.members().length, sim.getHost("c2").units.installed], [1, undefined]);
 
         const invalid = await run("pulumi config set controllers '[]' && pulumi preview", true);
         assert.match(invalid, /`hosts` of "prod-controller" is empty/);

@@ -44,7 +44,7 @@ export async function runForm(pulumi: string, toolbox: Toolbox, project: string,
     const sim = await startSimulation({ speed: 30 });
     const stack = await mkdtemp(join(toolbox.folder, "stack-"));
     try {
-        for (const [name, address] of Object.entries(ADDRESSES)) sim.host(name, { address });
+        for (const [name, address] of Object.entries(ADDRESSES)) sim.addHost(name, { address });
         sim.bootstrapController("c1");
         return await drive(sim, { pulumi, toolbox, project, form, stack });
     } finally {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { K0S_VERSION } from "../../world/sim";
-import { k0sProgram, versionOfProgram } from "../../world/sim/model/k0s-program";
+import { fakeK0sBinary, versionOfBinary } from "../../world/sim/model/k0s-binary";
 import { publishRelease } from "../../world/sim/release";
 import { differences } from "../../world/engine/convergence";
 import type { Site, SiteProgram } from "../../world/engine/site";
@@ -18,20 +18,20 @@ async function undoUpgrade(site: Site, recovery: Recovery, [from, to]: readonly 
     const at = (version: string): SiteProgram => ({ ...WITH_WORKER, upgrade: "in-place", k0s: { version } });
     for (const version of [from, to]) publishRelease(sim, version);
     await site.up(["c1"], at(from));
-    sim.find("w1").files.write(VOLUME, "data");
+    sim.getHost("w1").files.write(VOLUME, "data");
     await site.up(["c1"], at(to));
     recovery.fetchBackup();
-    sim.find("c1").stopService();
+    sim.getHost("c1").stopService();
     await site.wait();
 
     const attempt = { hosts: ["c1", "w1"], on: "c1" };
     const k0sBinary = recovery.folder.file("k0s");
     await recovery.assertRefused({ ...attempt, k0sBinary }, /k0s cannot be read/);
-    writeFileSync(k0sBinary, k0sProgram(to));
+    writeFileSync(k0sBinary, fakeK0sBinary(to));
     await recovery.assertRefused({ ...attempt, k0sBinary }, /k0s is not k0s v1/);
     const unavailable = { k0s: { downloadUrl: "https://mirror.invalid/k0s" } };
     await assert.rejects(recovery.restore({ ...attempt, controllers: unavailable }), /downloading/);
-    assert.notEqual(sim.find("c1").units.installed, undefined, "the survivor was fenced before k0s was staged");
+    assert.notEqual(sim.getHost("c1").units.installed, undefined, "the survivor was fenced before k0s was staged");
 
     const since = sim.events.length;
     await recovery.restore(attempt);
@@ -39,13 +39,13 @@ async function undoUpgrade(site: Site, recovery: Recovery, [from, to]: readonly 
     await site.up(["c1", "c2"], at(from));
     assert.deepEqual(differences(sim, ["c1", "c2", "w1"]), []);
     for (const name of ["c1", "w1"]) {
-        const { files } = sim.find(name);
+        const { files } = sim.getHost(name);
         assert.deepEqual(
-            [versionOfProgram(files.read("/usr/local/bin/k0s")), files.list("/usr/local/bin")],
+            [versionOfBinary(files.read("/usr/local/bin/k0s")), files.list("/usr/local/bin")],
             [from, ["k0s"]],
         );
     }
-    assert.equal(sim.find("w1").files.text(VOLUME), "data");
+    assert.equal(sim.getHost("w1").files.text(VOLUME), "data");
     return sim.events.slice(since).some(({ host, what }) => host === "w1" && what === "reset");
 }
 
@@ -56,12 +56,12 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
             const { sim } = site;
             await site.up(["c1"], { dataDir: "/data/k0s" });
             recovery.fetchBackup();
-            for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
+            for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
             await recovery.assertRefused(
                 { hosts: THREE, on: "c4", controllers: { dataDir: "/typo" } },
                 /directories that k0s uses differ[^]*dataDir is \/data\/k0s/,
             );
-            sim.find("c1").powerOff();
+            sim.getHost("c1").powerOff();
             await site.wait();
             await recovery.assertRefused(
                 { hosts: THREE, on: "c4", gone: ["c1"] },
@@ -75,11 +75,11 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
             const { sim } = site;
             await site.up(["c1"]);
             recovery.fetchBackup();
-            sim.find("c1").hangEtcd();
-            for (const name of ["c2", "c3"]) sim.find(name).powerOff();
+            sim.getHost("c1").hangEtcd();
+            for (const name of ["c2", "c3"]) sim.getHost(name).powerOff();
             const attempt = { hosts: THREE, on: "c4", gone: ["c2", "c3"] };
             await recovery.assertRefused(attempt, /cannot be asked may have quorum[^]*10.91.0.11/);
-            sim.find("c1").stopService();
+            sim.getHost("c1").stopService();
             await site.wait();
             await recovery.restore(attempt);
         },
@@ -103,7 +103,7 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
             await site.up(["c1"], program);
             await site.up(["c1", "c2"], program);
             recovery.fetchBackup();
-            for (const name of hosts) site.sim.find(name).wipe();
+            for (const name of hosts) site.sim.getHost(name).replaceWithBlankMachine();
             await site.wait();
             assert.equal(await recovery.restore({ hosts, on: "c1", gone: ["w1"] }), "");
             await site.refresh();
@@ -116,17 +116,17 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
         async play(site, recovery) {
             const { sim } = site;
             const via = (name: string) => ({
-                k0sConfig: { spec: { api: { externalAddress: sim.find(name).address } } },
+                k0sConfig: { spec: { api: { externalAddress: sim.getHost(name).address } } },
             });
             await site.up(["c1"], { ...WITH_WORKER, ...via("c1") });
             recovery.fetchBackup();
-            sim.find("c1").powerOff();
+            sim.getHost("c1").powerOff();
             await site.wait();
             const attempt = { hosts: ["c2", "w1"], on: "c2", gone: ["c1", "10.91.0.99"] };
             await recovery.assertRefused(attempt, /externalAddress is 10.91.0.11, a controller/);
             const warnings = await recovery.restore({ ...attempt, controllers: via("c2") });
             assert.match(warnings, /the backup has no Node for 10.91.0.21[^]*--gone 10.91.0.99 is neither/);
-            assert.match(sim.find("w1").files.text("/var/lib/k0s/kubelet.conf") ?? "", /https:\/\/10.91.0.12:6443/);
+            assert.match(sim.getHost("w1").files.text("/var/lib/k0s/kubelet.conf") ?? "", /https:\/\/10.91.0.12:6443/);
         },
     },
     {
@@ -134,8 +134,8 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
         async play(site, recovery) {
             await site.up(["c1"]);
             recovery.fetchBackup();
-            site.sim.find("c1").powerOff();
-            site.sim.host("c7", { address: "10.91.0.17", diskFreeMiB: 400 });
+            site.sim.getHost("c1").powerOff();
+            site.sim.addHost("c7", { address: "10.91.0.17", diskFreeMiB: 400 });
             const attempt = { hosts: ["c7"], on: "c7", gone: ["c1"], controllers: { preflight: { minDiskMiB: 1 } } };
             await recovery.assertRefused(
                 attempt,
@@ -151,9 +151,9 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
             await site.up(["c1"], WITH_WORKER);
             await site.up(["c1", "c2"], WITH_WORKER);
             recovery.fetchBackup();
-            for (const name of ["c1", "c2", "w1"]) sim.find(name).powerOff();
+            for (const name of ["c1", "c2", "w1"]) sim.getHost(name).powerOff();
             await recovery.restore({ hosts: ["c3", "w1"], on: "c3", gone: ["c1", "c2"] });
-            sim.find("w1").powerOn();
+            sim.getHost("w1").powerOn();
             await site.wait();
             await site.refresh();
             await site.up(["c3", "c4"], WITH_WORKER);

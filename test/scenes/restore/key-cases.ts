@@ -27,7 +27,7 @@ async function loseEncryptedCluster(site: Site, recovery: Recovery): Promise<voi
     sim.cluster.store.create(RESOURCES.secrets, { metadata: { namespace: "default", name: "password" } });
     await site.up(["c1", "c2"], withKeys("old"));
     recovery.fetchBackup();
-    for (const name of REINSTALLED.hosts) sim.find(name).wipe();
+    for (const name of REINSTALLED.hosts) sim.getHost(name).replaceWithBlankMachine();
     await site.wait();
 }
 
@@ -63,7 +63,7 @@ export const KEY_CASES: readonly RestoreCase[] = [
             const lacking = await up("new");
             assert.match(lacking, /secrets: it lacks aescbc:old/);
             assert.doesNotMatch(lacking, /secret of/);
-            const keysOn = (name: string): string | undefined => sim.find(name).files.text(KEY);
+            const keysOn = (name: string): string | undefined => sim.getHost(name).files.text(KEY);
             assert.deepEqual([keysOn("c1"), keysOn("c2")], [configuration("old"), undefined]);
 
             assert.equal(await up("old", "new"), "");

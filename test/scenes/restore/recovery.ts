@@ -42,7 +42,7 @@ export class Recovery {
 
     /** Copies the latest automatic backup of a controller to this machine. */
     fetchBackup(name = "c1"): void {
-        const { files } = this.site.sim.find(name);
+        const { files } = this.site.sim.getHost(name);
         const latest = files.list(BACKUP_DIRECTORY).at(-1) ?? assert.fail(`${name} has no backup`);
         writeFileSync(this.archive, files.read(`${BACKUP_DIRECTORY}/${latest}`) ?? "");
     }
@@ -59,7 +59,7 @@ export class Recovery {
     /** Returns the plan's warnings. */
     async restore({ hosts, on, gone = [], controllers, k0sBinary }: Attempt): Promise<string> {
         const { sim } = this.site;
-        const addressOf = (name: string): string => (name.includes(".") ? name : sim.find(name).address);
+        const addressOf = (name: string): string => (name.includes(".") ? name : sim.getHost(name).address);
         const nodes = hosts.map((name) => {
             const args = {
                 host: addressOf(name),

@@ -16,7 +16,7 @@ const groupOf = (sim: Simulation): TargetGroup<SimHost> =>
 const withTargets =
     (names: readonly string[], hasHairpin = true) =>
     (sim: Simulation): string => {
-        sim.networkBalancer(ADDRESS, hasHairpin).register(...names.map((name) => sim.find(name)));
+        sim.addNetworkLoadBalancer(ADDRESS, hasHairpin).register(...names.map((name) => sim.getHost(name)));
         sim.advance(30);
         return ADDRESS;
     };
@@ -41,7 +41,7 @@ export const BALANCER_CASES: readonly RolloutCase[] = [
             );
             await fleet.wait();
             assert.deepEqual(differences(sim, ["c1", "c2", "w1"]), []);
-            groupOf(sim).register(sim.find("c2"));
+            groupOf(sim).register(sim.getHost("c2"));
             await fleet.converge({ controllers: ["c2"] });
             assert.deepEqual(differences(sim, ["c2", "w1"]), []);
         },
@@ -60,13 +60,13 @@ export const BALANCER_CASES: readonly RolloutCase[] = [
         title: "replaces the active controller behind a failover balancer @long",
         start: lone,
         balancer(sim) {
-            sim.world.network.balance(ADDRESS, [sim.find("c1"), sim.find("c2")], {}, true);
+            sim.world.network.addLoadBalancer(ADDRESS, [sim.getHost("c1"), sim.getHost("c2")], {}, true);
             return ADDRESS;
         },
         async play(fleet) {
             await fleet.up({ controllers: ["c2"] });
             assert.match(fleet.log, /testing a failover/);
-            assert.deepEqual([differences(fleet.sim, ["c2", "w1"]), fleet.sim.find("c1").rejectedPorts], [[], []]);
+            assert.deepEqual([differences(fleet.sim, ["c2", "w1"]), fleet.sim.getHost("c1").rejectedPorts], [[], []]);
         },
     },
     {
@@ -76,7 +76,7 @@ export const BALANCER_CASES: readonly RolloutCase[] = [
         async play(fleet) {
             const { sim } = fleet;
             withTargets(["c3"])(sim);
-            sim.find("c3").powerOff();
+            sim.getHost("c3").powerOff();
             await fleet.wait();
             await fleet.stack.refresh();
             assert.match(fleet.log, /warning: spec.api.externalAddress .* reaches no API server/);
@@ -92,7 +92,7 @@ export const BALANCER_CASES: readonly RolloutCase[] = [
             const { sim } = fleet;
             const error = await fleet.tryUp({ workers: ["w1"], all: { timeouts: { api: 30 } } });
             assert.match(error, /Check that the load balancer has a listener/);
-            sim.world.clock.after(180, () => groupOf(sim).register(sim.find("c1")));
+            sim.world.clock.after(180, () => groupOf(sim).register(sim.getHost("c1")));
             await fleet.up({ workers: ["w1"] });
             assert.match(fleet.log, /waiting for the load balancer to have a healthy target/);
         },
@@ -108,8 +108,8 @@ export const BALANCER_CASES: readonly RolloutCase[] = [
             fleet.once(
                 ({ what }) => what === "run-command",
                 ({ host }) => {
-                    sim.networkBalancer(ADDRESS).register(
-                        ...THREE.filter((name) => name !== host).map((name) => sim.find(name)),
+                    sim.addNetworkLoadBalancer(ADDRESS).register(
+                        ...THREE.filter((name) => name !== host).map((name) => sim.getHost(name)),
                     );
                 },
             );
@@ -117,7 +117,7 @@ export const BALANCER_CASES: readonly RolloutCase[] = [
                 assert.match(await fleet.tryUp(program), /does not use this controller again/, run);
             const [first = "", ...others] = new Set(fleet.restarted);
             assert.deepEqual(others, []);
-            groupOf(sim).register(sim.find(first));
+            groupOf(sim).register(sim.getHost(first));
             await fleet.converge(program);
             await fleet.up({ ...program, controllers: ["c1", "c2"] });
             assert.deepEqual(historyOf(sim, first).slice(0, 3), ["echo leave", "restart", "echo return"]);

@@ -56,12 +56,12 @@ export class Fleet {
         { start, isUnbalanced, balancer }: Omit<RolloutCase, "title" | "play">,
         seed: number,
     ): Promise<Fleet> {
-        MACHINES.forEach((name, at) => sim.host(name, { address: `10.92.${seed % 256}.${11 + at}` }));
+        MACHINES.forEach((name, at) => sim.addHost(name, { address: `10.92.${seed % 256}.${11 + at}` }));
         const external = balancer && { spec: { api: { externalAddress: balancer(sim) } } };
         const config = external ?? (isUnbalanced ? {} : BALANCED);
         sim.bootstrapController("c1", config);
-        for (const name of start.controllers.slice(1)) sim.addSettled(name, "controller+worker", config);
-        for (const name of [...(start.workers ?? []), ...(start.others ?? [])]) sim.addSettled(name, "worker");
+        for (const name of start.controllers.slice(1)) sim.addJoinedNode(name, "controller+worker", config);
+        for (const name of [...(start.workers ?? []), ...(start.others ?? [])]) sim.addJoinedNode(name, "worker");
         const fleet = new Fleet(sim, stack, start);
         await fleet.up();
         return fleet;

@@ -51,7 +51,7 @@ export const DAMAGES = {
     "the kubelet rejects pods": { error: /DiskPressure/, set: (host, isBroken) => (host.hasDiskPressure = isBroken) },
     "the kubelet is unreachable": {
         error: /cannot reach the kubelet/,
-        set: (host, isBroken) => (isBroken ? host.firewall({ port: 10250 }) : host.clearFirewall()),
+        set: (host, isBroken) => (isBroken ? host.addFirewallRule({ port: 10250 }) : host.clearFirewall()),
     },
     "no traffic arrives": {
         error: /cannot reach a pod on Node/,
@@ -104,7 +104,7 @@ export function harmOnInterruption(
         const { host = "" } = event;
         if (isInterruption(event) && names.includes(host) && !harmed.includes(host)) {
             harmed.push(host);
-            damage.set(sim.find(host), true, sim);
+            damage.set(sim.getHost(host), true, sim);
         }
         also?.(event);
     });

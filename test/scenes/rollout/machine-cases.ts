@@ -20,7 +20,7 @@ export const MACHINE_CASES: readonly RolloutCase[] = [
         title: "waits for cloud-init, warns about its errors, and joins under the name that it sets",
         start,
         async play(fleet) {
-            const host = Object.assign(fleet.sim.find("w1"), { runsCloudInit: true });
+            const host = Object.assign(fleet.sim.getHost("w1"), { runsCloudInit: true });
             fleet.sim.world.clock.after(90, () =>
                 Object.assign(host, { hostName: DNS_NAME, runsCloudInit: false, hasCloudInitFailed: true }),
             );
@@ -40,10 +40,10 @@ export const MACHINE_CASES: readonly RolloutCase[] = [
             const { sim } = fleet;
             fleet.once(
                 ({ what, host }) => what === event && host === "w1",
-                () => (sim.find("w1").hostName = DNS_NAME),
+                () => (sim.getHost("w1").hostName = DNS_NAME),
             );
             await fleet.converge({ workers: ["w1"], pool: { hooks: { beforeAdd: ["echo rename"] } } });
-            assert.deepEqual([sim.find("w1").hostName, nodeNames(sim)], [DNS_NAME, ["c1", name]]);
+            assert.deepEqual([sim.getHost("w1").hostName, nodeNames(sim)], [DNS_NAME, ["c1", name]]);
             await fleet.up();
             assert.deepEqual(nodeNames(sim), ["c1"]);
         },
@@ -68,9 +68,9 @@ export const MACHINE_CASES: readonly RolloutCase[] = [
         start,
         async play(fleet) {
             const { sim } = fleet;
-            sim.addSettled("w1", "worker");
+            sim.addJoinedNode("w1", "worker");
             setTaint(sim, "w1", "example.com/terminating", true);
-            sim.find("w1").wipe();
+            sim.getHost("w1").replaceWithBlankMachine();
             await fleet.wait();
             await fleet.up({ workers: ["w1"] });
             assert.doesNotMatch(JSON.stringify(sim.cluster.store.get(RESOURCES.nodes, "w1")), /terminating/);
@@ -82,11 +82,11 @@ export const MACHINE_CASES: readonly RolloutCase[] = [
         async play(fleet) {
             const { sim } = fleet;
             const entries = [
-                hostEntry(sim.find("c1").address),
-                { ...hostEntry("198.51.100.21", "worker"), privateAddress: sim.find("w1").address },
+                hostEntry(sim.getHost("c1").address),
+                { ...hostEntry("198.51.100.21", "worker"), privateAddress: sim.getHost("w1").address },
             ];
             const mke = new SimMke(sim.cluster, entries);
-            sim.addSettled("w1", "worker");
+            sim.addJoinedNode("w1", "worker");
             await fleet.up({ workers: ["w1"] });
             assert.deepEqual(mke.hosts, entries);
             await fleet.up();
@@ -99,10 +99,10 @@ export const MACHINE_CASES: readonly RolloutCase[] = [
         async play(fleet) {
             const { store } = fleet.sim.cluster;
             for (const crd of MKE_CRDS) store.create(RESOURCES.crds, crd);
-            const spec = { version: "v4.1.3", hosts: [hostEntry(fleet.sim.find("c1").address)] };
+            const spec = { version: "v4.1.3", hosts: [hostEntry(fleet.sim.getHost("c1").address)] };
             store.create(MKE_CONFIGS, { metadata: { name: "prod", namespace: "mke" }, spec });
             await fleet.up({ workers: ["w1"] });
-            assert.ok(JSON.stringify(store.get(MKE_CONFIGS, "prod", "mke")).includes(fleet.sim.find("w1").address));
+            assert.ok(JSON.stringify(store.get(MKE_CONFIGS, "prod", "mke")).includes(fleet.sim.getHost("w1").address));
         },
     },
 ];

@@ -48,7 +48,7 @@ function watchTurns(fleet: Fleet, names: readonly string[]): string[] {
         if (what !== "reboot" && what !== "run-command") return;
         const { etcd, store } = sim.cluster;
         const checks = {
-            "beside a node that is down": names.some((name) => runningVersion(sim.find(name)) === undefined),
+            "beside a node that is down": names.some((name) => runningVersion(sim.getHost(name)) === undefined),
             "without being the only node out of service": outOfService(fleet).join() !== host,
             "without a drain": store.get(RESOURCES.pods, `app-${host}`, "default") !== undefined,
             "on the etcd leader": etcd.members.some(({ id, name }) => name === host && id === etcd.leaderId),
@@ -82,7 +82,7 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
             assert.deepEqual([order.slice(0, 3).sort(), order.slice(3).sort()], [THREE, WORKERS]);
             assert.deepEqual([patched(fleet), violations, outOfService(fleet)], [order, [], []]);
             assert.deepEqual(
-                all.map((name) => fleet.sim.find(name).boots),
+                all.map((name) => fleet.sim.getHost(name).bootCount),
                 [1, 1, 1, 1, 1],
             );
             fleet.sim.assertInvariants();
@@ -104,7 +104,7 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
         title: "reboots only the hosts whose OS requires it",
         start: { controllers: ["c1"], workers: WORKERS },
         async play(fleet) {
-            fleet.sim.find("w2").files.write("/run/reboot-required", "");
+            fleet.sim.getHost("w2").files.write("/run/reboot-required", "");
             await fleet.converge(onWorkers({ reboot: "if-required" }));
             assert.deepEqual([patched(fleet).sort(), rebooted(fleet)], [WORKERS, ["w2"]]);
         },
@@ -114,7 +114,10 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
         start: { controllers: ["c1"], workers: ["w1"] },
         async play(fleet) {
             const { sim } = fleet;
-            new SimMke(sim.cluster, [hostEntry(sim.find("c1").address), hostEntry(sim.find("w1").address, "worker")]);
+            new SimMke(sim.cluster, [
+                hostEntry(sim.getHost("c1").address),
+                hostEntry(sim.getHost("w1").address, "worker"),
+            ]);
             await fleet.converge(onWorkers());
             assert.deepEqual([rebooted(fleet), outOfService(fleet)], [["w1"], []]);
         },
@@ -124,7 +127,7 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
         start: { controllers: ["c1"] },
         async play(fleet) {
             const { sim } = fleet;
-            sim.find("c1").bootSeconds = 600;
+            sim.getHost("c1").bootSeconds = 600;
             let lease: KubeObject | undefined;
             fleet.once(
                 isReboot,
@@ -132,7 +135,7 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
             );
             await fleet.converge(everywhere());
             assert.ok(Number(lease?.spec?.["leaseDurationSeconds"]) > 600, "another stack could have taken the lock");
-            assert.deepEqual([rebooted(fleet), runningVersion(fleet.sim.find("c1")) !== undefined], [["c1"], true]);
+            assert.deepEqual([rebooted(fleet), runningVersion(fleet.sim.getHost("c1")) !== undefined], [["c1"], true]);
         },
     },
     {
@@ -174,7 +177,7 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
         title: "stops at a controller that does not come back, and does not reboot it again once it has @long",
         start: { controllers: THREE },
         async play(fleet) {
-            const c1 = fleet.sim.find("c1");
+            const c1 = fleet.sim.getHost("c1");
             c1.bootSeconds = Infinity;
             assert.match(await fleet.tryUp(everywhere({ rebootTimeout: 120 })), /maintenance\.rebootTimeout/);
             assert.deepEqual(
@@ -215,14 +218,14 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
         async play(fleet) {
             assert.match(await fleet.tryUp(onWorkers({ verify: ["exit 1"] })), /maintenance\.verify\[0\] failed/);
             await fleet.converge(onWorkers({ verify: ["touch /etc/verified"] }));
-            assert.deepEqual([rebooted(fleet), fleet.sim.find("w1").files.exists("/etc/verified")], [["w1"], true]);
+            assert.deepEqual([rebooted(fleet), fleet.sim.getHost("w1").files.exists("/etc/verified")], [["w1"], true]);
         },
     },
     {
         title: "defers the maintenance of a controller while another one is down",
         start: { controllers: THREE },
         async play(fleet) {
-            fleet.sim.find("c3").stopService();
+            fleet.sim.getHost("c3").stopService();
             await fleet.wait();
             await fleet.up(everywhere(), { targets: ["cp-n1"] });
             assert.deepEqual([patched(fleet), fleet.outputsOf("cp-n1")["drift"]], [[], ["maintenance pending"]]);
@@ -237,7 +240,7 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
             const cordons = sim.events.filter(({ values }) => values?.["body"]?.includes('"unschedulable":true'));
             assert.equal(cordons.filter(({ what }) => what.includes("/nodes/w")).length, WORKERS.length);
             assert.deepEqual([rebooted(fleet).sort(), outOfService(fleet), upgradeLeftovers(sim)], [WORKERS, [], []]);
-            for (const name of WORKERS) assert.equal(runningVersion(sim.find(name)), NEXT_PATCH);
+            for (const name of WORKERS) assert.equal(runningVersion(sim.getHost(name)), NEXT_PATCH);
         },
     },
 ];

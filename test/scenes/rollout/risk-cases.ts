@@ -28,22 +28,22 @@ export const RISK_CASES: readonly RolloutCase[] = [
         title: "joins a dead controller's successor before it upgrades the other two",
         start: { controllers: THREE, all: PERMITTED },
         async play(fleet) {
-            fleet.sim.find("c3").powerOff();
+            fleet.sim.getHost("c3").powerOff();
             const change = { controllers: REPLACED, all: upgradeTo(fleet.sim, NEXT_PATCH) };
             await joinThenRestart(fleet, change, /^upgrade pending/);
-            for (const name of REPLACED) assert.equal(runningVersion(fleet.sim.find(name)), NEXT_PATCH);
+            for (const name of REPLACED) assert.equal(runningVersion(fleet.sim.getHost(name)), NEXT_PATCH);
         },
     },
     {
         title: "rebuilds an erased controller before it restarts the other two with a setting @long",
         start: { controllers: THREE, all: PERMITTED },
         async play(fleet) {
-            fleet.sim.find("c3").wipe();
+            fleet.sim.getHost("c3").replaceWithBlankMachine();
             await fleet.wait();
             await fleet.stack.refresh();
             await joinThenRestart(fleet, { plane: SETTING }, /was deferred/);
             for (const name of THREE)
-                assert.match(fleet.sim.find(name).files.text("/etc/k0s/k0s.yaml") ?? "", /max-requests-inflight/);
+                assert.match(fleet.sim.getHost(name).files.text("/etc/k0s/k0s.yaml") ?? "", /max-requests-inflight/);
         },
     },
     {
@@ -52,7 +52,7 @@ export const RISK_CASES: readonly RolloutCase[] = [
         async play(fleet) {
             // The drop-in appears after the check, which would refuse the restart.
             fleet.sim.onEvent((event) => {
-                if (isRestart(event)) fleet.sim.find(event.host ?? "").files.write(DROP_IN, LEGACY_DROP_IN);
+                if (isRestart(event)) fleet.sim.getHost(event.host ?? "").files.write(DROP_IN, LEGACY_DROP_IN);
             });
             assert.match(await fleet.tryUp(FLAG), /k0s does not stay up/);
             const [first = "", ...others] = new Set(fleet.restarted);
@@ -67,7 +67,8 @@ export const RISK_CASES: readonly RolloutCase[] = [
             const { sim } = fleet;
             const alreadyDown: number[] = [];
             sim.onEvent((event) => {
-                if (isRestart(event)) alreadyDown.push(WORKERS.filter((one) => !runningVersion(sim.find(one))).length);
+                if (isRestart(event))
+                    alreadyDown.push(WORKERS.filter((one) => !runningVersion(sim.getHost(one))).length);
             });
             await fleet.converge(FLAG);
             assert.deepEqual(alreadyDown, [0, 0, 1]);
@@ -80,9 +81,9 @@ export const RISK_CASES: readonly RolloutCase[] = [
             const { sim } = fleet;
             sim.addPod("w2", { name: "app", terminationSeconds: 60 });
             const isCordoned = () => sim.cluster.store.get(RESOURCES.nodes, "w2")?.spec?.["unschedulable"] === true;
-            fleet.once(isCordoned, () => sim.find("w2").powerOff());
+            fleet.once(isCordoned, () => sim.getHost("w2").powerOff());
             await fleet.converge({ workers: ["w1"] });
-            assert.deepEqual([sim.find("w2").powered, differences(sim, ["c1", "w1"])], [false, []]);
+            assert.deepEqual([sim.getHost("w2").powered, differences(sim, ["c1", "w1"])], [false, []]);
         },
     },
     {

@@ -28,13 +28,13 @@ export const SUCCESSOR_CASES: readonly RolloutCase[] = [
                     addSystemPods(sim);
                     fleet.once(
                         ({ what: event }) => event === "w2 Ready",
-                        () => damage.set(sim.find("w2"), true, sim),
+                        () => damage.set(sim.getHost("w2"), true, sim),
                     );
                     assert.match(await fleet.tryUp(program), damage.error);
                     assert.equal(/warning: .*source\/destination check/.test(fleet.log), what === "no traffic reaches");
                     assert.match(await fleet.tryUp(program), damage.error);
                     assert.deepEqual(differences(sim, ["c1", "w1", "w2"]), []);
-                    damage.set(sim.find("w2"), false, sim);
+                    damage.set(sim.getHost("w2"), false, sim);
                     await fleet.converge(program);
                     assert.deepEqual(differences(sim, ["c1", "w2"]), []);
                 },
@@ -46,7 +46,7 @@ export const SUCCESSOR_CASES: readonly RolloutCase[] = [
         start,
         async play(fleet) {
             addSystemPods(fleet.sim);
-            for (const name of ["w1", "w2"]) fleet.sim.find(name).dropsPodTraffic = "inbound";
+            for (const name of ["w1", "w2"]) fleet.sim.getHost(name).dropsPodTraffic = "inbound";
             await fleet.converge({ workers: ["w2"] });
         },
     },
@@ -63,7 +63,7 @@ export const SUCCESSOR_CASES: readonly RolloutCase[] = [
         start,
         async play(fleet) {
             addSystemPods(fleet.sim);
-            Object.assign(fleet.sim.find("w1"), { cniError: "no such module" }).wipe();
+            Object.assign(fleet.sim.getHost("w1"), { cniError: "no such module" }).replaceWithBlankMachine();
             await fleet.wait();
             await fleet.stack.refresh();
             for (const run of ["first", "second"]) assert.match(await fleet.tryUp(), /gets no address/, run);

@@ -89,7 +89,7 @@ function refusedCase({ names, program, ...row }: Row): RolloutCase {
             for (const { error, inputs, prepare } of REFUSALS.filter(
                 ({ isForControllers }) => refusesConfig || !isForControllers,
             )) {
-                for (const name of names) prepare?.(sim.find(name));
+                for (const name of names) prepare?.(sim.getHost(name));
                 for (const run of RUNS)
                     assert.match(await fleet.tryUp(program(sim, inputs)), error, `${String(error)}, ${run}`);
                 const touched = sim.events.filter((event) => {
@@ -124,7 +124,7 @@ function damageCase({ names, program, ...row }: Row, [what, damage]: [string, Da
                 assert.equal(harmed.length, 1, `${run} harmed ${harmed.join()}`);
             }
             sim.onEvent(undefined);
-            damage.set(sim.find(harmed.join()), false, sim);
+            damage.set(sim.getHost(harmed.join()), false, sim);
             await fleet.up(program(sim));
             await assertRolledOut(fleet, program(sim));
         },

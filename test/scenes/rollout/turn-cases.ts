@@ -82,7 +82,7 @@ const CASES: readonly RolloutCase[] = [
         title: "gives a node that is held back none of its changes, and a refresh keeps its drift",
         start: TWO,
         async play(fleet) {
-            const hosts = TWO.workers.map((name) => Object.assign(fleet.sim.find(name), { bootSeconds: Infinity }));
+            const hosts = TWO.workers.map((name) => Object.assign(fleet.sim.getHost(name), { bootSeconds: Infinity }));
             const pool = { ...patch({ rebootTimeout: 60 }), files: { [FILE]: { content: "bad" } } };
             assert.match(await fleet.tryUp({ pool }), /rebootTimeout/);
             const { name, files } = hosts.find(({ powered }) => powered) ?? assert.fail("both hosts are down");
@@ -111,13 +111,13 @@ const CASES: readonly RolloutCase[] = [
         async play(fleet) {
             fleet.once(
                 ({ what }) => what === "power off",
-                ({ host = "" }) => fleet.sim.find(host).missingImages.add("nllb"),
+                ({ host = "" }) => fleet.sim.getHost(host).missingImages.add("nllb"),
             );
             assert.match(await fleet.tryUp({ pool: patch() }), /under a new `maintenance.id`/);
             await fleet.wait();
             fleet.once(
                 ({ what }) => what === "run-command",
-                ({ host = "" }) => fleet.sim.find(host).missingImages.clear(),
+                ({ host = "" }) => fleet.sim.getHost(host).missingImages.clear(),
             );
             await fleet.up({ pool: patch({ id: "undo" }) });
             await assertRolledOut(fleet, { pool: patch({ id: "undo" }) });
@@ -131,7 +131,7 @@ const CASES: readonly RolloutCase[] = [
             addSystemPods(sim);
             sim.onEvent((event) => {
                 if (isInterruption(event))
-                    NO_ADDRESS.set(sim.find(event.host ?? ""), sim.find(event.host ?? "").files.exists(FILE));
+                    NO_ADDRESS.set(sim.getHost(event.host ?? ""), sim.getHost(event.host ?? "").files.exists(FILE));
             });
             assert.match(
                 await fleet.tryUp({ pool: { restartTriggers: ["1"], files: { [FILE]: { content: "bad" } } } }),
@@ -167,7 +167,7 @@ const CASES: readonly RolloutCase[] = [
             // Pulumi deletes last, so this run still defers the other node.
             await fleet.up({ workers: ["w1"], pool: patch() });
             await fleet.converge({ workers: ["w1"], pool: patch() });
-            assert.equal(fleet.sim.find("w1").boots, 1);
+            assert.equal(fleet.sim.getHost("w1").bootCount, 1);
         },
     },
     {
@@ -177,7 +177,7 @@ const CASES: readonly RolloutCase[] = [
             const { sim } = fleet;
             addSystemPods(sim);
             for (const what of ["no traffic arrives", "the kubelet is unreachable", "kube-proxy fails"] as const)
-                DAMAGES[what].set(sim.find("w1"), true, sim);
+                DAMAGES[what].set(sim.getHost("w1"), true, sim);
             fleet.once(isInterruption, () => {
                 sim.cluster.store.delete(RESOURCES.daemonSets, "calico-node", "calico-system");
                 sim.cluster.store.delete(RESOURCES.pods, "calico-node-w1", "calico-system");
@@ -190,7 +190,7 @@ const CASES: readonly RolloutCase[] = [
         start: ONE,
         async play(fleet) {
             const { sim } = fleet;
-            const w1 = sim.find("w1");
+            const w1 = sim.getHost("w1");
             fleet.once(isInterruption, () => {
                 w1.commandRunsUntil = sim.now + 120;
                 sim.world.disconnect(w1);
@@ -235,7 +235,7 @@ const CASES: readonly RolloutCase[] = [
             await fleet.converge({ pool: patch() });
             fleet.once(
                 ({ what }) => what === "power off",
-                () => (sim.find("w1").hostName = "ip-21"),
+                () => (sim.getHost("w1").hostName = "ip-21"),
             );
             assert.match(await fleet.tryUp({ pool: patch({ id: "feb" }) }), /renamed to ip-21/);
         },
@@ -273,7 +273,7 @@ const CASES: readonly RolloutCase[] = [
                 /commands\[0\] failed/,
             );
             await fleet.converge({ workers });
-            const boots = () => workers.map((name) => fleet.sim.find(name).boots);
+            const boots = () => workers.map((name) => fleet.sim.getHost(name).bootCount);
             assert.deepEqual(boots(), [0, 0]);
             await fleet.converge({ workers, pool: patch({ id: "mar" }) });
             assert.deepEqual(boots(), [1, 1]);

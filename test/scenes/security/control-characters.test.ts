@@ -7,9 +7,9 @@ import { messageOf } from "../../../provider/basics/errors";
 import { OWNER_ANNOTATION } from "../../../provider/decide/host/names";
 import { inspect, targetFromHostsFile } from "../../../provider/inspect/inspection";
 import { RESOURCES, type Simulation, startSimulation } from "../../world/sim";
-import { linesOf } from "../../world/support/interruption";
+import { captureLog } from "../../world/support/interruption";
 import { newRun, worker } from "../../world/support/provider";
-import { created, programOf } from "../../world/sim/program-of";
+import { checkAndCreate, nodeInputsFor } from "../../world/sim/node-inputs";
 
 const PAYLOAD = "\u001b[2J\u001b]0;owned\u0007\u009b1A\rhidden\u202e";
 const CONTROL_CHARACTER = /[^\P{Cc}\n\t]|[\u202a-\u202e\u2066-\u2069]/u;
@@ -20,8 +20,8 @@ describe("control characters in the responses of hosts and controllers", () => {
     before(async () => {
         newRun();
         sim = await startSimulation({ speed: 60, wobble: false });
-        sim.host("c1", { address: "10.77.0.11" });
-        sim.host("w1", { address: "10.77.0.31", osRelease: `ID=${PAYLOAD}\nPRETTY_NAME="${PAYLOAD}"\n` });
+        sim.addHost("c1", { address: "10.77.0.11" });
+        sim.addHost("w1", { address: "10.77.0.31", osRelease: `ID=${PAYLOAD}\nPRETTY_NAME="${PAYLOAD}"\n` });
         sim.bootstrapController("c1");
     });
     after(async () => {
@@ -32,20 +32,22 @@ describe("control characters in the responses of hosts and controllers", () => {
         const outputs: string[] = [];
         const capture = async (action: () => Promise<unknown>): Promise<void> =>
             void outputs.push(
-                ...(await linesOf(() => action().then((result) => outputs.push(JSON.stringify(result)), captureError))),
+                ...(await captureLog(() =>
+                    action().then((result) => outputs.push(JSON.stringify(result)), captureError),
+                )),
             );
         const captureError = (error: unknown): void => void outputs.push(messageOf(error), JSON.stringify(error));
-        await capture(() => created(worker, programOf(sim, "w1")));
+        await capture(() => checkAndCreate(worker, nodeInputsFor(sim, "w1")));
         assert.match(outputs.join("\n"), /operating system/);
-        sim.find("w1").failing.set("install-service", PAYLOAD);
-        await capture(() => created(worker, programOf(sim, "w1", { preflight: { os: false } })));
+        sim.getHost("w1").failingScripts.set("install-service", PAYLOAD);
+        await capture(() => checkAndCreate(worker, nodeInputsFor(sim, "w1", { preflight: { os: false } })));
         assert.match(outputs.join("\n"), /k0s install failed/);
-        sim.find("w1").failing.clear();
-        const { id, outs } = await created(
+        sim.getHost("w1").failingScripts.clear();
+        const { id, outs } = await checkAndCreate(
             worker,
-            programOf(sim, "w1", { preflight: { os: false }, adopt: "takeOver" }),
+            nodeInputsFor(sim, "w1", { preflight: { os: false }, adopt: "takeOver" }),
         );
-        sim.world.act(() =>
+        sim.world.runAtomically(() =>
             sim.cluster.store.update(RESOURCES.nodes, "w1", ({ metadata }) => {
                 metadata.annotations = { [OWNER_ANNOTATION]: `o/p/s${PAYLOAD}/${PAYLOAD}` };
             }),
@@ -54,7 +56,7 @@ describe("control characters in the responses of hosts and controllers", () => {
         const target = targetFromHostsFile({
             kind: "worker",
             name: "w1",
-            args: { ...programOf(sim, "w1"), host: "10.77.0.31" },
+            args: { ...nodeInputsFor(sim, "w1"), host: "10.77.0.31" },
         });
         const result = await inspect([target], { timeout: 60, onProgress: () => undefined });
         outputs.push(inspectionAsText(result, { steps: true }), inspectionAsHtml(result), JSON.stringify(result));

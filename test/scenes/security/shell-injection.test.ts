@@ -7,10 +7,10 @@ import type { JsonSchema } from "../../../provider/inputs/shape";
 import type { RawObject } from "../../../provider/model/raw-object";
 import type { NodeKind } from "../../../provider/model/inputs";
 import { type Simulation, startSimulation } from "../../world/sim";
-import { sideBySide } from "../../world/support/interruption";
-import { temporaryFolder } from "../../world/support/program";
+import { mapConcurrently } from "../../world/support/interruption";
+import { temporaryFolder } from "../../world/support/server-process";
 import { controller, newRun, worker } from "../../world/support/provider";
-import { programOf } from "../../world/sim/program-of";
+import { nodeInputsFor } from "../../world/sim/node-inputs";
 
 /** The payload has no spaces, because most validation rules reject them. */
 const PAYLOAD = "$(>/run/owned)`>/run/owned`';>/run/owned;'\";>/run/owned;\"";
@@ -70,7 +70,7 @@ describe("a shell injection payload @long", () => {
         process.chdir(folder.path);
         newRun();
         sim = await startSimulation({ speed: 100, wobble: false });
-        sim.host("c1", { address: "10.77.0.11" });
+        sim.addHost("c1", { address: "10.77.0.11" });
         sim.bootstrapController("c1");
     });
     after(async () => {
@@ -103,16 +103,16 @@ describe("a shell injection payload @long", () => {
             const paths = kind === "worker" ? all : all.filter(([top = ""]) => isControllerSpecific(top));
             const names = paths.map((_, index) => `${kind.charAt(0)}${index + 100}`);
             names.forEach((name, index) =>
-                sim.host(name, { address: `10.77.${kind === "worker" ? 1 : 2}.${index + 1}` }),
+                sim.addHost(name, { address: `10.77.${kind === "worker" ? 1 : 2}.${index + 1}` }),
             );
             const options = {
                 timeouts: { connect: 5, lock: 60 },
                 lock: { adoptStale: true },
                 preflight: { minDiskMiB: false },
             };
-            const outcomes = await sideBySide(names, 8, async (name) => {
+            const outcomes = await mapConcurrently(names, 8, async (name) => {
                 const path = paths[names.indexOf(name)] ?? [];
-                const inputs = await firstAcceptedInputs(kind, programOf(sim, name, options), path);
+                const inputs = await firstAcceptedInputs(kind, nodeInputsFor(sim, name, options), path);
                 if (inputs === undefined) return [path.join("."), "refused"] as const;
                 const outcome = await (kind === "worker" ? worker : controller)
                     .create(inputs)

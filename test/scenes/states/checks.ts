@@ -3,23 +3,23 @@ import assert from "node:assert/strict";
 import type { Simulation } from "../../world/sim";
 import { runningVersion, upgradeLeftovers } from "../../world/support/upgrade";
 import { drainRecordsOf } from "./recording";
-import { CUSTOM, type Scene } from "./scenes";
+import { CUSTOM, type StateScenario } from "./scenes";
 
 /** The machines whose nodes were not ready when the state was recorded. */
-export function troubledIn({ status }: Scene): string[] {
+export function troubledIn({ status }: StateScenario): string[] {
     return Object.entries(status).flatMap(([machine, value]) => (value === "ready" ? [] : [machine]));
 }
 
-export function assertRunning(sim: Simulation, scene: Scene): void {
+export function assertRunning(sim: Simulation, scene: StateScenario): void {
     const { status, controllers, upgradesTo, maintenance, application } = scene;
-    for (const machine of Object.keys(status)) assert.equal(sim.find(machine).units.installed?.active, "active");
+    for (const machine of Object.keys(status)) assert.equal(sim.getHost(machine).units.installed?.active, "active");
     assert.deepEqual(sim.memberNames(), [...controllers]);
     if (upgradesTo !== undefined) {
         assert.deepEqual(new Set(sim.hosts.map(runningVersion)), new Set([upgradesTo]));
         assert.deepEqual(upgradeLeftovers(sim), []);
     }
     if (maintenance !== undefined) {
-        const { boots, files } = sim.find("w1");
+        const { bootCount: boots, files } = sim.getHost("w1");
         assert.deepEqual([boots, files.exists("/etc/patched")], [1, false], "only the reboot was left to do");
     }
     if (application !== undefined) {

@@ -13,7 +13,7 @@ import {
     pendingDeletesOf,
     programOf,
     resourceOf,
-    type Scene,
+    type StateScenario,
     type SceneName,
     SCENES,
     startCluster,
@@ -21,7 +21,7 @@ import {
 } from "./scenes";
 
 async function record(pulumi: string, release: string, name: SceneName): Promise<string> {
-    const scene: Scene = SCENES[name];
+    const scene: StateScenario = SCENES[name];
     const sim = await startMachines();
     const engine = await Engine.start(pulumi);
     try {
@@ -37,7 +37,7 @@ async function record(pulumi: string, release: string, name: SceneName): Promise
     }
 }
 
-async function play(scene: Scene, sim: Simulation, engine: Engine): Promise<void> {
+async function play(scene: StateScenario, sim: Simulation, engine: Engine): Promise<void> {
     if (scene.isBootstrapped !== true) startCluster(sim);
     if ((scene.upgradesTo ?? scene.maintenance) !== undefined) return playRollout(scene, sim, engine);
     if (scene.components === "plugin") await installPlugin(engine);
@@ -48,28 +48,28 @@ async function play(scene: Scene, sim: Simulation, engine: Engine): Promise<void
         );
     }
     if (scene.application !== undefined) return playRefusal(scene, scene.application, sim, engine);
-    for (const name of scene.half) sim.find(name).failing.set("install-service", "no space left on device");
+    for (const name of scene.half) sim.getHost(name).failingScripts.set("install-service", "no space left on device");
     const up = engine.up(programOf(scene, sim.connectionArgs("c1")));
     await (scene.half.length === 0 ? up : up.then(unexpected, () => undefined));
     if (scene.stopped.length === 0) return;
-    for (const name of scene.stopped) sim.find(name).stopService();
+    for (const name of scene.stopped) sim.getHost(name).stopService();
     await engine.refresh();
 }
 
-async function playRefusal(scene: Scene, name: string, sim: Simulation, engine: Engine): Promise<void> {
+async function playRefusal(scene: StateScenario, name: string, sim: Simulation, engine: Engine): Promise<void> {
     const predecessor = scene.droppedWorker ?? scene.predecessors?.w1 ?? assert.fail("w1 has no predecessor");
     sim.cluster.apps.add({ name, on: [predecessor, predecessor] });
-    sim.find("w1").missingImages.add(name);
+    sim.getHost("w1").missingImages.add(name);
     await assert.rejects(engine.up(programOf(scene, sim.connectionArgs("c1"))), /ImagePullBackOff/);
 }
 
-async function playRollout(scene: Scene, sim: Simulation, engine: Engine): Promise<void> {
+async function playRollout(scene: StateScenario, sim: Simulation, engine: Engine): Promise<void> {
     const connection = sim.connectionArgs("c1");
     const first = scene.upgradesTo === undefined ? { maintenance: undefined } : { upgradesTo: K0S_VERSION };
     await engine.up(programOf({ ...scene, ...first }, connection));
     const program = programOf(scene, connection);
     if (scene.failsAt !== undefined) {
-        sim.find("w1").failing.set(scene.failsAt, "input/output error");
+        sim.getHost("w1").failingScripts.set(scene.failsAt, "input/output error");
         return engine.up(program).then(unexpected, () => undefined);
     }
     if (scene.defersWorkers !== true) {

@@ -2,8 +2,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from "node:path";
 import type { Deployment } from "@pulumi/pulumi/automation";
 import { LOCK_NAMESPACE } from "../../../provider/lock";
-import { k0sProgram, RESOURCES, type Simulation } from "../../world/sim";
-import { versionOfProgram } from "../../world/sim/model/k0s-program";
+import { fakeK0sBinary, RESOURCES, type Simulation } from "../../world/sim";
+import { versionOfBinary } from "../../world/sim/model/k0s-binary";
 import type { KubeObject } from "../../world/sim/model/store";
 import { root } from "../../world/support/root";
 import { CUSTOM, type SceneName, SCENES, startCluster } from "./scenes";
@@ -84,7 +84,7 @@ function machineOf(host: Simulation["hosts"][number]): RecordedMachine {
         return content === undefined ? [] : [[path, content] as const];
     });
     const unit = host.units.installed?.name;
-    const k0s = versionOfProgram(host.files.read(K0S_PATH));
+    const k0s = versionOfBinary(host.files.read(K0S_PATH));
     return {
         machineId: host.machineId,
         ...(unit !== undefined && { unit }),
@@ -104,11 +104,11 @@ function withoutPlaces(state: Deployment): Deployment {
 /** k0s runs on the machines on which it ran, in the cluster of the simulation. */
 export function settleMachines(sim: Simulation, machines: Recording["machines"]): void {
     for (const [name, { unit, k0s, files }] of Object.entries(machines)) {
-        if (k0s !== undefined) sim.find(name).files.write(K0S_PATH, k0sProgram(k0s), 0o755);
+        if (k0s !== undefined) sim.getHost(name).files.write(K0S_PATH, fakeK0sBinary(k0s), 0o755);
         if (unit === undefined) continue;
         const flags = flagsIn(files[MARKER]);
         if (name === "c1") startCluster(sim, flags);
-        else sim.addSettled(name, unit === "k0sworker" ? "worker" : "controller+worker", {}, flags);
+        else sim.addJoinedNode(name, unit === "k0sworker" ? "worker" : "controller+worker", {}, flags);
     }
 }
 
@@ -120,11 +120,11 @@ function flagsIn(marker = "{}"): readonly string[] {
 /** Our marks on machines and Nodes. */
 export function mark(sim: Simulation, { machines, nodes }: Pick<Recording, "machines" | "nodes">): void {
     for (const [name, { files }] of Object.entries(machines)) {
-        const host = sim.find(name);
+        const host = sim.getHost(name);
         for (const [path, content] of Object.entries(files)) host.files.write(path, content, 0o600);
     }
     for (const [name, recorded] of Object.entries(nodes)) {
-        sim.world.act(() =>
+        sim.world.runAtomically(() =>
             sim.cluster.store.update(RESOURCES.nodes, name, ({ metadata }) => Object.assign(metadata, recorded)),
         );
     }
@@ -139,7 +139,7 @@ export function restoreWorkloads({ cluster, world }: Simulation, recording: Reco
         const renewed = { ...annotations, [DRAIN_RECORD]: JSON.stringify(record) };
         const metadata = { name, namespace: LOCK_NAMESPACE, labels, annotations: renewed };
         const spec = { holderIdentity: "", leaseDurationSeconds: 1, acquireTime: now, renewTime: now };
-        world.act(() => cluster.store.create(RESOURCES.leases, { metadata, spec }));
+        world.runAtomically(() => cluster.store.create(RESOURCES.leases, { metadata, spec }));
     }
 }
 

@@ -9,14 +9,14 @@ import { assertErased, assertRunning, troubledIn } from "./checks";
 import { decrypted } from "./decrypt";
 import { fit, nameOf, resourcesIn } from "./fit";
 import { allRecorded, machineIdsOf, readRecording } from "./recording";
-import { declareNodes, pendingDeletesOf, resourceOf, type Scene, SCENES, startMachines } from "./scenes";
+import { declareNodes, pendingDeletesOf, resourceOf, type StateScenario, SCENES, startMachines } from "./scenes";
 
 serveCases(async (index) => {
     const { release, name } = allRecorded()[index] ?? assert.fail(`there is no state ${index}`);
     const recording = readRecording(release, name);
     const sim = await startMachines(machineIdsOf(recording), 1);
     try {
-        const stack = new Stack("test", await sim.anotherBastion(), []);
+        const stack = new Stack("test", await sim.addBastion(), []);
         load(stack, fit(sim, recording, decrypted(recording.state)));
         await check(sim, stack, SCENES[name]);
     } finally {
@@ -40,7 +40,7 @@ function load(stack: Stack, state: Deployment): void {
     }
 }
 
-async function check(sim: Simulation, stack: Stack, scene: Scene): Promise<void> {
+async function check(sim: Simulation, stack: Stack, scene: StateScenario): Promise<void> {
     const up = async (): Promise<string[]> => {
         const declare = () => declareNodes(scene, sim.connectionArgs("c1"));
         const { program, dependencies } = await register(stack.name, declare, "mke");
@@ -49,7 +49,7 @@ async function check(sim: Simulation, stack: Stack, scene: Scene): Promise<void>
     const outputs = () => [...stack.state].map(([name, { outs }]) => [name, outs]);
     const statuses = () =>
         Object.keys(scene.status).map((one) => stack.state.get(resourceOf(scene, one))?.outs["status"]);
-    for (const stopped of scene.stopped) sim.find(stopped).stopService();
+    for (const stopped of scene.stopped) sim.getHost(stopped).stopService();
     const [stored, troubled] = [new Map(stack.state), troubledIn(scene)];
     assert.deepEqual(statuses(), Object.values(scene.status));
 

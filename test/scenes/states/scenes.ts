@@ -26,7 +26,7 @@ const UPGRADE_TARGET = "v1.36.4+k0s.0";
 
 type Moved = Readonly<Partial<Record<Machine, Machine>>>;
 
-export interface Scene {
+export interface StateScenario {
     /** Resources of its program, by the machine they are for. */
     readonly controllers: readonly Machine[];
     readonly workers: readonly Machine[];
@@ -149,19 +149,19 @@ export const SCENES = {
         stopped: [],
         status: { c1: "ready", c2: "joining", w1: "joining" },
     },
-} as const satisfies Readonly<Record<string, Scene>>;
+} as const satisfies Readonly<Record<string, StateScenario>>;
 
 export type SceneName = keyof typeof SCENES;
 
 /** Name of the resource that manages a machine in this scene. */
-export function resourceOf({ components }: Scene, machine: string): string {
+export function resourceOf({ components }: StateScenario, machine: string): string {
     if (components === undefined) return machine;
     const key = components === "lists" ? MACHINES[machine as Machine] : machine;
     return `${components === "plugin" ? "prod-" : ""}${machine.startsWith("c") ? "controller" : "worker"}-${key}`;
 }
 
 /** Names of the resources in the recorded state that the next `up` deletes. */
-export function pendingDeletesOf(scene: Scene): string[] {
+export function pendingDeletesOf(scene: StateScenario): string[] {
     const replaced = Object.keys(scene.predecessors ?? {}).map((machine) => resourceOf(scene, machine));
     return scene.droppedWorker === undefined ? replaced : [...replaced, `worker-${scene.droppedWorker}`];
 }
@@ -174,10 +174,10 @@ export async function startMachines(
     const sim = await startSimulation({ speed });
     for (const [name, address] of Object.entries(MACHINES)) {
         const machineId = machineIds[name];
-        sim.host(name, { address, ...(machineId !== undefined && { machineId }) });
+        sim.addHost(name, { address, ...(machineId !== undefined && { machineId }) });
     }
     for (const version of [K0S_VERSION, UPGRADE_TARGET]) publishRelease(sim, version);
-    sim.balancer(BALANCER, ["c1", "c2", "c3"]);
+    sim.addLoadBalancer(BALANCER, ["c1", "c2", "c3"]);
     return sim;
 }
 
@@ -198,7 +198,7 @@ const CLUSTERS = {
  * The program that the state was made with, or one that says the same in fewer words. The others depend on c1, which so is adopted
  * first and goes last.
  */
-export function programOf(scene: Scene, connection: ConnectionArgs, form?: Form): PulumiFn {
+export function programOf(scene: StateScenario, connection: ConnectionArgs, form?: Form): PulumiFn {
     if (scene.components === "plugin")
         return async () => {
             new RemoteCluster(clusterArgs(scene, connection));
@@ -208,11 +208,11 @@ export function programOf(scene: Scene, connection: ConnectionArgs, form?: Form)
 
 export type Form = keyof typeof CLUSTERS;
 
-export function formsOf({ components }: Scene): readonly Form[] {
+export function formsOf({ components }: StateScenario): readonly Form[] {
     return components === undefined ? ["recorded", "short"] : ["recorded"];
 }
 
-export function declareNodes(scene: Scene, connection: ConnectionArgs, form: Form = "recorded"): Resource[] {
+export function declareNodes(scene: StateScenario, connection: ConnectionArgs, form: Form = "recorded"): Resource[] {
     if (scene.components === "plugin") return new Cluster("prod", clusterArgs(scene, connection), {}).nodes;
     if (scene.components !== undefined) return declareComponents(scene, connection);
     const { controllers, workers, isCustomized = false } = scene;
@@ -239,7 +239,7 @@ export function declareNodes(scene: Scene, connection: ConnectionArgs, form: For
     ];
 }
 
-function clusterArgs({ controllers, workers }: Scene, connection: ConnectionArgs): ClusterComponentArgs {
+function clusterArgs({ controllers, workers }: StateScenario, connection: ConnectionArgs): ClusterComponentArgs {
     const common = (names: readonly Machine[]) => ({
         hosts: Object.fromEntries(names.map((name) => [name, { host: MACHINES[name], triggers: ["attachment"] }])),
         preflight: { os: false, minDiskMiB: false as const },
@@ -252,7 +252,7 @@ function clusterArgs({ controllers, workers }: Scene, connection: ConnectionArgs
     };
 }
 
-export function declareComponents(scene: Scene, connection: ConnectionArgs, moved: Moved = {}): Resource[] {
+export function declareComponents(scene: StateScenario, connection: ConnectionArgs, moved: Moved = {}): Resource[] {
     const { controllers, workers, components, isBootstrapped = false, upgradesTo } = scene;
     const isRecords = components === "records";
     const common = (names: readonly Machine[]) => ({

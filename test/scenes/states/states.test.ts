@@ -8,7 +8,7 @@ import { register } from "../../world/engine/sdk-program";
 import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { controller, newRun, worker } from "../../world/support/provider";
-import { skipWithout } from "../../world/support/real-parts";
+import { skipWithout } from "../../world/support/prerequisites";
 import { installPlugin } from "../e2e/remote-cluster";
 import { TIME_LIMIT } from "../e2e/scene";
 import { assertErased, troubledIn } from "./checks";
@@ -22,7 +22,7 @@ import {
     pendingDeletesOf,
     programOf,
     resourceOf,
-    type Scene,
+    type StateScenario,
     SCENES,
     startMachines,
 } from "./scenes";
@@ -30,7 +30,7 @@ import {
 describe("a recorded state has no changes for the nodes that are ready", () => {
     for (const { release, name } of allRecorded()) {
         it(`${release}, ${name}`, async () => {
-            const scene: Scene = SCENES[name];
+            const scene: StateScenario = SCENES[name];
             const state = decrypted(readRecording(release, name).state);
             const updates = troubledIn(scene).map((machine) => `update ${resourceOf(scene, machine)}`);
             for (const form of formsOf(scene)) assert.deepEqual(await preview(state, scene, form), updates, form);
@@ -39,7 +39,7 @@ describe("a recorded state has no changes for the nodes that are ready", () => {
 });
 
 /** Calls `check` and `diff` for each node, and returns the changes. */
-async function preview(state: Deployment, scene: Scene, form: Form): Promise<string[]> {
+async function preview(state: Deployment, scene: StateScenario, form: Form): Promise<string[]> {
     const { connection } = outputsIn(state, resourceOf(scene, "c1"));
     const { program } = await register("test", () => declareNodes(scene, connection, form), "mke");
     const stored = resourcesIn(state);
@@ -63,7 +63,7 @@ describe("a recorded state is refreshed, brought to ready and destroyed @long", 
     after(() => cases.close());
 
     for (const [index, { release, name, isOutermost }] of allRecorded().entries()) {
-        const scene: Scene = SCENES[name];
+        const scene: StateScenario = SCENES[name];
         const isUnfinished = troubledIn(scene).length > 0 || pendingDeletesOf(scene).length > 0;
         // The engine's tests below do the same for the others.
         if (!isOutermost || isUnfinished) it(`${release}, ${name}`, () => cases.run(index));
@@ -86,20 +86,20 @@ describe("the engine previews, refreshes and destroys a recorded state", functio
     for (const { release, name } of allRecorded().filter(({ isOutermost }) => isOutermost)) {
         const isLong = name === "joined" && release === releases().at(-1) ? "" : " @long";
         it(`${release}, ${name}${isLong}`, async () => {
-            const scene: Scene = SCENES[name];
+            const scene: StateScenario = SCENES[name];
             const recording = readRecording(release, name);
             const sim = await startMachines(machineIdsOf(recording));
             const engine = await Engine.start(findPulumi() ?? "", { fastStart: true });
             open = { engine, sim };
             if (scene.components === "plugin") await installPlugin(engine);
-            await engine.takeOver(fit(sim, recording, decrypted(recording.state)));
-            for (const stopped of scene.stopped) sim.find(stopped).stopService();
+            await engine.importState(fit(sim, recording, decrypted(recording.state)));
+            for (const stopped of scene.stopped) sim.getHost(stopped).stopService();
             await check(engine, sim, scene);
         });
     }
 });
 
-async function check(engine: Engine, sim: Simulation, scene: Scene): Promise<void> {
+async function check(engine: Engine, sim: Simulation, scene: StateScenario): Promise<void> {
     const machines = Object.keys(scene.status);
     const outputs = () => Promise.all(machines.map((machine) => engine.outputsOf(resourceOf(scene, machine))));
     const components = { lists: 2, records: 2, plugin: 3, none: 0 }[scene.components ?? "none"];

@@ -4,19 +4,25 @@ import { describe, it } from "mocha";
 import { InputError } from "../../../provider/basics/errors";
 import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool } from "../../../sdk";
 import { requireMatchingAddress } from "../../../sdk/components/hosts";
-import { known, listen, type Registered, startMocks, type Told } from "../../world/support/mocks";
+import {
+    resolveOutput,
+    recordOptions,
+    type RegisteredResource,
+    startMocks,
+    type RegisteredOptions,
+} from "../../world/support/mocks";
 import { Instance } from "./machine";
 
 const HOSTS = ["10.0.1.1", "10.0.1.2", "10.0.1.3"] as const;
 const [FIRST, SECOND, THIRD] = ["c-10.0.1.1", "c-10.0.1.2", "c-10.0.1.3"] as const;
 
 describe("a control plane", () => {
-    let registered: Registered[];
-    let told: Map<string, Told>;
+    let registered: RegisteredResource[];
+    let told: Map<string, RegisteredOptions>;
 
     beforeEach(() => {
         registered = startMocks();
-        told = listen();
+        told = recordOptions();
     });
 
     const made = async (
@@ -24,7 +30,7 @@ describe("a control plane", () => {
         opts?: pulumi.ComponentResourceOptions,
     ): Promise<MkeControlPlane> => {
         const plane = new MkeControlPlane("c", args, opts);
-        await Promise.all(Object.values(plane.nodes).map((node) => known(node.urn)));
+        await Promise.all(Object.values(plane.nodes).map((node) => resolveOutput(node.urn)));
         return plane;
     };
     const inputsOf = (name: string): Record<string, unknown> =>
@@ -48,10 +54,10 @@ describe("a control plane", () => {
         await made({ hosts: HOSTS });
         assert.deepEqual(waits(), { c: [], [FIRST]: [], [SECOND]: [FIRST], [THIRD]: [FIRST] });
         startMocks();
-        told = listen();
+        told = recordOptions();
         const { nodes } = await made({ hosts: HOSTS, strategy: "in-place" });
         assert.deepEqual(waits(), { c: [], [FIRST]: [], [SECOND]: [FIRST], [THIRD]: [SECOND] });
-        assert.equal((await known(nodes[HOSTS[0]]?.cluster ?? assert.fail())).minControllers, 2);
+        assert.equal((await resolveOutput(nodes[HOSTS[0]]?.cluster ?? assert.fail())).minControllers, 2);
     });
 
     it("makes all machines before its nodes, which then are the controllers to ask", async () => {
@@ -162,10 +168,13 @@ describe("a control plane", () => {
         };
         void pulumi.runtime.setMocks(mocks, "mke", "test", false);
         const plane = await made({ hosts: { a: "10.0.1.1", b: "10.0.1.2" } });
-        assert.deepEqual(await known(plane.members), { a: "id-c-a", b: "id-c-b" });
-        assert.deepEqual(await known(plane.drift), ["c-b: k0scontroller is not running"]);
+        assert.deepEqual(await resolveOutput(plane.members), { a: "id-c-a", b: "id-c-b" });
+        assert.deepEqual(await resolveOutput(plane.drift), ["c-b: k0scontroller is not running"]);
         assert.equal(asked, 0);
-        assert.deepEqual([await known(plane.kubeconfig), await known(plane.kubeconfig)], ["text 1", "text 1"]);
+        assert.deepEqual(
+            [await resolveOutput(plane.kubeconfig), await resolveOutput(plane.kubeconfig)],
+            ["text 1", "text 1"],
+        );
         assert.equal(await pulumi.isSecret(plane.kubeconfig), true);
     });
 
@@ -183,7 +192,7 @@ describe("a control plane", () => {
         };
         void pulumi.runtime.setMocks(mocks, "mke", "test", false);
         const plane = await made({ hosts: HOSTS, kubeconfigFailover: true, kubeconfigTlsServerName: "kubernetes" });
-        assert.equal(await known(plane.kubeconfig), "true kubernetes");
+        assert.equal(await resolveOutput(plane.kubeconfig), "true kubernetes");
         assert.ok(nodeInputs.includes("host") && !nodeInputs.some((name) => name.startsWith("kubeconfig")));
         const invalid = { hosts: HOSTS, kubeconfigFailover: "yes" as never };
         assert.throws(() => new MkeControlPlane("d", invalid), /`kubeconfigFailover` must be/);
@@ -193,9 +202,9 @@ describe("a control plane", () => {
         const { cluster } = await made({ hosts: HOSTS, connection: { privateKey: "k" } });
         assert.equal(await pulumi.isSecret(cluster), true);
         const pool = new MkeWorkerPool("w", { hosts: ["10.0.2.1"], cluster });
-        await known(pool.drift);
+        await resolveOutput(pool.drift);
         assert.deepEqual(told.get("w-10.0.2.1")?.waitsFor, [FIRST, SECOND, THIRD]);
-        assert.deepEqual(await known(cluster), { controllers: HOSTS, connection: { privateKey: "k" } });
+        assert.deepEqual(await resolveOutput(cluster), { controllers: HOSTS, connection: { privateKey: "k" } });
     });
 
     it("is refused with an option that its nodes would inherit and that skips their removal", async () => {

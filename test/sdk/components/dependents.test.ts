@@ -10,7 +10,7 @@ import { describe, it } from "mocha";
 import { MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
 import type { ComponentIntent } from "../../../provider/model/intent";
 import { register } from "../../world/engine/sdk-program";
-import { isMarkedSecret, known, startMocks } from "../../world/support/mocks";
+import { isMarkedSecret, resolveOutput, startMocks } from "../../world/support/mocks";
 
 const HOSTS = { a: "10.0.0.1", b: "10.0.0.2" };
 const ELSEWHERE = { controllers: ["10.0.0.1"] };
@@ -55,7 +55,7 @@ describe("the first node of a control plane", () => {
     it("carries their environment, whose proxy a download needs", async () => {
         const registered = startMocks();
         const environment = { HTTPS_PROXY: "http://proxy.example:3128" };
-        await known(new MkeControlPlane("cp", { hosts: HOSTS, environment }).cluster);
+        await resolveOutput(new MkeControlPlane("cp", { hosts: HOSTS, environment }).cluster);
         const intent = registered.find(({ name }) => name === "cp-a")?.inputs["intent"] as { value: ComponentIntent };
         assert.deepEqual(intent.value.dependents?.[0]?.inputs?.["environment"], environment);
     });
@@ -68,7 +68,7 @@ describe("the first node of a control plane", () => {
             "/var/lib/k0s/images/b.tar": { source: pulumi.output(__filename) },
             "/etc/app/key": { source: __filename },
         };
-        await known(new MkeControlPlane("cp", { hosts: HOSTS, files }).cluster);
+        await resolveOutput(new MkeControlPlane("cp", { hosts: HOSTS, files }).cluster);
         const intent = registered.find(({ name }) => name === "cp-a")?.inputs["intent"] as { value: ComponentIntent };
         assert.deepEqual(intent.value.dependents?.[0]?.inputs?.["files"], { "/var/lib/k0s/images/a.tar": bundle });
     });
@@ -84,7 +84,7 @@ describe("the first node of a control plane", () => {
             const { cluster } = new MkeControlPlane("cp", { hosts: HOSTS, files });
             await sleep(12_000);
             await writeFile(source, "images");
-            await known(cluster);
+            await resolveOutput(cluster);
             const { inputs } = registered.find(({ name }) => name === "cp-a") ?? assert.fail("cp-a is not registered");
             const [dependent] = (inputs["intent"] as { value: ComponentIntent }).value.dependents ?? [];
             const sha256 = createHash("sha256").update("images").digest("hex");
@@ -96,7 +96,7 @@ describe("the first node of a control plane", () => {
 
     it("carries them as a secret", async () => {
         const registered = startMocks();
-        await known(new MkeControlPlane("cp", { hosts: HOSTS }).cluster);
+        await resolveOutput(new MkeControlPlane("cp", { hosts: HOSTS }).cluster);
         assert.ok(isMarkedSecret(registered.find(({ name }) => name === "cp-a")?.inputs["intent"]));
     });
 });

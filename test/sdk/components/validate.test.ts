@@ -6,7 +6,7 @@ import { InputError } from "../../../provider/basics/errors";
 import { objectOrEmpty } from "../../../provider/model/raw-object";
 import { MkeControlPlane, MkeWorkerPool } from "../../../sdk";
 import { sdk } from "../../../sdk/program-sdk";
-import { known, startMocks } from "../../world/support/mocks";
+import { resolveOutput, startMocks } from "../../world/support/mocks";
 
 const hosts = ["10.0.1.1"];
 const cluster = { controllers: ["10.0.9.1"] };
@@ -82,7 +82,7 @@ describe("the inputs of a component", () => {
         startMocks();
         const warn = mock.method(sdk.log, "warn", () => Promise.resolve());
         try {
-            await known(
+            await resolveOutput(
                 pool({ hosts: ["10.0.3.1"], machine: () => ({ triggers: [1], nodeName: "a", taints: [] }) }).drift,
             );
             assert.match(String(warn.mock.calls[0]?.arguments[0]), /`machine` returned taints, but only host/);
@@ -99,7 +99,9 @@ describe("the inputs of a component", () => {
                 plane({ hosts: [`10.0.2.${at}`], onDestroy: "reset", cluster: { minControllers } }),
             );
             await Promise.all(
-                [...limits, pool({ hosts: { a: { key: "a", host: hosts[0] } } })].map(({ drift }) => known(drift)),
+                [...limits, pool({ hosts: { a: { key: "a", host: hosts[0] } } })].map(({ drift }) =>
+                    resolveOutput(drift),
+                ),
             );
             assert.deepEqual(
                 warn.mock.calls.map(({ arguments: [line] }) => String(line).split(" is ignored")[0]).sort(),
@@ -120,6 +122,6 @@ describe("the inputs of a component", () => {
     });
 
     it("may leave a control plane empty if it names other controllers", async () => {
-        assert.deepEqual((await known(plane({ hosts: [], cluster }).cluster)).controllers, cluster.controllers);
+        assert.deepEqual((await resolveOutput(plane({ hosts: [], cluster }).cluster)).controllers, cluster.controllers);
     });
 });

@@ -3,18 +3,24 @@ import * as pulumi from "@pulumi/pulumi";
 import { describe, it } from "mocha";
 import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import { MkeWorkerPool } from "../../../sdk";
-import { known, listen, type Registered, startMocks, type Told } from "../../world/support/mocks";
+import {
+    resolveOutput,
+    recordOptions,
+    type RegisteredResource,
+    startMocks,
+    type RegisteredOptions,
+} from "../../world/support/mocks";
 import { Instance } from "./machine";
 
 const cluster = { controllers: ["10.0.1.1"] };
 
 describe("a pool of workers", () => {
-    let registered: Registered[];
-    let told: Map<string, Told>;
+    let registered: RegisteredResource[];
+    let told: Map<string, RegisteredOptions>;
 
     beforeEach(() => {
         registered = startMocks();
-        told = listen();
+        told = recordOptions();
     });
 
     it("has a node for each host, which waits for nothing but its machine", async () => {
@@ -24,7 +30,7 @@ describe("a pool of workers", () => {
             labels: { disk: "hdd" },
             machine: (name, options) => ({ host: new Instance(`vm-${name}`, options).id }),
         });
-        assert.deepEqual(await known(pool.drift), []);
+        assert.deepEqual(await resolveOutput(pool.drift), []);
         const nodes = registered.filter(({ type }) => type.endsWith("mke:WorkerNode"));
         assert.deepEqual(nodes.map(({ name, inputs }) => [name, inputs["host"], inputs["labels"]]).sort(), [
             ["w-a", "vm-w-a", { disk: "ssd" }],
@@ -37,7 +43,7 @@ describe("a pool of workers", () => {
         const owners = ["Region", "Site"].map((type, index) => {
             const parent = new pulumi.ComponentResource(`acme:index:${type}`, type);
             const { nodes } = new MkeWorkerPool("w", { cluster, hosts: { a: `10.0.2.${index}` } }, { parent });
-            return known(nodes["a"]?.owner ?? assert.fail());
+            return resolveOutput(nodes["a"]?.owner ?? assert.fail());
         });
         assert.deepEqual(await Promise.all(owners), [
             "acme/mke/test/acme:index:Region$mke:index:WorkerPool::w-a",
@@ -49,7 +55,7 @@ describe("a pool of workers", () => {
         const inputsOf = async (parent?: pulumi.Resource, maxUnavailable?: string): Promise<unknown> => {
             const args = { cluster, hosts: { a: `10.0.3.${registered.length}` }, ...omitUndefined({ maxUnavailable }) };
             const { nodes } = new MkeWorkerPool("w", args, omitUndefined({ parent }));
-            await known(nodes["a"]?.urn ?? assert.fail());
+            await resolveOutput(nodes["a"]?.urn ?? assert.fail());
             return registered.filter(({ name }) => name === "w-a").at(-1)?.inputs["pool"];
         };
         assert.equal(await inputsOf(), undefined);
@@ -71,7 +77,7 @@ describe("a pool of workers", () => {
                 ...{ cluster, hosts: keys, strategy: "in-place", ...omitUndefined({ maxUnavailable }) },
                 machine: (name, options) => ({ triggers: [new Instance(`vm-${name}`, options).id] }),
             });
-            await known(pool.drift);
+            await resolveOutput(pool.drift);
             const machines = keys.map((key) => told.get(`vm-w-${key}`));
             assert.deepEqual(
                 machines,
@@ -82,6 +88,6 @@ describe("a pool of workers", () => {
     }
 
     it("may be empty", async () => {
-        assert.deepEqual(await known(new MkeWorkerPool("w", { cluster, hosts: [] }).drift), []);
+        assert.deepEqual(await resolveOutput(new MkeWorkerPool("w", { cluster, hosts: [] }).drift), []);
     });
 });

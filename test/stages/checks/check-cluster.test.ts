@@ -15,15 +15,15 @@ import {
     verifyMembership,
 } from "../../../provider/stages/checks/check-cluster";
 import { cluster, etcdMember, member, memberId, node, NOW } from "../../decide/build";
-import { listed } from "../../world/support/fake-etcd";
+import { memberListEntry } from "../../world/support/fake-etcd";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
-import { endOf, within } from "../../world/support/outcome";
+import { stageOutcome, withTimeouts } from "../../world/support/outcome";
 
 const two = cluster({}, ["c1", "c2"]);
 const NO_ONE: HealthExemptions = { nodeNames: [], memberIds: [] };
 
 const require_ = (facts: ClusterFacts, exempt = NO_ONE, options: SceneOptions = {}): Promise<unknown> =>
-    requireStableCluster(within(scene({ cluster: facts, ...options }).operation, 0.2), exempt);
+    requireStableCluster(withTimeouts(scene({ cluster: facts, ...options }).operation, 0.2), exempt);
 
 const notReady = (readySince: number): ClusterFacts =>
     cluster({ nodes: [node("c1"), node("c2"), node("w1", { ready: false, readySince })] });
@@ -101,7 +101,7 @@ describe("nodes that other operations are changing", () => {
     });
 
     it("are exempt only while their removal or rebuild is queued in this process", async () => {
-        const operation = within(scene({ cluster: notReady(1) }).operation, 0.2);
+        const operation = withTimeouts(scene({ cluster: notReady(1) }).operation, 0.2);
         await requireStableCluster(
             {
                 ...operation,
@@ -162,18 +162,18 @@ describe("nodes that other operations are changing", () => {
         const world = scene(withLeases(held("pulumi-mke-node-w1")));
         world.etcd.members = world.etcd.members.slice(0, 2);
         world.kube.nodes = [...world.kube.nodes, node("w1", { ready: false, readySince: 1 })];
-        await verifyMembership(within(world.operation, 0), { removed: memberId("c3") });
+        await verifyMembership(withTimeouts(world.operation, 0), { removed: memberId("c3") });
     });
 });
 
 describe("a cluster that was changed", () => {
     const verify = (world: Scene, change: MembershipChange): Promise<unknown> =>
-        endOf(world, (operation) => verifyMembership(operation, change), 0);
+        stageOutcome(world, (operation) => verifyMembership(operation, change), 0);
 
     /** c3 joined after the decision. */
     const joined = (): Scene => {
         const world = scene({ cluster: two });
-        world.etcd.members = [...world.etcd.members, listed(member("c3"))];
+        world.etcd.members = [...world.etcd.members, memberListEntry(member("c3"))];
         world.kube.etcdMembers = [...world.kube.etcdMembers, etcdMember("c3")];
         return world;
     };

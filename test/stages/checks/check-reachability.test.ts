@@ -4,10 +4,10 @@ import type { Host } from "../../../provider/adapters/host";
 import { CommandError, ConnectionError, RefusedError, TimeoutError } from "../../../provider/basics/errors";
 import { checkReachability } from "../../../provider/stages/checks/check-reachability";
 import { blankHost, cluster } from "../../decide/build";
-import { type Calls, only } from "../../world/support/fake-calls";
+import { type Calls, callsStartingWith } from "../../world/support/fake-calls";
 import { fakeHost } from "../../world/support/fake-host";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
-import { endOf, notesOf } from "../../world/support/outcome";
+import { stageOutcome, notesOf } from "../../world/support/outcome";
 
 type Answer = Awaited<ReturnType<Host["probePort"]>>;
 
@@ -29,7 +29,7 @@ async function check(
     const controllers = ["c1", "c2", ...listed].map((name) =>
         fakeHost(name, world.calls, { facts: blankHost(name), answers: { ...reach(closed), ...others[name] } }),
     );
-    const outcome = await endOf(world, (operation) => checkReachability(operation, controllers));
+    const outcome = await stageOutcome(world, (operation) => checkReachability(operation, controllers));
     return { calls: world.calls, outcome, lines: notesOf(world) };
 }
 
@@ -37,14 +37,14 @@ describe("connectivity of a new controller", () => {
     it("is tried from every controller, and from it to every port of each", async () => {
         const { calls, outcome } = await check({});
         assert.equal(outcome, "10 paths open");
-        assert.deepEqual(only(calls, "c1 probePort", "c2 probePort"), [
+        assert.deepEqual(callsStartingWith(calls, "c1 probePort", "c2 probePort"), [
             "c1 probePort 10.0.0.3:2380",
             "c1 probePort 10.0.0.3:10250",
             "c2 probePort 10.0.0.3:2380",
             "c2 probePort 10.0.0.3:10250",
         ]);
         assert.deepEqual(
-            only(calls, "c3 probePort"),
+            callsStartingWith(calls, "c3 probePort"),
             ["10.0.0.1", "10.0.0.2"].flatMap((host) =>
                 [2380, 6443, 9443].map((port) => `c3 probePort ${host}:${port}`),
             ),
@@ -55,7 +55,7 @@ describe("connectivity of a new controller", () => {
         const others = { c4: { probePort: async () => "blocked" as const } };
         const { calls, outcome, lines } = await check({}, {}, ["c4"], others);
         assert.equal(outcome, "10 paths open");
-        assert.deepEqual(only(calls, "c4 probePort"), []);
+        assert.deepEqual(callsStartingWith(calls, "c4 probePort"), []);
         assert.deepEqual(lines, []);
     });
 
@@ -86,13 +86,13 @@ describe("connectivity of a new controller", () => {
 
     it("needs no kubelet's port on a plain controller", async () => {
         const { calls } = await check({}, { inputs: { role: "controller" } });
-        assert.deepEqual(only(calls, "c1"), ["c1 probePort 10.0.0.3:2380"]);
+        assert.deepEqual(callsStartingWith(calls, "c1"), ["c1 probePort 10.0.0.3:2380"]);
     });
 
     it("is tested on the cluster's configured ports", async () => {
         const { calls } = await check({}, { apiPort: 7443, config: { spec: { api: { k0sApiPort: 9999 } } } });
         assert.deepEqual(
-            only(calls, "c3 probePort 10.0.0.2"),
+            callsStartingWith(calls, "c3 probePort 10.0.0.2"),
             [2380, 7443, 9999].map((port) => `c3 probePort 10.0.0.2:${port}`),
         );
     });
@@ -100,7 +100,9 @@ describe("connectivity of a new controller", () => {
     it("includes the join token's address if that is not a controller's", async () => {
         const config = { spec: { api: { externalAddress: "k8s.example.com" } } };
         const { calls } = await check({}, { config });
-        assert.deepEqual(only(calls, "c3 probePort k8s.example.com"), ["c3 probePort k8s.example.com:9443"]);
+        assert.deepEqual(callsStartingWith(calls, "c3 probePort k8s.example.com"), [
+            "c3 probePort k8s.example.com:9443",
+        ]);
         await assert.rejects(
             check(
                 { "k8s.example.com:9443": "refused" },
@@ -110,7 +112,9 @@ describe("connectivity of a new controller", () => {
         );
         const withPort = { spec: { api: { externalAddress: "k8s.example.com:8443", k0sApiPort: 9999 } } };
         const there = await check({}, { config: withPort });
-        assert.deepEqual(only(there.calls, "c3 probePort k8s.example.com"), ["c3 probePort k8s.example.com:8443"]);
+        assert.deepEqual(callsStartingWith(there.calls, "c3 probePort k8s.example.com"), [
+            "c3 probePort k8s.example.com:8443",
+        ]);
         const onPeer = { spec: { api: { externalAddress: "10.0.0.2:8443" } } };
         await assert.rejects(
             check({ "10.0.0.2:8443": "refused" }, { config: onPeer }),
@@ -120,7 +124,7 @@ describe("connectivity of a new controller", () => {
 
     it("excludes the controller itself if it is already a member", async () => {
         const { calls } = await check({}, { cluster: cluster() });
-        assert.deepEqual(only(calls, "c3 probePort 10.0.0.3"), []);
+        assert.deepEqual(callsStartingWith(calls, "c3 probePort 10.0.0.3"), []);
     });
 
     it("passes on a refused connection if nothing should listen yet", async () => {

@@ -8,13 +8,13 @@ import type { RegistryInputs } from "../../../provider/model/inputs";
 import { installJoinBinary } from "../../../provider/stages/files/stage-binary";
 import { verifySource } from "../../../provider/stages/checks/verify-source";
 import { BINARY, blankHost, cluster } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { HELPER_VERSION } from "../../world/support/fake-host";
 import { fakeMke, mkeConfig, type MkeObjects } from "../../world/support/fake-mke";
 import { type Scene, scene, type SceneOptions } from "../../world/support/fake-operation";
-import { endOf } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/outcome";
 import { artifact, index, tarball } from "../../world/support/registry-content";
-import { fakeRegistry, LOGIN, REPOSITORY, type TestRegistry } from "../../world/support/registry-server";
+import { fakeRegistry, CREDENTIALS, REPOSITORY, type TestRegistry } from "../../world/support/registry-server";
 
 const PATH = BINARY.path;
 const PROGRAM = Buffer.from("the k0s program");
@@ -55,7 +55,7 @@ describe("k0s from a registry", () => {
         Object.assign(made.operation.cluster.kube, { mke: fakeMke(made.calls, objects) });
         return { ...made, arrived };
     }
-    const given = (): RegistryInputs => ({ ...LOGIN, caCertificate: server.ca });
+    const given = (): RegistryInputs => ({ ...CREDENTIALS, caCertificate: server.ca });
     /** An MkeConfig that knows the registry, with its login in a Secret. */
     const mkeObjects = (
         url = `${server.name}/mke`,
@@ -67,7 +67,7 @@ describe("k0s from a registry", () => {
                 auths: {
                     "https://elsewhere.example.com": { username: "no", password: "no" },
                     [`https://${server.name}/v1/`]: {
-                        auth: Buffer.from(`${LOGIN.username}:${LOGIN.password}`).toString("base64"),
+                        auth: Buffer.from(`${CREDENTIALS.username}:${CREDENTIALS.password}`).toString("base64"),
                     },
                 },
             }),
@@ -77,9 +77,12 @@ describe("k0s from a registry", () => {
 
     it("is streamed through this process, as a file with its size and checksum", async () => {
         const made = world(given());
-        assert.equal(await endOf(made, installJoinBinary), `${HELPER_VERSION} from ${server.name}`);
+        assert.equal(await stageOutcome(made, installJoinBinary), `${HELPER_VERSION} from ${server.name}`);
         assert.deepEqual(made.arrived, [PROGRAM.toString()]);
-        assert.match(only(made.calls, "c3 put").join(), new RegExp(`${PATH} ${PROGRAM.length} [0-9a-f]{64}$`));
+        assert.match(
+            callsStartingWith(made.calls, "c3 put").join(),
+            new RegExp(`${PATH} ${PROGRAM.length} [0-9a-f]{64}$`),
+        );
         assert.equal(made.operation.progress.installedBinary, true);
     });
 
@@ -105,7 +108,7 @@ describe("k0s from a registry", () => {
     it("is fetched with MkeConfig's credentials and CA if MkeConfig names the registry", async () => {
         for (const objects of [mkeObjects(), mkeObjects(undefined, server.ca)]) {
             const made = world({}, "v1", onMke, objects);
-            assert.match((await endOf(made, verifySource)) as string, /^sha256:/);
+            assert.match((await stageOutcome(made, verifySource)) as string, /^sha256:/);
             await installJoinBinary(made.operation);
             assert.deepEqual(made.arrived, [PROGRAM.toString()]);
         }
@@ -114,7 +117,7 @@ describe("k0s from a registry", () => {
     it("is not read with the login of another registry", async () => {
         const made = world({ caCertificate: server.ca }, "v1", onMke, mkeObjects("registry.example.com/mke"));
         await assert.rejects(verifySource(made.operation), /it requires credentials, and none are configured/);
-        assert.deepEqual(only(made.calls, "mke dockerConfig"), []);
+        assert.deepEqual(callsStartingWith(made.calls, "mke dockerConfig"), []);
     });
 
     it("keeps the login and the token off the host, the log and errors", async () => {
@@ -124,11 +127,11 @@ describe("k0s from a registry", () => {
         const wrong = world({ ...given(), password: "wrong-pass" });
         const error = await verifySource(wrong.operation).catch((failure: unknown) => failure);
         assert.ok(error instanceof ApiError);
-        const basic = Buffer.from(`${LOGIN.username}:${LOGIN.password}`).toString("base64");
+        const basic = Buffer.from(`${CREDENTIALS.username}:${CREDENTIALS.password}`).toString("base64");
         const said = [...made.calls, ...made.lines, ...made.arrived, ...wrong.calls, error.message, error.stack].join(
             "\n",
         );
-        for (const secret of [LOGIN.password, "the-token", "wrong-pass", basic])
+        for (const secret of [CREDENTIALS.password, "the-token", "wrong-pass", basic])
             assert.ok(!said.includes(secret), secret);
     });
 
@@ -161,14 +164,14 @@ describe("an address that the host will download from", () => {
 
     it("is tested from the host, and reported if unreachable", async () => {
         const open = download("open", "https://example.com/k0s");
-        assert.equal(await endOf(open, verifySource), "example.com:443 is open");
-        assert.deepEqual(only(open.calls, "c3 probePort"), ["c3 probePort example.com:443"]);
+        assert.equal(await stageOutcome(open, verifySource), "example.com:443 is open");
+        assert.deepEqual(callsStartingWith(open.calls, "c3 probePort"), ["c3 probePort example.com:443"]);
         const byAddress = download("open", "http://[fd00::5]:8080/k0s");
-        assert.equal(await endOf(byAddress, verifySource), "[fd00::5]:8080 is open");
-        assert.deepEqual(only(byAddress.calls, "c3 probePort"), ["c3 probePort fd00::5:8080"]);
+        assert.equal(await stageOutcome(byAddress, verifySource), "[fd00::5]:8080 is open");
+        assert.deepEqual(callsStartingWith(byAddress.calls, "c3 probePort"), ["c3 probePort fd00::5:8080"]);
         const blocked = download("blocked", "http://example.com:8080/k0s");
         assert.match(
-            (await endOf(blocked, verifySource)) as string,
+            (await stageOutcome(blocked, verifySource)) as string,
             /example\.com:8080 is blocked; trying the download anyway/,
         );
     });

@@ -6,9 +6,9 @@ import { selinuxRules } from "../../../provider/decide/host/selinux";
 import { nothingToDo } from "../../../provider/stages/stage";
 import { labelSelinux, unlabelSelinux } from "../../../provider/stages/files/label-selinux";
 import { blankHost } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
-import { endOf } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/outcome";
 
 const soon = (): Deadline => Deadline.after(5000);
 const world = (options: SceneOptions = {}): Scene =>
@@ -39,20 +39,20 @@ describe("the SELinux rules", () => {
 describe("labelling for SELinux", () => {
     it("is skipped with a message on a host without SELinux", async () => {
         const given = scene();
-        assert.deepEqual(await endOf(given, labelSelinux), nothingToDo("the host has no SELinux"));
+        assert.deepEqual(await stageOutcome(given, labelSelinux), nothingToDo("the host has no SELinux"));
         assert.deepEqual(given.calls, []);
     });
 
     it("records and adds the missing rules only once", async () => {
         const given = world();
         given.material.rules.push({ type: "container_file_t", pattern: "/etc/cni/.*" });
-        assert.equal(await endOf(given, labelSelinux), "enforcing, 5 rules added");
+        assert.equal(await stageOutcome(given, labelSelinux), "enforcing, 5 rules added");
         assert.deepEqual(given.calls, [
             "c3 material selinuxRules",
             "c3 writeMarker controller settled",
             "c3 material labelSelinux +5 -0",
         ]);
-        assert.equal(await endOf(given, labelSelinux), "enforcing, 0 rules added");
+        assert.equal(await stageOutcome(given, labelSelinux), "enforcing, 0 rules added");
         assert.equal(given.material.rules.length, 6);
     });
 
@@ -64,7 +64,7 @@ describe("labelling for SELinux", () => {
             assert.match(error.message, /\/etc\/cni\/\.\* is etc_t, k0s requires container_file_t/);
             return true;
         });
-        assert.deepEqual(only(given.calls, "c3 material label"), []);
+        assert.deepEqual(callsStartingWith(given.calls, "c3 material label"), []);
     });
 
     it("is reverted by a removal, except for rules that existed before or are already gone", async () => {

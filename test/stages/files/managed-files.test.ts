@@ -5,8 +5,8 @@ import { desiredSha256 } from "../../../provider/model/files";
 import type { HostFile } from "../../../provider/model/inputs";
 import { checkFiles, removeObsoleteFiles, writeManagedFiles } from "../../../provider/stages/files/managed-files";
 import { blankHost, marker } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
-import { WRITTEN } from "../../world/support/fake-host";
+import { callsStartingWith } from "../../world/support/fake-calls";
+import { FILE_STAMP } from "../../world/support/fake-host";
 import { scene, type Scene, type SceneOptions } from "../../world/support/fake-operation";
 
 const PATH = "/srv/app/key";
@@ -42,10 +42,10 @@ describe("the program's files", () => {
         const put = { files: [PATH], directories: ["/srv", "/srv/app"], selinux: [], units: [] };
         assert.deepEqual(notes, [
             { files: { [PATH]: `${sum("k3y")} 0 0` }, put },
-            { files: { [PATH]: `${sum("k3y")} ${WRITTEN}` }, put },
+            { files: { [PATH]: `${sum("k3y")} ${FILE_STAMP}` }, put },
         ]);
         assert.deepEqual(
-            only(calls, "w1 ").filter((call) => / (writeMarker|putFile|material make)/.test(call)),
+            callsStartingWith(calls, "w1 ").filter((call) => / (writeMarker|putFile|material make)/.test(call)),
             [
                 "w1 writeMarker worker settled",
                 "w1 material makeDirectories /srv 755 /srv/app 755",
@@ -62,9 +62,9 @@ describe("the program's files", () => {
             onHostWith({ [PATH]: `${sum("a")} 1 5` }, { [PATH]: sum("a") }),
         );
         await writeManagedFiles(operation);
-        assert.deepEqual(only(calls, "w1 material statFiles"), ["w1 material statFiles"]);
-        assert.deepEqual(only(calls, "w1 putFile"), []);
-        assert.deepEqual(only(calls, "w1 material setOwnerAndMode"), [
+        assert.deepEqual(callsStartingWith(calls, "w1 material statFiles"), ["w1 material statFiles"]);
+        assert.deepEqual(callsStartingWith(calls, "w1 putFile"), []);
+        assert.deepEqual(callsStartingWith(calls, "w1 material setOwnerAndMode"), [
             `w1 material setOwnerAndMode ${PATH} 644 root:root`,
         ]);
     });
@@ -76,7 +76,7 @@ describe("the program's files", () => {
             name: "LocalFileError",
             message: `reading \`files\`: /nowhere/key, for ${PATH}, cannot be read`,
         });
-        assert.deepEqual(only(calls, "w1 write"), []);
+        assert.deepEqual(callsStartingWith(calls, "w1 write"), []);
     });
 
     it("are refused before any change if they would overwrite an unmanaged file", async () => {
@@ -87,7 +87,7 @@ describe("the program's files", () => {
             message:
                 /^checking files on \S+: `files` would overwrite files that pulumi-mke did not create: \/srv\/app\/key\n.*Nothing was changed/,
         });
-        assert.deepEqual(only(calls, "w1 write"), []);
+        assert.deepEqual(callsStartingWith(calls, "w1 write"), []);
     });
 
     it("overwrite managed files that were modified externally", async () => {
@@ -104,7 +104,7 @@ describe("the program's files", () => {
         const wanted = { [PATH]: file("a", { owner: "kube-apiserver", group: "kube-apiserver" }) };
         const joining = scene({ inputs: { files: wanted } });
         await writeManagedFiles(joining.operation);
-        assert.deepEqual(only(joining.calls, "c3 putFile"), [`c3 putFile ${PATH} 600 root:root new`]);
+        assert.deepEqual(callsStartingWith(joining.calls, "c3 putFile"), [`c3 putFile ${PATH} 600 root:root new`]);
         await assert.rejects(writeManagedFiles(worker(wanted).operation), /the host has no user kube-apiserver/);
     });
 
@@ -113,7 +113,7 @@ describe("the program's files", () => {
         files.set(PATH, "a");
         // That one was there before us.
         await removeObsoleteFiles(operation, { "/opt/theirs": file("b") });
-        assert.deepEqual(only(calls, "w1 material remove"), [`w1 material remove ${PATH} /srv/app /srv`]);
+        assert.deepEqual(callsStartingWith(calls, "w1 material remove"), [`w1 material remove ${PATH} /srv/app /srv`]);
         assert.deepEqual([operation.progress.files, operation.progress.lastMarkerWrite?.createdItems?.files], [{}, []]);
     });
 });

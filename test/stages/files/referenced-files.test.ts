@@ -3,11 +3,11 @@ import { describe, it } from "mocha";
 import { Deadline } from "../../../provider/basics/deadline";
 import { listReferencedPaths } from "../../../provider/stages/files/referenced-files";
 import { fakeHost } from "../../world/support/fake-host";
-import { emptyMaterial } from "../../world/support/fake-material";
+import { emptyAssetState } from "../../world/support/fake-assets";
 
 function filesOf(files: Readonly<Record<string, string>>, spec: unknown): Promise<string[]> {
     const content = new Map(Object.entries(files));
-    const host = fakeHost("c1", [], { files: content, material: emptyMaterial() });
+    const host = fakeHost("c1", [], { files: content, material: emptyAssetState() });
     return listReferencedPaths(host, { spec }, "/var/lib/k0s", Deadline.after(5000));
 }
 

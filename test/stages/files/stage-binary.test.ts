@@ -8,11 +8,11 @@ import type { K0sSource } from "../../../provider/model/inputs";
 import { nothingToDo } from "../../../provider/stages/stage";
 import { installJoinBinary } from "../../../provider/stages/files/stage-binary";
 import { blankHost } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { HELPER_VERSION } from "../../world/support/fake-host";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
-import { endOf } from "../../world/support/outcome";
-import { temporaryFolder } from "../../world/support/program";
+import { stageOutcome } from "../../world/support/outcome";
+import { temporaryFolder } from "../../world/support/server-process";
 
 const PATH = "/usr/local/bin/k0s";
 const URL = "https://example.com/k0s";
@@ -21,9 +21,9 @@ function world(k0s: Partial<K0sSource>, options: SceneOptions = {}): Scene {
     return scene({ ...options, inputs: { k0s: { installPath: PATH, ...k0s } } });
 }
 
-const stage = (world: Scene): Promise<unknown> => endOf(world, installJoinBinary);
+const stage = (world: Scene): Promise<unknown> => stageOutcome(world, installJoinBinary);
 /** How the program got to the host. */
-const ways = ({ calls }: Scene): string[] => only(calls, "c3 put", "c3 download", "c1");
+const ways = ({ calls }: Scene): string[] => callsStartingWith(calls, "c3 put", "c3 download", "c1");
 
 describe("staging k0s", () => {
     const folder = temporaryFolder("k0s");

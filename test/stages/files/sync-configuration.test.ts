@@ -6,9 +6,9 @@ import type { CopyPlan } from "../../../provider/stages/files/copy-files";
 import { nothingToDo } from "../../../provider/stages/stage";
 import { setFileOwners, planConfiguration, syncConfiguration } from "../../../provider/stages/files/sync-configuration";
 import { blankHost, CLUSTER_ID, TOKEN } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
-import { endOf } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/outcome";
 
 const POLICY = "/etc/k0s/audit-policy.yaml";
 const ENCRYPTION = "/var/lib/k0s/encryption.cfg";
@@ -38,7 +38,10 @@ const refused = (given: Scene, text: RegExp): Promise<void> =>
         assert.equal(error.topic, "configuration-files");
         assert.match(error.message, text);
         assert.ok(!error.message.includes(SECRET));
-        assert.deepEqual(only(given.calls, "c3 write", "c3 material make", "c3 material setOwnerAndMode"), []);
+        assert.deepEqual(
+            callsStartingWith(given.calls, "c3 write", "c3 material make", "c3 material setOwnerAndMode"),
+            [],
+        );
         return true;
     });
 
@@ -96,7 +99,7 @@ describe("the files a joining controller needs", () => {
         const planned = await plan(given);
         given.calls.length = 0;
         assert.equal(
-            await endOf(given, (operation) => syncConfiguration(operation, planned)),
+            await stageOutcome(given, (operation) => syncConfiguration(operation, planned)),
             "2 files copied from 10.0.0.1",
         );
         assert.deepEqual(given.calls, [
@@ -118,10 +121,10 @@ describe("the files a joining controller needs", () => {
         const planned = await plan(given);
         assert.deepEqual(planned, { files: [], directories: [], ownerlessPaths: [] });
         assert.deepEqual(
-            await endOf(given, (operation) => syncConfiguration(operation, planned)),
+            await stageOutcome(given, (operation) => syncConfiguration(operation, planned)),
             nothingToDo("nothing to copy"),
         );
-        assert.deepEqual(only(given.calls, "c3 write"), []);
+        assert.deepEqual(callsStartingWith(given.calls, "c3 write"), []);
     });
 
     it("include indirectly referenced files", async () => {
@@ -181,7 +184,7 @@ describe("the files a joining controller needs", () => {
             ["/etc/k0s"],
         );
         assert.equal(
-            await endOf(given, (operation) => syncConfiguration(operation, planned)),
+            await stageOutcome(given, (operation) => syncConfiguration(operation, planned)),
             "1 file copied from 10.0.0.1",
         );
     });
@@ -190,7 +193,7 @@ describe("the files a joining controller needs", () => {
         const given = world();
         given.helperMaterial.owners.set(POLICY, { mode: 0o600, user: "auditor", group: "auditors" });
         await refused(given, /has no user auditor, no group auditors, which must own \/etc\/k0s\/audit-policy\.yaml/);
-        given.material.names.add("auditor").add("auditors");
+        given.material.accounts.add("auditor").add("auditors");
         assert.deepEqual(pathsOf(await plan(given)), [POLICY, ENCRYPTION]);
     });
 

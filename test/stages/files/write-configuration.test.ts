@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { parse } from "yaml";
 import { writeConfiguration } from "../../../provider/stages/files/write-configuration";
 import { scene } from "../../world/support/fake-operation";
-import { endOf } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/outcome";
 
 const PATH = "/etc/k0s/k0s.yaml";
 const helperConfig = {
@@ -18,7 +18,7 @@ describe("a controller's configuration", () => {
         const k0sConfig = { spec: { telemetry: { enabled: false } } };
         const world = scene({ config: helperConfig, inputs: { k0sConfig } });
         const { calls, files } = world;
-        assert.equal(await endOf(world, writeConfiguration), PATH);
+        assert.equal(await stageOutcome(world, writeConfiguration), PATH);
         assert.deepEqual(calls, [`c3 writeFile ${PATH} 600`]);
         const { spec } = parse(files.get(PATH) ?? "") as { spec: Record<string, unknown> };
         assert.deepEqual(spec["api"], { ...helperConfig.spec.api, address: "10.0.0.3" });

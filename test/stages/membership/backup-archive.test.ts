@@ -14,10 +14,10 @@ import {
     backUpToDirectory,
     describeArchive,
 } from "../../../provider/stages/membership/backup-archive";
-import { openWithAge } from "../../world/support/age";
-import { only } from "../../world/support/fake-calls";
+import { decryptWithAge } from "../../world/support/age";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { type Scene, scene } from "../../world/support/fake-operation";
-import { temporaryFolder } from "../../world/support/program";
+import { temporaryFolder } from "../../world/support/server-process";
 
 const PASSPHRASE = "planted: a pass phrase 'of' mine";
 const OUTGOING = "/var/lib/pulumi-mke/backups/.outgoing-1";
@@ -55,7 +55,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         assert.match(name, /^\d{8}T\d{6}Z-c3-add\.tar\.gz\.age$/);
         const path = join(directory, name);
         assert.deepEqual([statSync(path).mode & 0o777, statSync(directory).mode & 0o777], [0o600, 0o700]);
-        const { decrypted, skipped } = await openWithAge(path, PASSPHRASE);
+        const { decrypted, skipped } = await decryptWithAge(path, PASSPHRASE);
         if (skipped !== undefined) console.log(`      not opened with the age tool: ${skipped}`);
         assert.ok(decrypted.equals(content));
     });
@@ -101,8 +101,8 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         const cut = world({ unencrypted: true }, () => Readable.from([content.subarray(1)]));
         await assert.rejects(take(cut), /damaged in transfer/);
         for (const { calls } of [arrived, cut]) {
-            assert.deepEqual(only(calls, "c1 backUp"), ["c1 backUp c3-before-add 0"]);
-            assert.equal(only(calls, `c1 removeFiles ${OUTGOING}`).length, 1);
+            assert.deepEqual(callsStartingWith(calls, "c1 backUp"), ["c1 backUp c3-before-add 0"]);
+            assert.equal(callsStartingWith(calls, `c1 removeFiles ${OUTGOING}`).length, 1);
         }
     });
 

@@ -12,7 +12,7 @@ import { backUpAfter, backUpBefore } from "../../../provider/stages/membership/b
 import type { Operation } from "../../../provider/stages/operation";
 import { cluster } from "../../decide/build";
 import { scene } from "../../world/support/fake-operation";
-import { temporaryFolder } from "../../world/support/program";
+import { temporaryFolder } from "../../world/support/server-process";
 
 const CONTENT = Buffer.from("archive");
 const SHA256 = createHash("sha256").update(CONTENT).digest("hex");

@@ -11,16 +11,16 @@ import {
 import { deleteNode } from "../../../provider/stages/node/delete-node";
 import type { Outcome } from "../../../provider/stages/stage";
 import { controlNode, etcdMember, memberId, node } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { type Scene, scene, type SceneOptions } from "../../world/support/fake-operation";
-import { endOf, warningOf, within } from "../../world/support/outcome";
+import { stageOutcome, warningOf, withTimeouts } from "../../world/support/outcome";
 
 const object = etcdMember("c3");
 const DELETED = "kube deleteEtcdMember c3 uid-etcdmember-c3";
 
 const remove = (world: Scene, seconds = 0): Promise<Outcome> =>
-    endOf(world, (operation) => deleteEtcdMember(operation, object), seconds);
-const deletions = ({ calls }: Scene): string[] => only(calls, "kube delete");
+    stageOutcome(world, (operation) => deleteEtcdMember(operation, object), seconds);
+const deletions = ({ calls }: Scene): string[] => callsStartingWith(calls, "kube delete");
 
 /** Its member has left etcd. */
 function left(options: SceneOptions = {}): Scene {
@@ -86,7 +86,7 @@ describe("the EtcdMember of a member that left", () => {
 
     it("is only waited for where the matrix says so", async () => {
         const world = left();
-        await assert.rejects(waitUntilMarkedLeft(within(world.operation, 0), object), (error: Error) => {
+        await assert.rejects(waitUntilMarkedLeft(withTimeouts(world.operation, 0), object), (error: Error) => {
             assert.ok(error instanceof TimeoutError);
             assert.match(
                 error.message,
@@ -116,8 +116,8 @@ describe("the EtcdMember of a member that left", () => {
 describe("the other objects of a node", () => {
     it("are deleted by name and UID", async () => {
         const world = scene();
-        assert.equal(await endOf(world, (operation) => deleteNode(operation, node("c3"))), "c3");
-        assert.equal(await endOf(world, (operation) => deleteControlNode(operation, controlNode("c3"))), "c3");
+        assert.equal(await stageOutcome(world, (operation) => deleteNode(operation, node("c3"))), "c3");
+        assert.equal(await stageOutcome(world, (operation) => deleteControlNode(operation, controlNode("c3"))), "c3");
         assert.deepEqual(world.calls, [
             "kube deleteNode c3 uid-node-c3",
             "kube node c3",

@@ -6,9 +6,9 @@ import {
     removeEtcdMaintenance,
 } from "../../../provider/stages/membership/etcd-maintenance";
 import { cleanFolders } from "../../../provider/stages/service/reset-host";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { type Scene, scene } from "../../world/support/fake-operation";
-import { endOf } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/outcome";
 
 const NAME = "etcd-maintenance.service";
 const UNIT = `/etc/systemd/system/${NAME}`;
@@ -32,7 +32,7 @@ function world(): Scene {
     return made;
 }
 
-const install = (given: Scene): Promise<unknown> => endOf(given, installEtcdMaintenance);
+const install = (given: Scene): Promise<unknown> => stageOutcome(given, installEtcdMaintenance);
 
 describe("the etcd maintenance service", () => {
     it("is skipped if the helper lacks its binary or unit", async () => {
@@ -40,7 +40,7 @@ describe("the etcd maintenance service", () => {
         await installEtcdMaintenance(none.operation);
         none.helperFiles.set(ETCD_MAINTENANCE_PATH, "program");
         await installEtcdMaintenance(none.operation);
-        assert.deepEqual([...none.lines, ...only(none.calls, "c3")], []);
+        assert.deepEqual([...none.lines, ...callsStartingWith(none.calls, "c3")], []);
     });
 
     it("is installed and started with the files that its unit refers to, except those of k0s", async () => {
@@ -108,7 +108,7 @@ describe("the etcd maintenance service", () => {
         await install(given);
         given.calls.length = 0;
         await removeEtcdMaintenance(given.operation);
-        assert.deepEqual(only(given.calls, "c3 material"), [
+        assert.deepEqual(callsStartingWith(given.calls, "c3 material"), [
             `c3 material controlUnit down ${NAME}`,
             `c3 material remove ${UNIT} ${DROP_IN} ${UNIT}.d`,
             `c3 material controlUnit forget ${NAME}`,

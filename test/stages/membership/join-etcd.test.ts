@@ -3,22 +3,22 @@ import { describe, it } from "mocha";
 import { CommandError, RefusedError, TimeoutError } from "../../../provider/basics/errors";
 import { waitForVoter } from "../../../provider/stages/membership/join-etcd";
 import { cluster, member, memberId } from "../../decide/build";
-import { listed } from "../../world/support/fake-etcd";
+import { memberListEntry } from "../../world/support/fake-etcd";
 import { type SceneOptions, type Scene, scene } from "../../world/support/fake-operation";
-import { within } from "../../world/support/outcome";
+import { withTimeouts } from "../../world/support/outcome";
 
 const two = cluster({}, ["c1", "c2"]);
 const others = two.members.map(({ id }) => id);
 
 /** c3 joins c1 and c2; `joiner` is what etcd lists at its address. */
-function joining(joiner: Parameters<typeof listed>[1] | undefined, options: SceneOptions = {}): Scene {
+function joining(joiner: Parameters<typeof memberListEntry>[1] | undefined, options: SceneOptions = {}): Scene {
     const world = scene({ cluster: two, ...options });
-    if (joiner !== undefined) world.etcd.members = [...world.etcd.members, listed(member("c3"), joiner)];
+    if (joiner !== undefined) world.etcd.members = [...world.etcd.members, memberListEntry(member("c3"), joiner)];
     return world;
 }
 
 const wait = ({ operation }: Scene, seconds = 0, known = others): Promise<bigint> =>
-    waitForVoter(within(operation, seconds), known);
+    waitForVoter(withTimeouts(operation, seconds), known);
 
 const lastSeen = (what: string) => (error: Error) => {
     assert.ok(error instanceof TimeoutError, String(error));
@@ -72,7 +72,7 @@ describe("waiting for a voter", () => {
             {
                 target: {
                     serviceState: async () => {
-                        world.etcd.members = [...two.members, member("c3")].map((one) => listed(one));
+                        world.etcd.members = [...two.members, member("c3")].map((one) => memberListEntry(one));
                         return { active: "active", sub: "running", restarts: 0 };
                     },
                 },

@@ -13,10 +13,10 @@ import {
 } from "../../../provider/stages/membership/leave-etcd";
 import { nothingToDo } from "../../../provider/stages/stage";
 import { cluster, etcdMember, member, memberId } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
-import { listed } from "../../world/support/fake-etcd";
+import { callsStartingWith } from "../../world/support/fake-calls";
+import { memberListEntry } from "../../world/support/fake-etcd";
 import { type OwnServers, ownServers, type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
-import { endOf, within } from "../../world/support/outcome";
+import { stageOutcome, withTimeouts } from "../../world/support/outcome";
 
 const c3 = member("c3");
 const object = etcdMember("c3");
@@ -35,10 +35,11 @@ function obeying(): Scene {
 const without = ({ etcd }: Scene, id: bigint): Scene["etcd"]["members"] => etcd.members.filter((one) => one.id !== id);
 
 /** What changed anything. */
-const writes = ({ calls }: Scene): string[] => only(calls, "etcd removeMember", "kube patch", "kube delete");
+const writes = ({ calls }: Scene): string[] =>
+    callsStartingWith(calls, "etcd removeMember", "kube patch", "kube delete");
 
 const somebodyJoined = (world: Scene): void => {
-    world.etcd.members = [...world.etcd.members, listed(member("c4"))];
+    world.etcd.members = [...world.etcd.members, memberListEntry(member("c4"))];
 };
 
 const calls = {
@@ -72,13 +73,13 @@ for (const [name, act] of Object.entries(calls)) {
 describe("leaving by spec", () => {
     it("completes once etcd no longer lists the member", async () => {
         const world = obeying();
-        assert.equal(await endOf(world, (operation) => leaveBySpec(operation, c3, object)), "member f03 left");
+        assert.equal(await stageOutcome(world, (operation) => leaveBySpec(operation, c3, object)), "member f03 left");
         assert.deepEqual(writes(world), [PATCHED]);
     });
 
     it("annotates the EtcdMember with the member ID and the operation", async () => {
         const world = scene({ etcd: { removeMember: async () => "not-found" } });
-        await assert.rejects(leaveBySpec(within(world.operation, 0), c3, object), TimeoutError);
+        await assert.rejects(leaveBySpec(withTimeouts(world.operation, 0), c3, object), TimeoutError);
         const { annotations, leave } = world.kube.etcdMembers.find(({ name }) => name === "c3") as EtcdMemberObject;
         assert.equal(leave, true);
         assert.deepEqual(annotations, { "pulumi-mke/leave-member-id": "f03", "pulumi-mke/operation": "operation-1" });
@@ -87,7 +88,7 @@ describe("leaving by spec", () => {
     it("falls back to removal by ID if k0s revokes the leave", async () => {
         const revoking: SceneOptions = { kube: { patchEtcdMember: async () => undefined } };
         const world = scene(revoking);
-        const outcome = await endOf(world, (operation) => leaveBySpec(operation, c3, object));
+        const outcome = await stageOutcome(world, (operation) => leaveBySpec(operation, c3, object));
         assert.equal(outcome, "member f03 removed by ID, because its own leave was revoked");
         assert.deepEqual(writes(world), [PATCHED, REMOVED]);
         assert.deepEqual(without(world, memberId("c3")), world.etcd.members);
@@ -95,14 +96,14 @@ describe("leaving by spec", () => {
 
     it("falls back to removal by ID if the leave is stuck", async () => {
         const world = scene();
-        const outcome = await endOf(world, (operation) => leaveBySpec(operation, c3, object), 0.02);
+        const outcome = await stageOutcome(world, (operation) => leaveBySpec(operation, c3, object), 0.02);
         assert.equal(outcome, "member f03 removed by ID, because its own leave was stuck");
         assert.deepEqual(writes(world), [PATCHED, REMOVED]);
     });
 
     it("does not treat a deleted EtcdMember as proof of the leave", async () => {
         const world: Scene = scene({ kube: { patchEtcdMember: async () => void (world.kube.etcdMembers = []) } });
-        const outcome = await endOf(world, (operation) => leaveBySpec(operation, c3, object), 0.02);
+        const outcome = await stageOutcome(world, (operation) => leaveBySpec(operation, c3, object), 0.02);
         assert.equal(outcome, "member f03 removed by ID, because its own leave was stuck");
     });
 
@@ -110,19 +111,19 @@ describe("leaving by spec", () => {
         const older = etcdMember("c3", { memberId: 0xbadn });
         const world: Scene = scene({ kube: { patchEtcdMember: async () => undefined } });
         world.kube.etcdMembers = [older];
-        const outcome = await endOf(world, (operation) => leaveBySpec(operation, c3, older), 0.02);
+        const outcome = await stageOutcome(world, (operation) => leaveBySpec(operation, c3, older), 0.02);
         assert.equal(outcome, "member f03 removed by ID, because its own leave was stuck");
     });
 
     it("does not remove by ID if another member has joined meanwhile", async () => {
         const world: Scene = scene({ kube: { patchEtcdMember: async () => somebodyJoined(world) } });
-        await assert.rejects(leaveBySpec(within(world.operation, 0.02), c3, object), RefusedError);
+        await assert.rejects(leaveBySpec(withTimeouts(world.operation, 0.02), c3, object), RefusedError);
         assert.deepEqual(writes(world), [PATCHED]);
     });
 
     it("removes nothing by ID when the lock was lost meanwhile", async () => {
         const world: Scene = scene({ kube: { patchEtcdMember: async () => world.loseLock() } });
-        await assert.rejects(leaveBySpec(within(world.operation, 0.02), c3, object), LockError);
+        await assert.rejects(leaveBySpec(withTimeouts(world.operation, 0.02), c3, object), LockError);
         assert.deepEqual(writes(world), [PATCHED]);
     });
 });
@@ -130,7 +131,10 @@ describe("leaving by spec", () => {
 describe("leaving by ID", () => {
     it("annotates the EtcdMember, and removes the member before setting spec.leave", async () => {
         const world = scene();
-        assert.equal(await endOf(world, (operation) => leaveById(operation, c3, object)), "member f03 removed by ID");
+        assert.equal(
+            await stageOutcome(world, (operation) => leaveById(operation, c3, object)),
+            "member f03 removed by ID",
+        );
         assert.deepEqual(writes(world), [ANNOTATED, REMOVED, PATCHED]);
     });
 
@@ -228,7 +232,7 @@ describe("leaving by ID", () => {
     it("fails while etcd lists the member", async () => {
         const world = scene({ etcd: { removeMember: async () => "removed" } });
         await assert.rejects(
-            leaveById(within(world.operation, 0), c3, object),
+            leaveById(withTimeouts(world.operation, 0), c3, object),
             /last seen: etcd still lists the member/,
         );
         assert.deepEqual(writes(world), [ANNOTATED, REMOVED]);
@@ -243,7 +247,7 @@ describe("waiting for a leave that was asked for before", () => {
     });
 
     it("fails with the member's ID and the section of the runbook", async () => {
-        const waiting = waitForMemberToLeave(within(scene().operation, 0), c3);
+        const waiting = waitForMemberToLeave(withTimeouts(scene().operation, 0), c3);
         await assert.rejects(
             waiting,
             /last seen: member f03 is still in etcd\nTo allow more time, raise `timeouts\.leave`\.\nRunbook: .*#leave-in-progress/,
@@ -269,7 +273,7 @@ describe("moving etcd leadership", () => {
     const move = async (world: Scene, own: OwnServers = {}): Promise<unknown> => {
         const restore = ownServers(world, own);
         try {
-            return await endOf(world, (operation) => moveEtcdLeadership(operation, operation.target, c3));
+            return await stageOutcome(world, (operation) => moveEtcdLeadership(operation, operation.target, c3));
         } finally {
             restore();
         }

@@ -8,7 +8,7 @@ import {
 } from "../../../provider/stages/membership/verify-controller";
 import { etcdMember, memberId } from "../../decide/build";
 import { type OwnServers, ownServers, type Scene, scene } from "../../world/support/fake-operation";
-import { endOf } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/outcome";
 
 let restore = (): void => undefined;
 afterEach(() => restore());
@@ -29,7 +29,8 @@ const secondCluster = (words: RegExp) => (error: Error) => {
 };
 
 describe("the new controller's own etcd", () => {
-    const verify = (world: Scene): Promise<unknown> => endOf(world, (operation) => verifyEtcdCluster(operation, id));
+    const verify = (world: Scene): Promise<unknown> =>
+        stageOutcome(world, (operation) => verifyEtcdCluster(operation, id));
 
     it("serves the helper's cluster as the member that was seen to join", async () => {
         const world = joined();
@@ -67,7 +68,7 @@ describe("the new controller's own etcd", () => {
 });
 
 describe("the new controller's own API server", () => {
-    const wait = (world: Scene, seconds?: number): Promise<unknown> => endOf(world, waitForApi, seconds);
+    const wait = (world: Scene, seconds?: number): Promise<unknown> => stageOutcome(world, waitForApi, seconds);
 
     it("is ready and shows the helper's cluster", async () => {
         await wait(joined());
@@ -93,7 +94,7 @@ describe("the new controller's own API server", () => {
 
 describe("waiting for the EtcdMember", () => {
     const wait = (world: Scene): Promise<unknown> =>
-        endOf(world, (operation) => waitForEtcdMemberObject(operation, id), 0);
+        stageOutcome(world, (operation) => waitForEtcdMemberObject(operation, id), 0);
 
     it("completes once k0s reports this member ID as joined", async () => {
         assert.equal(await wait(scene()), "c3");

@@ -12,11 +12,11 @@ import * as timing from "../../../provider/stages/timing";
 import { nothingToDo, withWarning } from "../../../provider/stages/stage";
 import { dryRunMkeRegistration, updateMkeConfig } from "../../../provider/stages/mke/update-mke-config";
 import { cluster } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
-import { type Answer, fakeTransport } from "../../world/support/fake-transport";
+import { callsStartingWith } from "../../world/support/fake-calls";
+import { type FakeResponse, fakeTransport } from "../../world/support/fake-transport";
 import { fakeMke, mkeConfig, type MkeObjects, workload } from "../../world/support/fake-mke";
 import { type Scene, scene, type SceneOptions } from "../../world/support/fake-operation";
-import { endOf, warningOf, within } from "../../world/support/outcome";
+import { stageOutcome, warningOf, withTimeouts } from "../../world/support/outcome";
 
 const OTHER = { role: "controller+worker", ssh: { address: "10.0.0.1", keyPath: "/k" } };
 const OWN = { role: "controller+worker", ssh: { address: "10.0.0.3", user: "root", port: 22, keyPath: "/k" } };
@@ -37,14 +37,14 @@ describe("updating MkeConfig", () => {
         const hosts = (): unknown => world.mke.config?.hosts;
         assert.equal(await updateMkeConfig(world.operation, planHostAddition), true);
         assert.deepEqual(hosts(), [OTHER, OWN]);
-        const again = await endOf(world, async (operation) => {
+        const again = await stageOutcome(world, async (operation) => {
             assert.equal(await updateMkeConfig(operation, planHostAddition), false);
         });
         assert.deepEqual(again, nothingToDo("listed already"));
         assert.equal(await updateMkeConfig(world.operation, planHostRemoval), true);
         assert.deepEqual(hosts(), [OTHER]);
         assert.equal(await updateMkeConfig(world.operation, planHostRemoval), false);
-        assert.equal(only(world.calls, "mke patchConfig").length, 2);
+        assert.equal(callsStartingWith(world.calls, "mke patchConfig").length, 2);
     });
 
     it("recomputes the patch after a concurrent write", async () => {
@@ -79,7 +79,7 @@ describe("updating MkeConfig", () => {
             { patchConfig: () => Promise.reject(failure) },
         );
         await assert.rejects(
-            updateMkeConfig(within(never.operation, 0.05), planHostAddition),
+            updateMkeConfig(withTimeouts(never.operation, 0.05), planHostAddition),
             (error: Error) => error instanceof TimeoutError && /failed calling webhook/.test(error.message),
         );
     });
@@ -95,7 +95,7 @@ describe("updating MkeConfig", () => {
             },
         );
         await assert.rejects(updateMkeConfig(world.operation, planHostAddition), LockError);
-        assert.equal(only(world.calls, "mke patchConfig").length, 1);
+        assert.equal(callsStartingWith(world.calls, "mke patchConfig").length, 1);
     });
 
     it("waits again if the MkeRelease stops being Ready just before the patch", async () => {
@@ -115,17 +115,17 @@ describe("updating MkeConfig", () => {
         const objects: MkeObjects = { config: mkeConfig({ hosts: [OTHER] }) };
         const world = mkeScene(objects, { patchConfig: () => Promise.reject(denied) });
         await assert.rejects(updateMkeConfig(world.operation, planHostAddition), denied);
-        assert.equal(only(world.calls, "mke patchConfig").length, 2);
+        assert.equal(callsStartingWith(world.calls, "mke patchConfig").length, 2);
     });
 
     it("warns where the CRD has no object", async () => {
         const world = mkeScene({});
         const why = "namespace mke has no MkeConfig, or several and none named mke";
         assert.deepEqual(
-            await endOf(world, (operation) => updateMkeConfig(operation, planHostAddition)),
+            await stageOutcome(world, (operation) => updateMkeConfig(operation, planHostAddition)),
             withWarning(`${why}, so \`spec.hosts\` is not updated`),
         );
-        assert.deepEqual(await endOf(world, dryRunMkeRegistration), nothingToDo(why));
+        assert.deepEqual(await stageOutcome(world, dryRunMkeRegistration), nothingToDo(why));
     });
 
     it("is refused before anything is changed where the entry could not be written", async () => {
@@ -134,7 +134,7 @@ describe("updating MkeConfig", () => {
             dryRunMkeRegistration(world.operation),
             (error: Error) => error instanceof RefusedError && /Nothing was changed/.test(error.message),
         );
-        assert.deepEqual(only(world.calls, "mke patchConfig"), []);
+        assert.deepEqual(callsStartingWith(world.calls, "mke patchConfig"), []);
     });
 });
 
@@ -150,14 +150,17 @@ describe("waiting for the MkeRelease", () => {
         const objects: MkeObjects = { config: mkeConfig({ hosts: [OTHER] }) };
         let looks = 0;
         const world = mkeScene(objects, { releases: async () => [release((looks += 1) > 2)] });
-        assert.equal(await endOf(world, (operation) => waitForRelease(operation, planHostAddition)), "mke-4.2.1");
+        assert.equal(
+            await stageOutcome(world, (operation) => waitForRelease(operation, planHostAddition)),
+            "mke-4.2.1",
+        );
         assert.equal(looks, 3);
     });
 
     it("reports the release's status on a timeout", async () => {
         const world = mkeScene({ config: mkeConfig({ hosts: [OTHER] }), releases: [release(false)] });
         await assert.rejects(
-            waitForRelease(within(world.operation, 0.02), planHostAddition),
+            waitForRelease(withTimeouts(world.operation, 0.02), planHostAddition),
             /mke-4\.2\.1 is not Ready: Ready=False webhook away/,
         );
     });
@@ -165,12 +168,12 @@ describe("waiting for the MkeRelease", () => {
     it("is skipped if no release matches or there is nothing to write", async () => {
         const unknown = mkeScene({ config: mkeConfig({ hosts: [OTHER], version: "v9" }), releases: [release(false)] });
         assert.equal(
-            await endOf(unknown, (operation) => waitForRelease(operation, planHostAddition)),
+            await stageOutcome(unknown, (operation) => waitForRelease(operation, planHostAddition)),
             "no MkeRelease found for v9",
         );
         const listed = mkeScene({ config: mkeConfig({ hosts: [OWN] }), releases: [release(false)] });
         assert.deepEqual(
-            await endOf(listed, (operation) => waitForRelease(operation, planHostAddition)),
+            await stageOutcome(listed, (operation) => waitForRelease(operation, planHostAddition)),
             nothingToDo("not needed"),
         );
     });
@@ -179,20 +182,20 @@ describe("waiting for the MkeRelease", () => {
 describe("MKE's add-ons", () => {
     it("count as stable immediately if the operator has observed the change", async () => {
         const world = mkeScene({ config: mkeConfig({ observedGeneration: 1 }), workloads: [workload("a")] });
-        assert.equal(await endOf(world, waitForAddons), "1 workload stable");
+        assert.equal(await stageOutcome(world, waitForAddons), "1 workload stable");
     });
 
     it("must stay stable for a while if the operator reports nothing", async () => {
         const objects: MkeObjects = { config: mkeConfig(), workloads: [workload("a")] };
         const world = mkeScene(objects);
         assert.match(
-            warningOf(await endOf(world, waitForAddons, 0.03)),
+            warningOf(await stageOutcome(world, waitForAddons, 0.03)),
             /warning: incomplete, continuing: .* waiting to confirm/,
         );
         const { ADDONS_STABLE_MS } = timing;
         try {
             Object.assign(timing, { ADDONS_STABLE_MS: 1 });
-            assert.equal(await endOf(world, waitForAddons), "1 workload stable");
+            assert.equal(await stageOutcome(world, waitForAddons), "1 workload stable");
         } finally {
             Object.assign(timing, { ADDONS_STABLE_MS });
         }
@@ -201,7 +204,7 @@ describe("MKE's add-ons", () => {
     it("cause only a warning if they do not scale", async () => {
         const world = mkeScene({ config: mkeConfig(), workloads: [workload("a", { updatedReplicas: 1 })] });
         assert.match(
-            warningOf(await endOf(world, waitForAddons, 0.02)),
+            warningOf(await stageOutcome(world, waitForAddons, 0.02)),
             /warning: incomplete, continuing: .*mke\/a has 1 of 2 replicas updated/,
         );
     });
@@ -215,7 +218,7 @@ describe("MKE's add-ons", () => {
             },
             { restart: async ({ name }, at) => void restarts.push(`${name} ${at}`) },
         );
-        assert.equal(await endOf(world, redistributeWorkloads), "2 workloads restarted");
+        assert.equal(await stageOutcome(world, redistributeWorkloads), "2 workloads restarted");
         assert.match(restarts.join(), /^a \d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ,b \d{4}/);
     });
 
@@ -225,7 +228,10 @@ describe("MKE's add-ons", () => {
             { config: mkeConfig(), workloads: [workload("a")] },
             { restart: () => Promise.reject(failure) },
         );
-        assert.equal(warningOf(await endOf(world, redistributeWorkloads)), "warning: incomplete, continuing: 500");
+        assert.equal(
+            warningOf(await stageOutcome(world, redistributeWorkloads)),
+            "warning: incomplete, continuing: 500",
+        );
     });
 });
 
@@ -250,19 +256,19 @@ describe("comparing versions", () => {
             checkVersionsToInstall(scene({ inputs: { k0s } }).operation),
             /v1\.35\.4\+k0s\.0 would be installed/,
         );
-        assert.equal(await endOf(scene({ inputs: { k0s } }), checkVersions), "alike");
+        assert.equal(await stageOutcome(scene({ inputs: { k0s } }), checkVersions), "alike");
     });
 
     it("does not ask for MkeConfig where there is none", async () => {
         const world = scene();
         await checkVersionsToInstall(world.operation);
-        assert.deepEqual(only(world.calls, "mke"), ["mke plans"]);
+        assert.deepEqual(callsStartingWith(world.calls, "mke"), ["mke plans"]);
     });
 });
 
 describe("a patch of MkeConfig that the API server finds invalid", () => {
     const client = (now: string): MkeClient => {
-        const answer = ({ method }: { readonly method: string }): Answer =>
+        const answer = ({ method }: { readonly method: string }): FakeResponse =>
             method === "PATCH"
                 ? { status: 422, text: "it does not fit" }
                 : { json: { metadata: { name: "mke", resourceVersion: now } } };

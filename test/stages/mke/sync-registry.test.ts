@@ -3,9 +3,9 @@ import { describe, it } from "mocha";
 import type { NodeInputs } from "../../../provider/model/inputs";
 import { nothingToDo } from "../../../provider/stages/stage";
 import { syncRegistry } from "../../../provider/stages/mke/sync-registry";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
-import { endOf, notesOf } from "../../world/support/outcome";
+import { stageOutcome, notesOf } from "../../world/support/outcome";
 
 const DROP_IN = "/etc/k0s/containerd.d/registry.toml";
 const CERTS = "/etc/k0s/containerd.d/certs.d";
@@ -25,9 +25,9 @@ function world(options: SceneOptions = {}): Scene {
     return made;
 }
 
-const sync = (world: Scene): Promise<unknown> => endOf(world, syncRegistry);
+const sync = (world: Scene): Promise<unknown> => stageOutcome(world, syncRegistry);
 const written = ({ calls }: Scene): string[] =>
-    only(calls, "w1 writeFile").map((call) => call.replace("w1 writeFile ", ""));
+    callsStartingWith(calls, "w1 writeFile").map((call) => call.replace("w1 writeFile ", ""));
 
 describe("registry settings", () => {
     it("are copied with hosts directories and certificates, and noted in the marker first", async () => {
@@ -93,7 +93,7 @@ describe("registry settings", () => {
     it("are not copied if the helper has none", async () => {
         const given = scene({ name: "w1" });
         assert.deepEqual(await sync(given), nothingToDo("nothing to copy"));
-        assert.deepEqual(only(given.calls, "w1 write"), []);
+        assert.deepEqual(callsStartingWith(given.calls, "w1 write"), []);
     });
 
     it("fall back to containerd's default hosts directories", async () => {

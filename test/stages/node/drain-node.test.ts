@@ -8,9 +8,9 @@ import { nothingToDo, type Outcome } from "../../../provider/stages/stage";
 import { KubeletWatch } from "../../../provider/stages/node/kubelet-watch";
 import { cordonNode, drainNode, uncordonNode } from "../../../provider/stages/node/drain-node";
 import { cluster, node, NOW } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
-import { endOf, warningOf } from "../../world/support/outcome";
+import { stageOutcome, warningOf } from "../../world/support/outcome";
 
 const DRAIN: DrainInputs = { enabled: true, timeout: 300, gracePeriod: -1, onFailure: "fail", concurrency: 1 };
 
@@ -40,10 +40,14 @@ function withMachine(machineId: string): ClusterFacts {
 }
 
 const drain = (world: Scene, seconds = 60): Promise<Outcome> =>
-    endOf(world, (operation) => drainNode(operation, { drainSlot: { assertHeld: async () => undefined } }), seconds);
+    stageOutcome(
+        world,
+        (operation) => drainNode(operation, { drainSlot: { assertHeld: async () => undefined } }),
+        seconds,
+    );
 const BUDGET = "The disruption budget db needs 1 healthy pods and has 1 currently";
 const blocked = async (): Promise<EvictionResult> => ({ blocked: BUDGET });
-const evictions = ({ calls }: Scene): string[] => only(calls, "kube evict");
+const evictions = ({ calls }: Scene): string[] => callsStartingWith(calls, "kube evict");
 
 describe("draining a node", () => {
     it("cordons and annotates the Node in one patch", async () => {
@@ -61,7 +65,7 @@ describe("draining a node", () => {
             return scene({ cluster: { ...facts, nodes } });
         };
         const theirs = cordoned({});
-        assert.deepEqual(await endOf(theirs, cordonNode), nothingToDo("cordoned already"));
+        assert.deepEqual(await stageOutcome(theirs, cordonNode), nothingToDo("cordoned already"));
         assert.deepEqual(theirs.calls, ["kube node c3"]);
         const ours = cordoned({ "pulumi-mke/cordoned": "operation-0" });
         await cordonNode(ours.operation);
@@ -92,7 +96,7 @@ describe("draining a node", () => {
         await uncordonNode(left.operation);
         assert.deepEqual(left.kube.nodes.find(({ name }) => name === "c3")?.annotations, {});
         const free = scene();
-        assert.deepEqual(await endOf(free, uncordonNode), nothingToDo("not cordoned"));
+        assert.deepEqual(await stageOutcome(free, uncordonNode), nothingToDo("not cordoned"));
         assert.deepEqual(free.calls, ["kube node c3"]);
     });
 
@@ -125,7 +129,7 @@ describe("draining a node", () => {
             assert.ok(since <= 50, `${since} pods were evicted without a look at the lock`);
             since = 0;
         };
-        const end = await endOf(world, (operation) => drainNode(operation, { drainSlot: { assertHeld } }), 60);
+        const end = await stageOutcome(world, (operation) => drainNode(operation, { drainSlot: { assertHeld } }), 60);
         assert.deepEqual(end, "5000 pods evicted");
         assert.ok(most <= 50, `${most} at once`);
     });
@@ -295,7 +299,7 @@ describe("draining a node", () => {
         const error = new LockError({ stage: "holding the lock", what: "lost" });
         const drainSlot = { assertHeld: () => Promise.reject(error) };
         await assert.rejects(drainNode(operation, { drainSlot }), error);
-        assert.deepEqual(only(calls, "kube evict"), []);
+        assert.deepEqual(callsStartingWith(calls, "kube evict"), []);
     });
 
     it("names five pods and counts the others", async () => {

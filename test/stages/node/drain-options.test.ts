@@ -7,9 +7,9 @@ import { matchesSelector, parseSelector } from "../../../provider/model/selector
 import { drainForUpdate } from "../../../provider/pipelines/drain";
 import { removeOwnCordon } from "../../../provider/stages/node/drain-node";
 import { applyEvictTaint } from "../../../provider/stages/node/evict-taint";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
-import { failuresOf } from "../../world/support/node-bags";
+import { checkFailures } from "../../world/support/node-builders";
 
 const DRAIN: DrainInputs = { enabled: true, timeout: 30, gracePeriod: -1, onFailure: "fail", concurrency: 1 };
 const TAINT = { key: "example.com/evict", value: "true", effect: "NoExecute" };
@@ -41,8 +41,8 @@ describe("the options of a drain", () => {
 
     it("are rejected if they are malformed or could not take effect", () => {
         for (const podSelector of ["", "a=b,", "a in (b", "a in ()", "a b", "a=b=c", "a>1", "-a=b", "a=b c"])
-            assert.match(failuresOf({ drain: { podSelector } })["drain.podSelector"] ?? "", /^must /, podSelector);
-        assert.deepEqual(failuresOf({ drain: { deleteBlockedPodsAfter: 300 } }), {
+            assert.match(checkFailures({ drain: { podSelector } })["drain.podSelector"] ?? "", /^must /, podSelector);
+        assert.deepEqual(checkFailures({ drain: { deleteBlockedPodsAfter: 300 } }), {
             "drain.deleteBlockedPodsAfter": "must be less than drain.timeout",
         });
     });
@@ -59,7 +59,7 @@ describe("the options of a drain", () => {
         assert.deepEqual(podsIn(patient), ["db"]);
         const impatient = draining([pod("db")], { deleteBlockedPodsAfter: 0 }, BLOCKED);
         await drainForUpdate(impatient.operation);
-        assert.deepEqual(only(impatient.calls, "kube deletePod"), ["kube deletePod shop/db"]);
+        assert.deepEqual(callsStartingWith(impatient.calls, "kube deletePod"), ["kube deletePod shop/db"]);
     });
 
     it("set evictTaint from the end of the evictions until the uncordon", async () => {
@@ -74,7 +74,7 @@ describe("the options of a drain", () => {
     it("do not set evictTaint while a budget holds a pod", async () => {
         const world = draining([pod("db")], { evictTaint, timeout: 0.1 }, BLOCKED);
         await assert.rejects(drainForUpdate(world.operation), TimeoutError);
-        assert.deepEqual(only(world.calls, "kube taintNode"), []);
+        assert.deepEqual(callsStartingWith(world.calls, "kube taintNode"), []);
     });
 
     it("wait for the pods that do not tolerate evictTaint, and remove it if they stay", async () => {

@@ -9,9 +9,9 @@ import { BALANCER_POD_NAME, PROBE_POD_NAME, type SystemPod } from "../../../prov
 import { waitForK0sAfterRestart } from "../../../provider/pipelines/restart";
 import { waitForNode } from "../../../provider/stages/node/wait-for-node";
 import { blankHost, cluster, node, NOW, workerHost } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { scene, type SceneOptions } from "../../world/support/fake-operation";
-import { within } from "../../world/support/outcome";
+import { withTimeouts } from "../../world/support/outcome";
 import { TestCa } from "../../world/support/pki";
 
 const KUBELET = { port: 10250, inode: "3" };
@@ -47,7 +47,7 @@ describe("the evidence that a started kubelet works", () => {
     function worker(change: Partial<typeof USUAL> = {}, options: SceneOptions = {}) {
         const { listeners, forwards, hasBalancer, canProbe, mirror, staysReady } = { ...USUAL, ...change };
         const [sockets, probes] = [[...listeners], [] as SystemPod[]];
-        const renewedAt = () => (only(calls, "w1 probe").length === 0 ? NOW : NOW + 1000);
+        const renewedAt = () => (callsStartingWith(calls, "w1 probe").length === 0 ? NOW : NOW + 1000);
         const next = <T>(values: T[]) => (values.length > 1 ? values.shift() : values[0]) as T;
         const { lease } = scene().operation.heldLock;
         const { operation, files, calls } = scene({
@@ -75,7 +75,7 @@ describe("the evidence that a started kubelet works", () => {
             createProbePod: async (name: string) =>
                 probes.push({ ...READY, name, component: PROBE_POD_NAME, address: "10.1.0.2" }),
         });
-        return within(operation, 0.5);
+        return withTimeouts(operation, 0.5);
     }
 
     async function restart(...args: Parameters<typeof worker>) {
@@ -129,7 +129,7 @@ describe("the evidence that a started kubelet works", () => {
     });
 
     it("is a pod whose sandbox is retried when the pod changes, long before the kubelet's own next attempt", async () => {
-        const operation = within(worker({}, { hostFacts: blankHost("w1") }), 9);
+        const operation = withTimeouts(worker({}, { hostFacts: blankHost("w1") }), 9);
         const probes: SystemPod[] = [];
         Object.assign(operation.cluster.kube.system, {
             podsOn: async () => probes,

@@ -8,7 +8,7 @@ import { waitForVolumeDetach } from "../../../provider/stages/node/volumes";
 import { nothingToDo, type Outcome } from "../../../provider/stages/stage";
 import { cluster, node } from "../../decide/build";
 import { type Scene, scene } from "../../world/support/fake-operation";
-import { endOf, notesOf, warningOf } from "../../world/support/outcome";
+import { stageOutcome, notesOf, warningOf } from "../../world/support/outcome";
 
 const DISK = "kubernetes.io/csi/disk.example.com^one";
 /** sha256 of handle, driver and Node name: "onedisk.example.comc3". */
@@ -41,7 +41,7 @@ function withVolume({ attachments = [ATTACHMENT], change, onFailure = "fail", us
 }
 
 const wait = (world: Scene, seconds = 0): Promise<Outcome> =>
-    endOf(
+    stageOutcome(
         world,
         (operation) => waitForVolumeDetach(operation, { drainSlot: { assertHeld: async () => undefined } }),
         seconds,
@@ -66,7 +66,7 @@ describe("volumes of a node that is removed", () => {
         const world = withVolume({ attachments: [] });
         const assertHeld = async (): Promise<void> => void (world.kube.nodes = [node("c3")]);
         assert.equal(
-            await endOf(world, (operation) => waitForVolumeDetach(operation, { drainSlot: { assertHeld } })),
+            await stageOutcome(world, (operation) => waitForVolumeDetach(operation, { drainSlot: { assertHeld } })),
             "detached",
         );
     });

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { waitForKubelet } from "../../../provider/stages/node/wait-for-kubelet";
 import { cluster, node, workerHost } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { type Scene, scene, type SceneOptions } from "../../world/support/fake-operation";
-import { within } from "../../world/support/outcome";
+import { withTimeouts } from "../../world/support/outcome";
 
 describe("waiting for kubelet after a restart", () => {
     /** The kubelet of w1 uses the port that its Node names. Its Lease is renewed between any two polls. */
@@ -18,7 +18,7 @@ describe("waiting for kubelet after a restart", () => {
         });
     const polls = async ({ operation, calls }: Scene): Promise<number> => {
         await waitForKubelet(operation);
-        return only(calls, "kube lease").length;
+        return callsStartingWith(calls, "kube lease").length;
     };
 
     it("needs one renewal from a kubelet that already listens", async () => {
@@ -38,12 +38,12 @@ describe("waiting for kubelet after a restart", () => {
     it("does not accept the Ready condition and the Lease of the old kubelet", async () => {
         const { lease } = scene().operation.heldLock;
         const { operation } = worker(true, { kube: { lease: async () => lease } });
-        await assert.rejects(waitForKubelet(within(operation, 0.3)), /is not renewing the Lease of Node w1/);
+        await assert.rejects(waitForKubelet(withTimeouts(operation, 0.3)), /is not renewing the Lease of Node w1/);
     });
 
     it("reports a kubelet that does not listen", async () => {
         await assert.rejects(
-            waitForKubelet(within(worker(false).operation, 0)),
+            waitForKubelet(withTimeouts(worker(false).operation, 0)),
             /last seen: nothing listens on port 10251\n.*journal of k0sworker/,
         );
     });

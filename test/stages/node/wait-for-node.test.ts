@@ -6,7 +6,7 @@ import { nothingToDo } from "../../../provider/stages/stage";
 import { waitForNode } from "../../../provider/stages/node/wait-for-node";
 import { blankHost, cluster, node, workerHost } from "../../decide/build";
 import { type SceneOptions, type Scene, scene } from "../../world/support/fake-operation";
-import { endOf } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/outcome";
 
 /** w1 joins; `registered` is the Node of that name. */
 function joining(registered: NodeObject | undefined, options: SceneOptions = {}): Scene {
@@ -18,7 +18,7 @@ function joining(registered: NodeObject | undefined, options: SceneOptions = {})
     });
 }
 
-const wait = (world: Scene, seconds = 0): Promise<unknown> => endOf(world, waitForNode, seconds);
+const wait = (world: Scene, seconds = 0): Promise<unknown> => stageOutcome(world, waitForNode, seconds);
 
 describe("waiting for the Node", () => {
     it("ends when this machine's Node is Ready", async () => {

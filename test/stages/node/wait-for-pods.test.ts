@@ -7,10 +7,10 @@ import type { DaemonSet, SystemPod } from "../../../provider/model/system-pods";
 import { takeBaseline, buildBaselineAnnotation } from "../../../provider/stages/health/baseline";
 import { waitForNode } from "../../../provider/stages/node/wait-for-node";
 import { cluster, node, NOW } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { type Scene, scene, type SceneOptions } from "../../world/support/fake-operation";
 import { fixture } from "../../world/support/fixtures";
-import { notesOf, within } from "../../world/support/outcome";
+import { notesOf, withTimeouts } from "../../world/support/outcome";
 
 describe("waiting for k0s's pods on a Node", () => {
     /** Recorded from k0s v1.36.3, on a controller without the balancer's image. */
@@ -38,12 +38,12 @@ describe("waiting for k0s's pods on a Node", () => {
         Object.assign(world.operation.cluster.kube, { system });
         return world;
     }
-    const wait = ({ operation }: Pick<Scene, "operation">): Promise<void> => waitForNode(within(operation, 0));
+    const wait = ({ operation }: Pick<Scene, "operation">): Promise<void> => waitForNode(withTimeouts(operation, 0));
 
     it("ends at once if they are Ready, without a warning about pods that are starting", async () => {
         const world = withPods(HEALTHY);
         await wait(world);
-        assert.deepEqual([notesOf(world), only(world.calls, "c3 journal")], [[], []]);
+        assert.deepEqual([notesOf(world), callsStartingWith(world.calls, "c3 journal")], [[], []]);
     });
 
     it("fails on a controller whose Node is Ready while its balancer has no image", async () => {

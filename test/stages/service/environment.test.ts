@@ -7,7 +7,7 @@ import {
     writeEnvironment,
 } from "../../../provider/stages/service/environment";
 import { blankHost } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { scene, type SceneOptions } from "../../world/support/fake-operation";
 
 const FILE = "/etc/pulumi-mke/k0s.env";
@@ -25,7 +25,7 @@ describe("the environment of a service", () => {
             target: { writeMarker: async ({ put }) => void puts.push(put) },
         });
         await writeInitialEnvironment(operation);
-        assert.deepEqual(only(calls, "w1 write"), [
+        assert.deepEqual(callsStartingWith(calls, "w1 write"), [
             "w1 writeMarker worker settled",
             `w1 writeFile ${FILE} 600`,
             `w1 writeFile ${DROP_IN} 600`,
@@ -45,7 +45,7 @@ describe("the environment of a service", () => {
         await writeEnvironment(again.operation);
         again.calls.length = 0;
         await writeEnvironment(again.operation);
-        assert.deepEqual(only(again.calls, "w1 write"), []);
+        assert.deepEqual(callsStartingWith(again.calls, "w1 write"), []);
     });
 
     it("is removed with the node, keeping the other lines of a shared file", async () => {

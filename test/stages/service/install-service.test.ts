@@ -13,10 +13,10 @@ import {
     withJoinToken,
 } from "../../../provider/stages/service/install-service";
 import { blankHost, controllerHost, workerHost } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { JOIN_TOKEN } from "../../world/support/fake-host";
 import { type SceneOptions, type Scene, scene } from "../../world/support/fake-operation";
-import { endOf } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/outcome";
 
 const TOKEN_FILE = "/etc/k0s/k0stoken";
 const soon = (): Deadline => Deadline.after(5000);
@@ -25,7 +25,7 @@ const failed = new Error("the join failed");
 const tokenOn = ({ files }: Scene): string => files.get(TOKEN_FILE) ?? "absent";
 
 function isRetired(world: Scene): void {
-    assert.deepEqual(only(world.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
+    assert.deepEqual(callsStartingWith(world.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
     assert.match(tokenOn(world), /^# used by pulumi-mke/);
 }
 
@@ -127,7 +127,7 @@ describe("a join token", () => {
         };
         const world = scene({ helper: { invalidateJoinToken } });
         await withJoinToken(world.operation, async () => undefined);
-        assert.deepEqual(only(world.calls, "c1 invalidate").length, 2);
+        assert.deepEqual(callsStartingWith(world.calls, "c1 invalidate").length, 2);
         assert.match(tokenOn(world), /^# used/);
     });
 
@@ -146,7 +146,7 @@ describe("a join token", () => {
         const worker = scene({ name: "w1", inputs: { k0s } });
         await withJoinToken(worker.operation, async () => undefined);
         assert.equal(tokenOn(worker), JOIN_TOKEN);
-        assert.deepEqual(only(worker.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
+        assert.deepEqual(callsStartingWith(worker.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
 
         const controller = scene({ inputs: { k0s } });
         await withJoinToken(controller.operation, async () => undefined);
@@ -184,8 +184,8 @@ describe("the service", () => {
         Object.assign(world.operation.cluster.helperControllerFacts, {
             args: ["controller", "--enable-cloud-provider"],
         });
-        assert.equal(await endOf(world, installService), "with --enable-cloud-provider");
-        const [installed = ""] = only(world.calls, "c3 installService controller");
+        assert.equal(await stageOutcome(world, installService), "with --enable-cloud-provider");
+        const [installed = ""] = callsStartingWith(world.calls, "c3 installService controller");
         assert.ok(installed.endsWith(" --enable-cloud-provider"), installed);
     });
 
@@ -193,8 +193,8 @@ describe("the service", () => {
         const world = scene();
         const args = ["controller", "--enable-dynamic-config=true", "--disable-components=helm", "--profile=big"];
         Object.assign(world.operation.cluster.helperControllerFacts, { args });
-        assert.equal(await endOf(world, installService), "with --enable-dynamic-config --disable-components");
-        const [installed = ""] = only(world.calls, "c3 installService controller");
+        assert.equal(await stageOutcome(world, installService), "with --enable-dynamic-config --disable-components");
+        const [installed = ""] = callsStartingWith(world.calls, "c3 installService controller");
         assert.ok(installed.endsWith(" --enable-dynamic-config --disable-components=helm"), installed);
     });
 
@@ -202,7 +202,7 @@ describe("the service", () => {
         const installed = async (arch: string, flags: readonly string[] = [], name = "c3"): Promise<string> => {
             const world = scene({ name, hostFacts: blankHost(name, { arch }), inputs: { installFlags: flags } });
             await installService(world.operation);
-            return only(world.calls, `${name} installService`).join();
+            return callsStartingWith(world.calls, `${name} installService`).join();
         };
         assert.match(await installed("arm"), / --env=ETCD_UNSUPPORTED_ARCH=arm/);
         for (const own of ["--env=ETCD_UNSUPPORTED_ARCH=arm", "-e=ETCD_UNSUPPORTED_ARCH=arm"]) {
@@ -241,7 +241,7 @@ describe("the service", () => {
     it("is installed with flags that name the token's file and not the token", async () => {
         const world = scene();
         await withJoinToken(world.operation, () => installService(world.operation));
-        const [installed = ""] = only(world.calls, "c3 installService controller");
+        const [installed = ""] = callsStartingWith(world.calls, "c3 installService controller");
         assert.match(installed, new RegExp(`--token-file=${TOKEN_FILE}`));
     });
 
@@ -262,7 +262,7 @@ describe("the service", () => {
             const world = scene();
             world.loseLock();
             await assert.rejects(act(world.operation), LockError);
-            assert.deepEqual(only(world.calls, "c3"), []);
+            assert.deepEqual(callsStartingWith(world.calls, "c3"), []);
         }
     });
 });

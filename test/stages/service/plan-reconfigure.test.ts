@@ -14,7 +14,7 @@ import {
 } from "../../../provider/stages/service/plan-reconfigure";
 import { requireReferencedFiles } from "../../../provider/stages/files/files-in-use";
 import { cluster, controllerHost, marker, record, unit, workerHost } from "../../decide/build";
-import { only } from "../../world/support/fake-calls";
+import { callsStartingWith } from "../../world/support/fake-calls";
 import { fakeMke, mkeConfig } from "../../world/support/fake-mke";
 import { scene, type Scene, type SceneOptions } from "../../world/support/fake-operation";
 
@@ -134,7 +134,7 @@ describe("planning a change of settings", () => {
             const config = mkeConfig({ hosts: [entry(flags)] });
             Object.assign(made.operation.cluster.kube, { mke: fakeMke(made.calls, { config }) });
             const result = await plan(made, before);
-            asked.push(only(made.calls, "mke config").length);
+            asked.push(callsStartingWith(made.calls, "mke config").length);
             return result;
         };
         const both = await found("worker", []);
@@ -260,7 +260,7 @@ describe("validating changed settings with k0s", () => {
             return true;
         });
         assert.deepEqual([...made.files], before);
-        assert.deepEqual(only(made.calls, "c3 writeFile", "c3 installService", "c3 service"), []);
+        assert.deepEqual(callsStartingWith(made.calls, "c3 writeFile", "c3 installService", "c3 service"), []);
     };
 
     it("is not attempted if a directly or indirectly referenced file is missing", async () => {

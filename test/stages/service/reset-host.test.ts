@@ -6,7 +6,7 @@ import { nothingToDo } from "../../../provider/stages/stage";
 import { cleanFolders, resetHost, stopService } from "../../../provider/stages/service/reset-host";
 import { BINARY, blankHost, controllerHost } from "../../decide/build";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
-import { endOf, notesOf, warningOf } from "../../world/support/outcome";
+import { stageOutcome, notesOf, warningOf } from "../../world/support/outcome";
 
 const REMOVE_STAGED = "c3 removeFiles /usr/local/bin/k0s.pulumi-mke-next /usr/local/bin/k0s.pulumi-mke-previous";
 const READ_CONFIG = "c3 readFile /etc/k0s/k0s.yaml";
@@ -33,7 +33,7 @@ describe("resetting a host", () => {
                 },
             },
         });
-        assert.equal(await endOf(given, resetHost), "done");
+        assert.equal(await stageOutcome(given, resetHost), "done");
         assert.deepEqual(paths, ["/opt/k0s", "/data", "/kubelet"]);
     });
 
@@ -41,7 +41,7 @@ describe("resetting a host", () => {
         const output = ["1", "2", "3", "4", "5", "6", "7"].join("\n");
         const given = world({ target: { reset: async () => ({ exitCode: 1, output }) } });
         assert.equal(
-            warningOf(await endOf(given, resetHost)),
+            warningOf(await stageOutcome(given, resetHost)),
             "warning: incomplete reset: k0s reset exited with code 1; cleaning up what it left",
         );
         assert.deepEqual(
@@ -86,7 +86,7 @@ describe("resetting a host", () => {
 
     it("is skipped if the host has no k0s", async () => {
         const given = world({ hostFacts: blankHost("c3") });
-        assert.deepEqual(await endOf(given, resetHost), nothingToDo("k0s is not installed; nothing to reset"));
+        assert.deepEqual(await stageOutcome(given, resetHost), nothingToDo("k0s is not installed; nothing to reset"));
         assert.deepEqual(given.calls, []);
     });
 });
@@ -94,7 +94,7 @@ describe("resetting a host", () => {
 describe("cleaning the folders", () => {
     it("deletes the binary only if pulumi-mke installed it, and the marker last", async () => {
         const theirs = world();
-        assert.equal(await endOf(theirs, cleanFolders), "clean");
+        assert.equal(await stageOutcome(theirs, cleanFolders), "clean");
         assert.deepEqual(theirs.calls, [READ_CONFIG, "c3 cleanUp /var/lib/k0s", REMOVE_STAGED, "c3 removeMarker"]);
 
         const ours = world();
@@ -117,7 +117,7 @@ describe("cleaning the folders", () => {
         };
         const given = world();
         given.operation.progress.lastMarkerWrite = { record: undefined, createdItems };
-        assert.equal(await endOf(given, cleanFolders), "clean");
+        assert.equal(await stageOutcome(given, cleanFolders), "clean");
         assert.deepEqual(given.calls, [
             READ_CONFIG,
             "c3 cleanUp /var/lib/k0s",
@@ -133,7 +133,10 @@ describe("cleaning the folders", () => {
 
     it("says what could not be removed", async () => {
         const given = world({ target: { cleanUp: async () => ({ leftovers: ["/a", "/b"] }) } });
-        assert.equal(warningOf(await endOf(given, cleanFolders)), "warning: incomplete reset: could not remove /a, /b");
+        assert.equal(
+            warningOf(await stageOutcome(given, cleanFolders)),
+            "warning: incomplete reset: could not remove /a, /b",
+        );
     });
 
     it("keeps the marker on a failure, so that a retry can clean the host", async () => {

@@ -4,10 +4,10 @@ import type { Kube } from "../../../provider/adapters/kube";
 import { restartToRegisterNode, waitForService } from "../../../provider/stages/service/wait-for-service";
 import { address, cluster, controllerHost, stopped, workerHost } from "../../decide/build";
 import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
-import { within } from "../../world/support/outcome";
+import { withTimeouts } from "../../world/support/outcome";
 
 const sick = { isReady: async (): Promise<boolean> => false };
-const wait = (options: SceneOptions): Promise<unknown> => waitForService(within(scene(options).operation, 0));
+const wait = (options: SceneOptions): Promise<unknown> => waitForService(withTimeouts(scene(options).operation, 0));
 
 describe("waiting for k0s after a start", () => {
     it("completes once k0s responds and the controller's member is healthy", async () => {

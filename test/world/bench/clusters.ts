@@ -23,7 +23,7 @@ import {
     GATEWAY,
     type Machine,
     machineAt,
-    makeImage,
+    buildImage,
     placeImage,
     w1,
 } from "../lab/machines";
@@ -50,7 +50,7 @@ export interface BenchCluster {
 export async function minimalCluster(folder: string, nodeLocal: boolean): Promise<BenchCluster> {
     const layout = { ...MACHINES, nodeLocal };
     const image = join(folder, "image.tar");
-    await makeImage(image);
+    await buildImage(image);
     const config = new Document(await clusterConfig(nodeLocal));
     // The provider enables node-local load balancing by default, but k0sctl does not.
     if (nodeLocal) config.setIn(["spec", "network", "nodeLocalLoadBalancing", "enabled"], true);

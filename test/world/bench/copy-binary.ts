@@ -10,11 +10,11 @@ import { machineIdentityOf } from "../../../provider/adapters/host/machine-guard
 import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
 import { Deadline } from "../../../provider/basics/deadline";
 import { copyFromHelper } from "../../../provider/cluster/copy-from-helper";
-import { whyNot } from "../support/real-parts";
+import { describeMissing } from "../support/prerequisites";
 import { TestSshd } from "../support/sshd";
 import { secondsOf } from "./measure";
 import { withTempFolder } from "./setup";
-import type { Figure } from "./table";
+import type { Figure } from "./figures";
 
 const TARGETS = 10;
 const BINARY_MIB = 32;
@@ -28,7 +28,7 @@ const ADDRESSES = Array.from({ length: TARGETS + 1 }, (_, index) => `127.0.0.${i
 const K0S_PATHS = { dataDir: "/var/lib/k0s", k0sPath: "/usr/local/bin/k0s" };
 
 export async function benchCopyBinary(): Promise<Figure[]> {
-    const skipReason = whyNot("sshd", "root");
+    const skipReason = describeMissing("sshd", "root");
     if (skipReason !== undefined) {
         console.log(`copying k0s is not measured: ${skipReason}`);
         return [];
@@ -83,7 +83,7 @@ async function compareWithScp(sshd: TestSshd, folder: string): Promise<Figure> {
     }
     const speed = scpSeconds / providerSeconds;
     return {
-        what: `copy k0s (${BINARY_MIB} MiB) to ${TARGETS} hosts`,
+        name: `copy k0s (${BINARY_MIB} MiB) to ${TARGETS} hosts`,
         measured: `${providerSeconds.toFixed(1)} s = ${(speed * 100).toFixed(0)} %, ${reads / ROUNDS} read of the source`,
         reference: `${TARGETS} scp at once: ${scpSeconds.toFixed(1)} s`,
         goal: `≥ ${GOAL * 100} %, 1 read`,

@@ -2,11 +2,11 @@
 import { closeAll } from "../../../provider/adapters/ssh/pool";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { startSimulation } from "../sim";
-import { checked, created } from "../sim/program-of";
+import { checkedInputs, checkAndCreate } from "../sim/node-inputs";
 import { controller, newRun } from "../support/provider";
-import { replaceNode, type Stored } from "../support/replacement";
+import { replaceNode, type StoredResource } from "../support/replacement";
 import { secondsOf, startStopwatch } from "./measure";
-import type { Figure } from "./table";
+import type { Figure } from "./figures";
 
 /** The replacement may take this multiple of a plain join, plus `DEAD_HOST_WAIT_SECONDS`. */
 const JOIN_FACTOR = 1.5;
@@ -19,45 +19,48 @@ const UPDATE_MARGIN_SECONDS = 1;
 export async function benchDeadController(): Promise<Figure[]> {
     const sim = await startSimulation({ speed: 1, wobble: false });
     try {
-        for (const index of [1, 2, 3, 4]) sim.host(`c${index}`, { address: `10.77.0.${10 + index}` });
+        for (const index of [1, 2, 3, 4]) sim.addHost(`c${index}`, { address: `10.77.0.${10 + index}` });
         sim.bootstrapController("c1");
-        sim.addSettled("c2", "controller+worker");
+        sim.addJoinedNode("c2", "controller+worker");
         const connection = sim.connectionArgs("c1");
         // Returns the arguments of the resource `name`, which runs on `machine`.
         const argsOf = (name: string, machine = name, thirdController = "c3"): RawObject => ({
             connection,
-            host: sim.find(machine).address,
+            host: sim.getHost(machine).address,
             onUnreachable: "remove-from-cluster",
-            cluster: { connection, controllers: ["c1", "c2", thirdController].map((host) => sim.find(host).address) },
+            cluster: {
+                connection,
+                controllers: ["c1", "c2", thirdController].map((host) => sim.getHost(host).address),
+            },
             owner: `organization/project/stack/${name}`,
         });
-        const timeSecondUpdate = async ({ id, outs }: Stored): Promise<number> => {
+        const timeSecondUpdate = async ({ id, outs }: StoredResource): Promise<number> => {
             newRun();
-            const inputs = await checked(controller, { ...argsOf("c2"), labels: { zone: "a" } });
+            const inputs = await checkedInputs(controller, { ...argsOf("c2"), labels: { zone: "a" } });
             await controller.update(id, outs, inputs);
             return secondsOf(() => controller.update(id, outs, inputs));
         };
-        const c2 = await created(controller, argsOf("c2"));
+        const c2 = await checkAndCreate(controller, argsOf("c2"));
         const readStopwatch = startStopwatch();
-        const c3 = await created(controller, argsOf("c3"));
+        const c3 = await checkAndCreate(controller, argsOf("c3"));
         const join = readStopwatch().seconds;
         const healthy = await timeSecondUpdate(c2);
-        sim.find("c3").powerOff();
-        await sim.pass(300);
+        sim.getHost("c3").powerOff();
+        await sim.runFor(300);
         const degraded = await timeSecondUpdate(c2);
         closeAll();
         const replacement = await secondsOf(() => replaceNode(c3, argsOf("c3", "c4", "c4")));
         sim.assertInvariants();
         return [
             {
-                what: "replace a dead controller",
+                name: "replace a dead controller",
                 measured: `${replacement.toFixed(1)} s`,
                 reference: `a plain join: ${join.toFixed(1)} s`,
                 goal: `≤ ${JOIN_FACTOR}× + ${DEAD_HOST_WAIT_SECONDS} s`,
                 met: replacement <= JOIN_FACTOR * join + DEAD_HOST_WAIT_SECONDS,
             },
             {
-                what: "each further update beside a dead controller",
+                name: "each further update beside a dead controller",
                 measured: `${degraded.toFixed(1)} s`,
                 reference: `all healthy: ${healthy.toFixed(1)} s`,
                 goal: `≤ 1× + ${UPDATE_MARGIN_SECONDS} s`,

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { generateProgram } from "../../../cli/convert-program";
 import { k0sctl, read } from "../../hosts-file/files";
 import { cpuMillisecondsPerCall } from "./measure";
-import { type Figure, ratio } from "./table";
+import { type Figure, ratio } from "./figures";
 
 /** The numbers of hosts in the two files that are compared. */
 const SMALL = 1000;

@@ -1,10 +1,10 @@
 /** Bootstraps and upgrades lab machines with Pulumi, with k0sctl or with a script of k0s commands. */
 import assert from "node:assert/strict";
-import { joinByHand } from "../lab/by-hand";
+import { joinManually } from "../lab/manual-join";
 import { eventually } from "../lab/checks";
 import type { Release } from "../lab/default-cluster";
 import type { K0sBinary, Layout } from "../lab/from-blank";
-import { GATEWAY, type Machine, on, send, startFirstController, WORKER_FLAGS } from "../lab/machines";
+import { GATEWAY, type Machine, runOn, upload, startFirstController, WORKER_FLAGS } from "../lab/machines";
 import type { Engine } from "../support/engine";
 import type { BenchCluster } from "./clusters";
 import { k0sctlApply, k0sctlHost } from "./k0sctl";
@@ -54,26 +54,26 @@ export function k0sctlSpec(cluster: BenchCluster, { k0s, files }: Release, reset
 export function scriptInstaller({ controllers, workers }: Layout): Installer {
     const [first, ...others] = controllers;
     const upgradeNode = async (machine: Machine, { version }: K0sBinary): Promise<void> => {
-        await on(first, `k0s kubectl drain ${machine.name} --ignore-daemonsets`);
-        await on(machine, "k0s stop && cd /usr/local/bin && chmod 755 k0s.next && mv k0s.next k0s && k0s start");
+        await runOn(first, `k0s kubectl drain ${machine.name} --ignore-daemonsets`);
+        await runOn(machine, "k0s stop && cd /usr/local/bin && chmod 755 k0s.next && mv k0s.next k0s && k0s start");
         await eventually(WAIT_SECONDS, async () => {
-            await on(
+            await runOn(
                 first,
                 `k0s kubectl get node ${machine.name} | grep ' Ready' | grep -F ${minorVersionPrefix(version)}`,
             );
         });
-        await on(first, `k0s kubectl uncordon ${machine.name}`);
+        await runOn(first, `k0s kubectl uncordon ${machine.name}`);
     };
     return {
         name: "a script of k0s commands",
         async bootstrap({ k0s: { localPath: k0s } }) {
             await startFirstController(first, { externalAddress: GATEWAY });
-            for (const machine of others) await joinByHand(machine, first, { k0s });
-            await Promise.all(workers.map((machine) => joinByHand(machine, first, { k0s, isWorker: true })));
+            for (const machine of others) await joinManually(machine, first, { k0s });
+            await Promise.all(workers.map((machine) => joinManually(machine, first, { k0s, isWorker: true })));
         },
         async upgrade({ k0s }) {
             const all = [...controllers, ...workers];
-            await Promise.all(all.map((machine) => send(machine, k0s.localPath, "/usr/local/bin/k0s.next")));
+            await Promise.all(all.map((machine) => upload(machine, k0s.localPath, "/usr/local/bin/k0s.next")));
             for (const machine of all) await upgradeNode(machine, k0s);
         },
     };
@@ -87,7 +87,9 @@ export function waitUntilAllReady({ layout, podsPerNode }: BenchCluster, { versi
     const { controllers, workers } = layout;
     const machines = [...controllers, ...workers];
     return eventually(WAIT_SECONDS, async () => {
-        const lines = (await on(controllers[0], "k0s kubectl -n kube-system get nodes,pods --no-headers")).split("\n");
+        const lines = (await runOn(controllers[0], "k0s kubectl -n kube-system get nodes,pods --no-headers")).split(
+            "\n",
+        );
         const [nodes, pods = []] = ["node/", "pod/"].map((kind) => lines.filter((line) => line.startsWith(kind)));
         assert.equal(
             nodes?.filter((line) => line.includes(" Ready ") && line.includes(minorVersionPrefix(version))).length,
@@ -98,7 +100,7 @@ export function waitUntilAllReady({ layout, podsPerNode }: BenchCluster, { versi
             pods.filter((line) => !/ 1\/1 +Running /.test(line)),
             [],
         );
-        for (const status of await Promise.all(machines.map((machine) => on(machine, "k0s status"))))
+        for (const status of await Promise.all(machines.map((machine) => runOn(machine, "k0s status"))))
             assert.ok(status.includes(version));
     });
 }

@@ -6,14 +6,14 @@ import { ClientLogs } from "../lab/client-logs";
 import type { Release } from "../lab/default-cluster";
 import { binaryIn } from "../lab/from-blank";
 import { c1 } from "../lab/machines";
-import { Writer } from "../lab/writer";
+import { ApiWriter } from "../lab/api-writer";
 import { findPulumi } from "../support/find-pulumi";
 import { type BenchCluster, defaultCluster, minimalCluster, onBlankMachines, withLab } from "./clusters";
 import { type Installer, k0sctlInstaller, pulumiInstaller, scriptInstaller, waitUntilAllReady } from "./installers";
 import { secondsOf } from "./measure";
 import { measureMembership, membershipFigures, type MembershipTimings } from "./membership";
 import { withEngine } from "./setup";
-import { type Figure, median, medianRatio, notMeasured, ratio, withoutBaseline } from "./table";
+import { type Figure, median, medianRatio, notMeasured, ratio, withoutBaseline } from "./figures";
 import { floorTable, upgradeFloor } from "./upgrade-floor";
 import { recordUpgrade } from "./upgrade-recorder";
 
@@ -118,7 +118,7 @@ function lifecycleFigures(
         }),
         compare("longest gap between writes in the upgrade", "longestGap"),
         {
-            what: `${title}: failed requests in all upgrades`,
+            name: `${title}: failed requests in all upgrades`,
             measured: failures(runs.own),
             reference: baseline === undefined ? "" : `${baseline.installer.name}: ${failures(runs.baseline)}`,
             goal: "0",
@@ -135,14 +135,14 @@ async function measure(installer: Installer, cluster: BenchCluster, from: Releas
     const bootstrap = await secondsOf(() => install("bootstrap", from));
     if (cluster.servesClients) await Clients.start(c1, workers);
     const clients = new ClientLogs(cluster.servesClients ? workers : []);
-    const writer = await Writer.start(c1, () => controllers);
+    const writer = await ApiWriter.start(c1, () => controllers);
     const recording = await recordUpgrade(cluster.layout, () => install("upgrade", to)).finally(() =>
         Promise.all([writer.stop(), clients.stop()]),
     );
     const floor = upgradeFloor(recording);
     const [, fiveMinuteLoad = NaN] = loadavg();
     console.log(`${installer.name}, at a load average of ${fiveMinuteLoad.toFixed(1)}:\n${floorTable(floor)}\n`);
-    const { writes, refusedByAll, longestGap } = writer.written;
+    const { writes, refusedByAll, longestGap } = writer.stats;
     const clientRequests = await clients.requests();
     const unserved = clientRequests.filter(({ isServed }) => !isServed);
     for (const { line } of unserved) console.error(`${installer.name}: failed request on ${line}`);

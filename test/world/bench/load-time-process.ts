@@ -1,7 +1,7 @@
 /** A child process that measures how long the provider takes to load for a preview, after Pulumi's SDK has loaded. */
 import { createRequire } from "node:module";
 import type * as Provider from "../../../provider";
-import { serve } from "./process";
+import { serve } from "./bench-process";
 import { SDK_LOAD_SECONDS } from "./sdk-load-time";
 
 export type LoadTimeMethods = typeof methods;

@@ -5,10 +5,10 @@ import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
 import { Deadline } from "../../../provider/basics/deadline";
 import { completeInputs } from "../../../provider/inputs/check";
 import { clusterProgram, type K0sBinary, type Layout } from "../lab/from-blank";
-import { type Machine, labKey, on } from "../lab/machines";
+import { type Machine, labKey, runOn } from "../lab/machines";
 import type { Engine } from "../support/engine";
 import { secondsOf } from "./measure";
-import { type Figure, median, ratio } from "./table";
+import { type Figure, median, ratio } from "./figures";
 
 const BUNDLE = "/var/lib/k0s/images/bench.tar";
 /** The highest acceptable multiple of the simpler case. */
@@ -35,7 +35,7 @@ export async function measureMembership(layout: Layout, engine: Engine, k0s: K0s
     const twoToOne = await shrinkTo(survivor);
     const backup = await timeBackup(survivor);
     // containerd is paused, so that k0s cannot import the file. Like an image layer, random data does not compress.
-    await on(survivor, `pkill -STOP -x containerd; head -c 450M /dev/urandom >${BUNDLE}; sync`);
+    await runOn(survivor, `pkill -STOP -x containerd; head -c 450M /dev/urandom >${BUNDLE}; sync`);
     const timings = { threeToTwo, twoToOne, backup, backupWithBundle: await timeBackup(survivor) };
     console.error(`pulumi up: ${JSON.stringify(timings)}`);
     return timings;
@@ -62,7 +62,7 @@ export function membershipFigures(runs: readonly MembershipTimings[]): Figure[] 
 
 async function findK0sLeader(controllers: Layout["controllers"]): Promise<Machine> {
     const holderOf = (lease: string): Promise<string> =>
-        on(controllers[0], `k0s kubectl -n kube-node-lease get lease ${lease} -o jsonpath={.spec.holderIdentity}`);
+        runOn(controllers[0], `k0s kubectl -n kube-node-lease get lease ${lease} -o jsonpath={.spec.holderIdentity}`);
     const leader = await holderOf("k0s-endpoint-reconciler");
     const holders = await Promise.all(controllers.map(({ name }) => holderOf(`k0s-ctrl-${name}`)));
     return controllers[holders.indexOf(leader)] ?? assert.fail("k0s has no leader");
@@ -71,7 +71,7 @@ async function findK0sLeader(controllers: Layout["controllers"]): Promise<Machin
 /** Times the second of two backups. The first one hashes new bundles, which an upload through `files` normally does. */
 async function timeBackup(machine: Machine): Promise<number> {
     const { connection } = completeInputs("controller", { connection: { user: "root", privateKey: await labKey() } });
-    const machineId = (await on(machine, "cat /etc/machine-id")).trim();
+    const machineId = (await runOn(machine, "cat /etc/machine-id")).trim();
     const host = openHost(machine.address, connection).bindToMachine({ machineId });
     const paths = { k0sPath: "/usr/local/bin/k0s", dataDir: "/var/lib/k0s" };
     const request = { ...paths, directory: "/var/lib/pulumi-mke/backups", keep: 5, files: [], omitBundles: true };

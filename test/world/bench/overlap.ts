@@ -5,7 +5,7 @@ import { findPulumi } from "../support/find-pulumi";
 import { defaultCluster, onBlankMachines, withLab } from "./clusters";
 import { secondsOf } from "./measure";
 import { withEngine } from "./setup";
-import { type Figure, median, notMeasured, ratio } from "./table";
+import { type Figure, median, notMeasured, ratio } from "./figures";
 
 /** Releasing the lock early complicates the control flow, so it must save at least 5 %. */
 const GOAL = 0.95;

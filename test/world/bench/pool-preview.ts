@@ -1,11 +1,11 @@
 /** Compares `pulumi preview` of a pool of unchanged workers with a preview of as many trivial dynamic resources. */
 import { join } from "node:path";
 import { findPulumi } from "../support/find-pulumi";
-import { Other } from "./process";
+import { BenchProcess } from "./bench-process";
 import type { BenchStack, PreviewCost, PulumiMethods } from "./pulumi-process";
 import { withTempFolder } from "./setup";
 import type { ClusterSize, SimulationMethods } from "./simulation-process";
-import { type Figure, medianRatio, notMeasured } from "./table";
+import { type Figure, medianRatio, notMeasured } from "./figures";
 
 /** The highest acceptable multiple of the trivial resources' time and memory. */
 const GOAL = 2;
@@ -18,8 +18,8 @@ export async function benchPoolPreview(size: ClusterSize, runs: number): Promise
     await withTempFolder(async (folder) => {
         const [workers, trivial] = await deployStacks(cli, size, folder);
         for (let run = 0; run < runs; run += 1) {
-            baseline.push(await inNewProcess((child) => child.ask("preview", trivial)));
-            own.push(await inNewProcess((child) => child.ask("preview", workers)));
+            baseline.push(await inNewProcess((child) => child.call("preview", trivial)));
+            own.push(await inNewProcess((child) => child.call("preview", workers)));
         }
     });
     const title = `preview of ${size.workers} unchanged workers`;
@@ -31,8 +31,8 @@ export async function benchPoolPreview(size: ClusterSize, runs: number): Promise
 
 /** The simulated cluster is stopped after the deployments, because a preview contacts no host. */
 function deployStacks(cli: string, size: ClusterSize, folder: string): Promise<readonly [BenchStack, BenchStack]> {
-    return Other.using("simulation-process.js", async (simulation: Other<SimulationMethods>) => {
-        const { controllers, workers } = await simulation.ask("start", size);
+    return BenchProcess.using("simulation-process.js", async (simulation: BenchProcess<SimulationMethods>) => {
+        const { controllers, workers } = await simulation.call("start", size);
         const hosts = workers.map(({ host, connection }) => ({ host, connection }));
         const stackOf = (kind: BenchStack["kind"]): BenchStack => ({
             cli,
@@ -42,11 +42,11 @@ function deployStacks(cli: string, size: ClusterSize, folder: string): Promise<r
             stateFile: join(folder, kind),
         });
         const stacks = [stackOf("workers"), stackOf("trivial")] as const;
-        for (const stack of stacks) await inNewProcess((child) => child.ask("deploy", stack));
+        for (const stack of stacks) await inNewProcess((child) => child.call("deploy", stack));
         return stacks;
     });
 }
 
-function inNewProcess<T>(action: (child: Other<PulumiMethods>) => Promise<T>): Promise<T> {
-    return Other.using("pulumi-process.js", action);
+function inNewProcess<T>(action: (child: BenchProcess<PulumiMethods>) => Promise<T>): Promise<T> {
+    return BenchProcess.using("pulumi-process.js", action);
 }

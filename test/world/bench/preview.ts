@@ -3,12 +3,12 @@ import { silentLog } from "../../../provider/basics/log";
 import { check } from "../../../provider/inputs/check";
 import { type RawObject, UNKNOWN } from "../../../provider/model/raw-object";
 import { diff } from "../../../provider/state/diff";
-import { checked, PROGRAM, stored } from "../support/node-bags";
+import { checkedInputs, MINIMAL_INPUTS, storedOutputs } from "../support/node-builders";
 import { newSshKey } from "../support/ssh-key";
 import type { LoadTimeMethods, LoadTimes } from "./load-time-process";
 import { cpuMillisecondsPerCall } from "./measure";
-import { Other } from "./process";
-import { type Figure, ratio } from "./table";
+import { BenchProcess } from "./bench-process";
+import { type Figure, ratio } from "./figures";
 
 const WARM_UP_CALLS = 50;
 const MEASURED_CALLS = 500;
@@ -23,18 +23,18 @@ const LOAD_GOAL = 0.2;
 /** Measures `check` and `diff` with the inputs that are slowest to process. */
 export function benchCheckAndDiff(): Figure[] {
     const args = largeInputs();
-    const inputs = checked(args);
-    const state = stored(inputs);
+    const inputs = checkedInputs(args);
+    const state = storedOutputs(inputs);
     const unknown = {
         ...inputs,
         connection: { ...(inputs["connection"] as RawObject), privateKey: UNKNOWN },
         host: UNKNOWN,
     };
     const cases: Readonly<Record<string, () => unknown>> = {
-        "`check`, 20 controllers, all inputs": () => check("controller", { ...PROGRAM, ...args }),
+        "`check`, 20 controllers, all inputs": () => check("controller", { ...MINIMAL_INPUTS, ...args }),
         "`diff`, nothing changed": () => diff(state, inputs, silentLog),
         "`diff`, not known yet": () => diff(state, unknown, silentLog),
-        "`diff`, everything changed": () => diff(state, checked(), silentLog),
+        "`diff`, everything changed": () => diff(state, checkedInputs(), silentLog),
     };
     return Object.entries(cases).map(([what, action]) => {
         const baseline = warmCpuTime(() => JSON.parse(JSON.stringify(inputs)));
@@ -52,7 +52,11 @@ export function benchCheckAndDiff(): Figure[] {
 export async function benchLoadTime(): Promise<Figure> {
     const starts: LoadTimes[] = [];
     while (starts.length < STARTS)
-        starts.push(await Other.using("load-time-process.js", (child: Other<LoadTimeMethods>) => child.ask("load")));
+        starts.push(
+            await BenchProcess.using("load-time-process.js", (child: BenchProcess<LoadTimeMethods>) =>
+                child.call("load"),
+            ),
+        );
     return ratio("loading for a preview", {
         own: Math.min(...starts.map(({ provider }) => provider)),
         baseline: Math.min(...starts.map(({ sdk }) => sdk)),

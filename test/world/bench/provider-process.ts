@@ -7,7 +7,7 @@ import { clearSnapshotCache } from "../../../provider/cluster/snapshot-cache";
 import type { RawObject } from "../../../provider/model/raw-object";
 import type { NodeKind } from "../../../provider/model/inputs";
 import { type Cost, costOf, forEachConcurrently } from "./measure";
-import { serve } from "./process";
+import { serve } from "./bench-process";
 
 /** A node resource as a Pulumi program declares it. */
 export interface DeclaredNode {

@@ -5,7 +5,7 @@ import * as pulumi from "@pulumi/pulumi";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import type { Engine } from "../support/engine";
 import { secondsOf } from "./measure";
-import { serve } from "./process";
+import { serve } from "./bench-process";
 import { withEngine } from "./setup";
 import type { SshHost } from "./simulation-process";
 

@@ -2,25 +2,25 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { joinByHand } from "../lab/by-hand";
+import { joinManually } from "../lab/manual-join";
 import {
     CONTROLLER_FLAGS,
     destroyMachine,
     labKey,
     type Machine,
     machineAt,
-    makeImage,
-    on,
+    buildImage,
+    runOn,
     startFirstController,
     WORKER_FLAGS,
 } from "../lab/machines";
 import { bootWithImage, withLab } from "./clusters";
 import { k0sctlApply, k0sctlHost } from "./k0sctl";
 import { secondsOf, startStopwatch } from "./measure";
-import { Other } from "./process";
+import { BenchProcess } from "./bench-process";
 import type { DeclaredNode, ProviderMethods, StoredNode } from "./provider-process";
 import { stageTable } from "./stage-table";
-import { type Figure, median, notMeasured, ratio, withoutBaseline } from "./table";
+import { type Figure, median, notMeasured, ratio, withoutBaseline } from "./figures";
 
 /** The names differ from those in the lab's tests, because another lab may run at the same time. */
 const [c1, c2, w1] = [machineAt("bench-c1", 31), machineAt("bench-c2", 32), machineAt("bench-w1", 41)];
@@ -38,7 +38,7 @@ export async function benchRealHosts(runs: number): Promise<Figure[]> {
     if (k0s === undefined) return notMeasured("real hosts", "K0S_BINARY");
     return withLab(async (folder) => {
         const image = join(folder, "image.tar");
-        await makeImage(image);
+        await buildImage(image);
         for (const machine of [c1, c2, w1]) await bootWithImage(machine, image);
         await startFirstController(c1);
         const nodes: StoredNode[] = [];
@@ -55,7 +55,7 @@ export async function benchRealHosts(runs: number): Promise<Figure[]> {
             const { node, seconds } = await createNode(managed);
             joins.push(seconds);
             if (run === runs - 1) refreshFigures = await measureRefresh([...nodes, node], [c1, c2, managed, w1]);
-            removals.push((await withProvider((provider) => provider.ask("delete", node))).seconds);
+            removals.push((await withProvider((provider) => provider.call("delete", node))).seconds);
             await destroyMachine(managed);
         }
         console.error(JSON.stringify({ manualJoins, joins, removals }));
@@ -72,16 +72,16 @@ export async function benchRealHosts(runs: number): Promise<Figure[]> {
  * Starts a new provider process, as each `pulumi up` does. A shared process would remember the controllers of earlier
  * runs, and wait for their destroyed machines.
  */
-function withProvider<T>(action: (provider: Other<ProviderMethods>) => Promise<T>): Promise<T> {
-    return Other.using("provider-process.js", action);
+function withProvider<T>(action: (provider: BenchProcess<ProviderMethods>) => Promise<T>): Promise<T> {
+    return BenchProcess.using("provider-process.js", action);
 }
 
 /** Joins or adopts the machine, and prints the duration of each stage. */
 function createNode(machine: Machine): Promise<{ readonly node: StoredNode; readonly seconds: number }> {
     return withProvider(async (provider) => {
-        await provider.ask("recordLog");
-        const { created, cost } = await provider.ask("create", [declareNode(machine, await labKey())]);
-        console.log(`Seconds in each stage:\n${stageTable(await provider.ask("recordedLog"))}\n`);
+        await provider.call("recordLog");
+        const { created, cost } = await provider.call("create", [declareNode(machine, await labKey())]);
+        console.log(`Seconds in each stage:\n${stageTable(await provider.call("recordedLog"))}\n`);
         return { node: created[0] ?? assert.fail("no node was created"), seconds: cost.seconds };
     });
 }
@@ -104,27 +104,27 @@ function declareNode({ name, address: host }: Machine, privateKey: string): Decl
 
 /** Returns the seconds from a blank machine to a Ready Node with k0s's commands alone. Then removes the controller. */
 async function timeManualJoin(machine: Machine, k0s: string): Promise<number> {
-    const seconds = await secondsOf(() => joinByHand(machine, c1, { k0s }));
-    await on(machine, "k0s etcd leave && k0s stop");
+    const seconds = await secondsOf(() => joinManually(machine, c1, { k0s }));
+    await runOn(machine, "k0s etcd leave && k0s stop");
     const objects = ["node", "etcdmember", "controlnode"].map((kind) => `${kind}/${machine.name}`);
-    await on(c1, `k0s kubectl delete --ignore-not-found ${objects.join(" ")}`);
+    await runOn(c1, `k0s kubectl delete --ignore-not-found ${objects.join(" ")}`);
     return seconds;
 }
 
 /** Compares a refresh in a warm and in a new provider process with `k0sctl apply --dry-run`. */
 async function measureRefresh(nodes: readonly StoredNode[], machines: readonly Machine[]): Promise<Figure[]> {
     const k0sctl = process.env["K0SCTL_BINARY"];
-    const version = (await on(c1, "k0s version")).trim();
+    const version = (await runOn(c1, "k0s version")).trim();
     const spec = { hosts: machines.map((machine) => k0sctlHost(machine, machine === w1)), k0s: { version } };
     const [warmReads, coldReads, sdkLoads, dryRuns]: [number[], number[], number[], number[]] = [[], [], [], []];
     await withProvider(async (warmProvider) => {
         for (let round = 0; round < REFRESH_ROUNDS; round += 1) {
-            warmReads.push((await warmProvider.ask("read", nodes)).seconds);
+            warmReads.push((await warmProvider.call("read", nodes)).seconds);
             const readStopwatch = startStopwatch();
             await withProvider(async (newProvider) => {
-                await newProvider.ask("read", nodes);
+                await newProvider.call("read", nodes);
                 const { seconds } = readStopwatch();
-                const sdkLoad = await newProvider.ask("sdkLoadSeconds");
+                const sdkLoad = await newProvider.call("sdkLoadSeconds");
                 coldReads.push(seconds - sdkLoad);
                 sdkLoads.push(sdkLoad);
             });
@@ -136,7 +136,7 @@ async function measureRefresh(nodes: readonly StoredNode[], machines: readonly M
         const measured = `${seconds.toFixed(2)} s`;
         if (k0sctl === undefined) return withoutBaseline(what, measured, "K0SCTL_BINARY is not set");
         return {
-            what,
+            name: what,
             measured: `${measured} = ${(dryRun / seconds).toFixed(1)}× faster`,
             reference: `k0sctl apply --dry-run: ${dryRun.toFixed(2)} s`,
             goal: `≥ ${goal}× faster`,

@@ -3,11 +3,11 @@ import { check } from "../../../provider/inputs/check";
 import type { NodeInputs } from "../../../provider/model/inputs";
 import { encodeOutputs, buildNodeOutputs } from "../../../provider/state/outputs";
 import type { Cost } from "./measure";
-import { Other } from "./process";
+import { BenchProcess } from "./bench-process";
 import type { DeclaredNode, ProviderMethods, StoredNode } from "./provider-process";
 import type { ClusterSize, SimulatedCluster, SimulatedWorker, SimulationMethods } from "./simulation-process";
 import type { Ssh2Methods } from "./ssh2-process";
-import { type Comparison, type Figure, ratio } from "./table";
+import { type Comparison, type Figure, ratio } from "./figures";
 
 /** The highest acceptable multiples of the costs of bare ssh2. */
 const GOALS = { refresh: 1.3, memory: 3, longestStall: 3, adoptionCpu: 10 };
@@ -17,23 +17,23 @@ const MAX_LISTINGS = 2;
 
 interface Processes {
     readonly cluster: SimulatedCluster;
-    readonly simulation: Other<SimulationMethods>;
-    readonly provider: Other<ProviderMethods>;
-    readonly ssh2: Other<Ssh2Methods>;
+    readonly simulation: BenchProcess<SimulationMethods>;
+    readonly provider: BenchProcess<ProviderMethods>;
+    readonly ssh2: BenchProcess<Ssh2Methods>;
 }
 
 /** The provider and bare ssh2 run alternately. The best round of each counts, because other load only adds time. */
 export function benchRefresh(size: ClusterSize, rounds: number): Promise<Figure[]> {
     return withCluster(size, async ({ cluster, simulation, provider, ssh2 }) => {
-        await simulation.ask("markAsOwned", cluster.workers);
+        await simulation.call("markAsOwned", cluster.workers);
         const nodes = cluster.workers.map((worker) => stateOf(cluster, worker));
         const [probes, reads, commands, listings]: [Cost[], Cost[], number[], number[]] = [[], [], [], []];
         for (let round = 0; round < rounds; round += 1) {
-            probes.push(await ssh2.ask("probeAll", cluster.workers));
-            reads.push(await provider.ask("read", nodes));
-            commands.push(await simulation.ask("takeControllerCommands"));
-            listings.push(await simulation.ask("takeNodeListings"));
-            await provider.ask("disconnect");
+            probes.push(await ssh2.call("probeAll", cluster.workers));
+            reads.push(await provider.call("read", nodes));
+            commands.push(await simulation.call("takeControllerCommands"));
+            listings.push(await simulation.call("takeNodeListings"));
+            await provider.call("disconnect");
         }
         const what = `refresh ${size.workers} workers`;
         const time = ratio(what, { ...bestRounds(reads, probes, "seconds"), unit: "s", goal: GOALS.refresh });
@@ -56,10 +56,10 @@ export function benchAdoption(size: ClusterSize): Promise<Figure[]> {
     return withCluster(size, async ({ cluster, provider, ssh2 }) => {
         const nodes = cluster.workers.map((worker) => declareNode(cluster, worker));
         // The first node loads the modules and is not counted.
-        await provider.ask("create", nodes.slice(0, 1));
-        await ssh2.ask("probeAll", cluster.workers.slice(0, 1));
-        const { cost } = await provider.ask("create", nodes.slice(1));
-        const probeCost = await ssh2.ask("probeAll", cluster.workers.slice(1));
+        await provider.call("create", nodes.slice(0, 1));
+        await ssh2.call("probeAll", cluster.workers.slice(0, 1));
+        const { cost } = await provider.call("create", nodes.slice(1));
+        const probeCost = await ssh2.call("probeAll", cluster.workers.slice(1));
         const what = `adopt ${size.workers} workers`;
         return [
             ratio(what, { ...bestRounds([cost], [probeCost], "cpuSeconds"), unit: "s CPU", goal: GOALS.adoptionCpu }),
@@ -70,15 +70,15 @@ export function benchAdoption(size: ClusterSize): Promise<Figure[]> {
 
 /** The simulation, the provider and the baseline run in separate processes, so that their costs are separate. */
 async function withCluster<T>(size: ClusterSize, action: (processes: Processes) => Promise<T>): Promise<T> {
-    const simulation = new Other<SimulationMethods>("simulation-process.js");
-    const provider = new Other<ProviderMethods>("provider-process.js");
-    const ssh2 = new Other<Ssh2Methods>("ssh2-process.js");
+    const simulation = new BenchProcess<SimulationMethods>("simulation-process.js");
+    const provider = new BenchProcess<ProviderMethods>("provider-process.js");
+    const ssh2 = new BenchProcess<Ssh2Methods>("ssh2-process.js");
     try {
-        return await action({ cluster: await simulation.ask("start", size), simulation, provider, ssh2 });
+        return await action({ cluster: await simulation.call("start", size), simulation, provider, ssh2 });
     } finally {
-        ssh2.end();
-        provider.end();
-        simulation.end();
+        ssh2.stop();
+        provider.stop();
+        simulation.stop();
     }
 }
 
@@ -114,5 +114,5 @@ function stallFigure(what: string, own: readonly Cost[], ssh2: readonly Cost[]):
 }
 
 function atMost(what: string, count: number, goal: number): Figure {
-    return { what, measured: String(count), reference: "", goal: `≤ ${goal}`, met: count <= goal };
+    return { name: what, measured: String(count), reference: "", goal: `≤ ${goal}`, met: count <= goal };
 }

@@ -1,12 +1,12 @@
 /** Compares Pulumi with k0sctl in replacing all three controllers of a lab cluster behind a load balancer. */
 import assert from "node:assert/strict";
 import { LOG_VARIABLE } from "../../../provider/basics/log";
-import { untilNodesAreSteady } from "../lab/checks";
+import { waitForStableNodes } from "../lab/checks";
 import type { Release } from "../lab/default-cluster";
 import { binaryIn, clusterProgram, type Layout } from "../lab/from-blank";
-import { membersSeenFrom } from "../lab/inspect";
-import { c1, c2, c3, c4, c5, type Machine, machineAt, on, w1 } from "../lab/machines";
-import { Writer } from "../lab/writer";
+import { listEtcdMembers } from "../lab/inspect";
+import { c1, c2, c3, c4, c5, type Machine, machineAt, runOn, w1 } from "../lab/machines";
+import { ApiWriter } from "../lab/api-writer";
 import type { Engine } from "../support/engine";
 import { findPulumi } from "../support/find-pulumi";
 import { type BenchCluster, minimalCluster, onBlankMachines, withLab } from "./clusters";
@@ -14,7 +14,7 @@ import { k0sctlSpec, pulumiInstaller, waitUntilAllReady } from "./installers";
 import { k0sctlApply } from "./k0sctl";
 import { secondsOf } from "./measure";
 import { withEngine } from "./setup";
-import { type Figure, medianRatio, notMeasured } from "./table";
+import { type Figure, medianRatio, notMeasured } from "./figures";
 
 const BEFORE: Layout = { controllers: [c1, c2, c3], workers: [w1], isKeyedByPosition: true };
 const AFTER: Layout = { ...BEFORE, controllers: [c4, c5, machineAt("c6", 16)] };
@@ -75,7 +75,7 @@ function k0sctlSteps(k0sctl: string, cluster: BenchCluster, release: Release): R
                 const members = await memberNames();
                 for (const { name, address } of reset.filter((machine) => members.includes(machine.name))) {
                     console.error(`k0sctl left the etcd member ${name} behind`);
-                    await on(c4, `k0s etcd leave --peer-address ${address}`);
+                    await runOn(c4, `k0s etcd leave --peer-address ${address}`);
                 }
             }
         },
@@ -90,8 +90,8 @@ function measure(
     return onBlankMachines(cluster, async () => {
         await bootstrap();
         await waitUntilAllReady({ ...cluster, layout: BEFORE }, k0s);
-        await untilNodesAreSteady(c1);
-        const writer = await Writer.start(c1, () => BOTH.controllers);
+        await waitForStableNodes(c1);
+        const writer = await ApiWriter.start(c1, () => BOTH.controllers);
         const seconds = await secondsOf(async () => {
             await replace();
             await waitUntilAllReady({ ...cluster, layout: AFTER }, k0s);
@@ -100,11 +100,11 @@ function measure(
             await memberNames(),
             AFTER.controllers.map(({ name }) => name),
         );
-        console.error(`replacement: ${JSON.stringify({ seconds, ...writer.written })}`);
-        return { seconds, longestGap: writer.written.longestGap };
+        console.error(`replacement: ${JSON.stringify({ seconds, ...writer.stats })}`);
+        return { seconds, longestGap: writer.stats.longestGap };
     });
 }
 
 async function memberNames(): Promise<string[]> {
-    return (await membersSeenFrom(c4)).map(({ name }) => name).sort();
+    return (await listEtcdMembers(c4)).map(({ name }) => name).sort();
 }

@@ -5,10 +5,10 @@ import { addSystemPods } from "../../scenes/rollout/harm";
 import { RESOURCES, type Simulation, startSimulation } from "../sim";
 import { registerProgram } from "../engine/scene-program";
 import { Stack } from "../engine/stack";
-import { hurryTime } from "../engine/virtual-time";
+import { useVirtualTime } from "../engine/virtual-time";
 import { isRestart } from "../support/upgrade";
 import { keepNodesPadded, padNode, sendStatusReports } from "./node-size";
-import { serve } from "./process";
+import { serve } from "./bench-process";
 import { providerCpu } from "./provider-cpu";
 
 const CONTROLLERS = ["c1", "c2", "c3"];
@@ -42,17 +42,17 @@ const rolling = {
         workers = Array.from({ length: count }, (_, at) => `w${at + 1}`);
         successors = workers.map((name) => `${name}b`);
         for (const [at, name] of [...CONTROLLERS, ...workers, ...successors].entries())
-            sim.host(name, { address: `10.92.${at >> 7}.${(at & 127) + 1}` });
+            sim.addHost(name, { address: `10.92.${at >> 7}.${(at & 127) + 1}` });
         for (const [at, name] of [...CONTROLLERS, ...workers].entries()) {
             if (at === 0) sim.bootstrapController(name, CONFIG);
-            else if (CONTROLLERS.includes(name)) sim.addSettled(name, "controller+worker", CONFIG);
-            else sim.addSettled(name, "worker");
+            else if (CONTROLLERS.includes(name)) sim.addJoinedNode(name, "controller+worker", CONFIG);
+            else sim.addJoinedNode(name, "worker");
             padNode(sim, name);
         }
         keepNodesPadded(sim);
         sendStatusReports(sim);
         addSystemPods(sim);
-        stack = new Stack("bench", await sim.anotherBastion(), []);
+        stack = new Stack("bench", await sim.addBastion(), []);
         const adopt = await prepareUp(workers, {});
         await adopt();
         for (let at = 0; at < count; at += REPLICAS) deploy(`group-${at}`, at);
@@ -86,7 +86,7 @@ function deploy(group: string, firstIndex: number): void {
 
 function interruptions(change: Change): number {
     if (change === "restart") return sim.events.filter(isRestart).length;
-    if (change === "reboot") return sim.hosts.reduce((sum, { boots }) => sum + boots, 0);
+    if (change === "reboot") return sim.hosts.reduce((sum, { bootCount: boots }) => sum + boots, 0);
     return workers.filter((name) => sim.cluster.store.get(RESOURCES.nodes, name) === undefined).length;
 }
 
@@ -99,5 +99,5 @@ async function prepareUp(names: readonly string[], pool: Partial<MkeWorkerPoolAr
     };
 }
 
-hurryTime();
+useVirtualTime();
 serve(rolling);

@@ -1,6 +1,6 @@
-import { Other } from "./process";
+import { BenchProcess } from "./bench-process";
 import type { Change, RolloutCost, Rolling } from "./rolling";
-import { type Figure, ratio } from "./table";
+import { type Figure, ratio } from "./figures";
 
 /** How much the cost per node may grow from the smallest cluster to a larger one. */
 const GOAL = 1.5;
@@ -34,10 +34,10 @@ export async function rollOut(sizes: readonly number[]): Promise<Figure[]> {
 }
 
 function measure(workers: number, changes: readonly Change[]): Promise<Map<Change, RolloutCost>> {
-    return Other.using("rolling.js", async (process: Other<Rolling>) => {
-        await process.ask("start", workers);
+    return BenchProcess.using("rolling.js", async (process: BenchProcess<Rolling>) => {
+        await process.call("start", workers);
         const costs = new Map<Change, RolloutCost>();
-        for (const change of changes) costs.set(change, await process.ask("roll", change));
+        for (const change of changes) costs.set(change, await process.call("roll", change));
         return costs;
     });
 }

@@ -17,7 +17,7 @@ import { benchAdoption, benchRefresh } from "./refresh-and-adopt";
 import { benchReplacement } from "./replacement";
 import { rollOut } from "./rollout";
 import type { ClusterSize } from "./simulation-process";
-import { type Figure, formatFigures } from "./table";
+import { type Figure, formatFigures } from "./figures";
 
 const CONTROLLERS = 3;
 

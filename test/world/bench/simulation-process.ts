@@ -6,7 +6,7 @@ import type { ObservedOutputs } from "../../../provider/state/outputs";
 import { K0S_VERSION, RESOURCES, type Simulation, startSimulation } from "../sim";
 import { takeNodeListings } from "../sim/servers/api-objects";
 import { padNode } from "./node-size";
-import { serve } from "./process";
+import { serve } from "./bench-process";
 
 export interface ClusterSize {
     readonly controllers: number;
@@ -50,7 +50,7 @@ const methods = {
         for (const { owner, outputs } of workers) {
             const { token, nodeName, clusterId = "", machineId = "" } = outputs;
             const marker: HostMarker = { version: 1, role: "worker", owner, token, nodeName, clusterId, machineId };
-            sim.find(nodeName).files.write(MARKER_PATH, JSON.stringify(marker), 0o600);
+            sim.getHost(nodeName).files.write(MARKER_PATH, JSON.stringify(marker), 0o600);
             sim.cluster.store.update(RESOURCES.nodes, nodeName, ({ metadata }) => {
                 metadata.annotations = {
                     ...metadata.annotations,
@@ -74,9 +74,9 @@ const methods = {
 /** Adds a host that has already joined the cluster. Each host has its own loopback address. */
 function addNode(name: string): void {
     const index = sim.hosts.length + 1;
-    sim.host(name, { address: `127.77.${index >> 8}.${index & 255}` });
+    sim.addHost(name, { address: `127.77.${index >> 8}.${index & 255}` });
     if (name === "c1") sim.bootstrapController(name);
-    else sim.addSettled(name, name.startsWith("c") ? "controller+worker" : "worker");
+    else sim.addJoinedNode(name, name.startsWith("c") ? "controller+worker" : "worker");
     padNode(sim, name);
 }
 
@@ -87,7 +87,7 @@ async function describeHost(name: string): Promise<SshHost> {
 
 async function describeWorker(name: string): Promise<SimulatedWorker> {
     const { cluster } = sim;
-    const { address, machineId } = sim.find(name);
+    const { address, machineId } = sim.getHost(name);
     const outputs: ObservedOutputs = {
         nodeName: name,
         status: "ready",

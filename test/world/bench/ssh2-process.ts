@@ -5,7 +5,7 @@ import { MARKER_PATH } from "../../../provider/adapters/host/probe";
 import { encodeScript } from "../../../provider/adapters/host/script-protocol";
 import { buildScriptBody } from "../../../provider/adapters/host/scripts";
 import { type Cost, costOf, forEachConcurrently } from "./measure";
-import { serve } from "./process";
+import { serve } from "./bench-process";
 import type { SshHost } from "./simulation-process";
 
 export type Ssh2Methods = typeof methods;

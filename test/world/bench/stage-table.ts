@@ -1,5 +1,5 @@
 /** Summarises the provider's debug log as a table of the seconds that each node spent in each stage. */
-import { markdownTable } from "./table";
+import { markdownTable } from "./figures";
 
 /** Matches the line that ends a stage. The diagnostics at the end of `pulumi up` indent these lines. */
 const STAGE_END = /^ *(?<node>\S+): (?<stage>.+?) … (?:.* )?after (?<seconds>[\d.]+) s$/gm;

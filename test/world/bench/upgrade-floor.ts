@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { previousBundlePath } from "../../../provider/model/image-bundles";
 import { PROBE_POD_NAME } from "../../../provider/model/system-pods";
-import { markdownTable } from "./table";
+import { markdownTable } from "./figures";
 import type { HostRecording, UpgradeRecording, WatchedObject, WatchEvent } from "./upgrade-recording";
 
 /** All values are in seconds. */

@@ -6,7 +6,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parse } from "yaml";
 import type { Layout } from "../lab/from-blank";
-import { type Machine, on } from "../lab/machines";
+import { type Machine, runOn } from "../lab/machines";
 import type { HostRecording, UpgradeRecording, WatchEvent } from "./upgrade-recording";
 
 const WATCHED_PATHS = [
@@ -60,7 +60,7 @@ async function watch(request: RequestOptions, onEvent: (event: WatchEvent) => vo
 }
 
 async function adminCredentials(controller: Machine): Promise<RequestOptions> {
-    const { clusters, users } = parse(await on(controller, "cat /var/lib/k0s/pki/admin.conf")) as {
+    const { clusters, users } = parse(await runOn(controller, "cat /var/lib/k0s/pki/admin.conf")) as {
         readonly clusters: readonly [{ readonly cluster: Record<string, string> }];
         readonly users: readonly [{ readonly user: Record<string, string> }];
     };
@@ -74,6 +74,6 @@ async function adminCredentials(controller: Machine): Promise<RequestOptions> {
 
 async function readHost(machine: Machine, since: number): Promise<HostRecording> {
     const units = "-u k0scontroller -u k0sworker";
-    const journal = await on(machine, `journalctl -q ${units} -o short-unix --since @${Math.floor(since / 1000)}`);
+    const journal = await runOn(machine, `journalctl -q ${units} -o short-unix --since @${Math.floor(since / 1000)}`);
     return { name: machine.name, journal };
 }

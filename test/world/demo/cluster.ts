@@ -25,14 +25,14 @@ export class DemoCluster {
         const sim = await startSimulation();
         const controllers = [...OLD_NODES.controllers, ...NEW_NODES.controllers];
         const workers = [...OLD_NODES.workers, ...NEW_NODES.workers];
-        controllers.forEach((name, index) => sim.host(name, { address: `10.77.0.${11 + index}` }));
-        workers.forEach((name, index) => sim.host(name, { address: `10.77.0.${21 + index}` }));
-        sim.balancer(LOAD_BALANCER, controllers);
+        controllers.forEach((name, index) => sim.addHost(name, { address: `10.77.0.${11 + index}` }));
+        workers.forEach((name, index) => sim.addHost(name, { address: `10.77.0.${21 + index}` }));
+        sim.addLoadBalancer(LOAD_BALANCER, controllers);
 
         const k0sConfig = { spec: { api: { externalAddress: LOAD_BALANCER } } };
         sim.bootstrapController("c1", k0sConfig, { role: "controller" });
-        for (const name of OLD_NODES.controllers.slice(1)) sim.addSettled(name, "controller", k0sConfig);
-        for (const name of OLD_NODES.workers) sim.addSettled(name, "worker");
+        for (const name of OLD_NODES.controllers.slice(1)) sim.addJoinedNode(name, "controller", k0sConfig);
+        for (const name of OLD_NODES.workers) sim.addJoinedNode(name, "worker");
         const database = sim.cluster.apps.add({
             name: "db",
             kind: "StatefulSet",
@@ -49,7 +49,7 @@ export class DemoCluster {
     program({ controllers, workers }: Nodes, drain: DrainArgs): PulumiFn {
         const shared = { connection: this.sim.connectionArgs("c1"), drain };
         const hosts = (names: readonly string[]): Record<string, string> =>
-            Object.fromEntries(names.map((name, index) => [index + 1, this.sim.find(name).address]));
+            Object.fromEntries(names.map((name, index) => [index + 1, this.sim.getHost(name).address]));
         return async () => {
             const { cluster } = new MkeControlPlane("controller", {
                 ...shared,
@@ -64,7 +64,7 @@ export class DemoCluster {
     async verify({ controllers, workers }: Nodes): Promise<string[]> {
         const { sim, database } = this;
         const nodes = () => sim.cluster.store.list(RESOURCES.nodes);
-        await sim.until("all Nodes are Ready", () => nodes().every(({ status }) => isReady(status)));
+        await sim.waitUntil("all Nodes are Ready", () => nodes().every(({ status }) => isReady(status)));
         sim.assertInvariants();
 
         const found = {

@@ -28,7 +28,7 @@ async function replaceAllNodes(cluster: DemoCluster, engine: Engine): Promise<vo
     printStep('3. pulumi up with six new hosts and drain.deleteLocalData: "recreate": replace every node');
     const program = cluster.program(NEW_NODES, { ...STRICT, deleteLocalData: "recreate" });
     const traffic = await measureTraffic(cluster, () => engine.up(program));
-    const { fewest, replicas } = cluster.database;
+    const { minServing: fewest, replicas } = cluster.database;
     printResults([
         ...(await cluster.verify(NEW_NODES)),
         `database replicas serving: never fewer than ${fewest} of ${replicas}`,

@@ -8,7 +8,7 @@ describe("the demo's snapshots", () => {
 
     beforeEach(async () => {
         sim = await startSimulation();
-        sim.host("c1", { address: "10.77.0.11", k0s: "v1.36.3+k0s.2" });
+        sim.addHost("c1", { address: "10.77.0.11", k0s: "v1.36.3+k0s.2" });
         sim.bootstrapController("c1");
     });
     afterEach(() => sim.close());
@@ -29,10 +29,10 @@ describe("the demo's snapshots", () => {
     for (const [what, change, expected] of [
         [
             "a file is written",
-            () => sim.find("c1").files.write("/etc/k0s/new", "x"),
+            () => sim.getHost("c1").files.write("/etc/k0s/new", "x"),
             /^added: c1: \/etc\/k0s\/new 644 /,
         ],
-        ["a service stops", () => sim.find("c1").stopService(), /^removed: c1: runs k0scontroller$/m],
+        ["a service stops", () => sim.getHost("c1").stopService(), /^removed: c1: runs k0scontroller$/m],
         ["a pod is created", () => sim.addPod("c1", { name: "shop" }), /^added: Pod: .*shop/],
         ["a Node is cordoned", () => cordon(sim), /^added: Node: .*"cordoned":true/m],
     ] as const) {

@@ -14,7 +14,7 @@ describe("the demo's traffic", () => {
 
     /** Sends one request of each kind after these machines have lost power. */
     function measureWithout(machines: readonly string[]): Promise<Traffic> {
-        for (const name of machines) cluster.sim.find(name).powerOff();
+        for (const name of machines) cluster.sim.getHost(name).powerOff();
         return measureTraffic(cluster, () => sleep(100));
     }
 

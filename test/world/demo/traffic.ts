@@ -75,6 +75,6 @@ function createConfigMap({ sim }: DemoCluster, port: number, name: string): Prom
  */
 function writeToDatabase({ database }: DemoCluster, index: number): void {
     const endpoints = database.pods.filter(({ isHealthy }) => isHealthy);
-    if (endpoints[index % endpoints.length]?.serves !== true) throw new Error("connection refused");
+    if (endpoints[index % endpoints.length]?.isServing !== true) throw new Error("connection refused");
     if (database.serving <= database.replicas / 2) throw new Error("no quorum");
 }

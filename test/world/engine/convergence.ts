@@ -7,7 +7,7 @@ import { isCordoned } from "./queries";
 /** Lists how the cluster differs from one of exactly these machines, all healthy. Controller names start with `c`. */
 export function differences(sim: Simulation, machines: readonly string[]): string[] {
     const { etcd, store } = sim.cluster;
-    const hosts = machines.map((name) => sim.find(name));
+    const hosts = machines.map((name) => sim.getHost(name));
     const controllers = hosts.filter(({ name }) => name.startsWith("c"));
     const kubelets = hosts.filter(
         (host) => !controllers.includes(host) || host.units.installed?.args.includes("--enable-worker=true") === true,

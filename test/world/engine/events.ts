@@ -1,6 +1,6 @@
 /** Subscriptions to the events of a simulation, and the matchers that tests share. */
 import type { SimEvent, Simulation } from "../sim";
-import { LOOKING } from "../support/looking";
+import { READ_ONLY_SCRIPTS } from "../support/read-only-scripts";
 
 export type Listener = (event: SimEvent) => void;
 export type Matcher = (event: SimEvent) => boolean;
@@ -46,7 +46,7 @@ export function isEviction({ what }: SimEvent): boolean {
 
 /** Matches a remote script that may change its host. */
 export function isHostChange({ kind, what }: SimEvent): boolean {
-    return kind === "program" && !LOOKING.has(what);
+    return kind === "program" && !READ_ONLY_SCRIPTS.has(what);
 }
 
 /** Matches a change to a host, to a Kubernetes object or to etcd. */

@@ -1,7 +1,7 @@
 /** Runs test cases in a child process, because fake timers need a process of their own. */
 import { type ChildProcess, fork } from "node:child_process";
 import { inspect } from "node:util";
-import { hurryTime } from "./virtual-time";
+import { useVirtualTime } from "./virtual-time";
 
 export class ForkedCases {
     private child: ChildProcess | undefined;
@@ -29,7 +29,7 @@ export class ForkedCases {
 
 /** Call this in the child process. It receives the index of a case, and responds with the failure or "". */
 export function serveCases(run: (index: number) => Promise<void>): void {
-    hurryTime();
+    useVirtualTime();
     // Each simulated provider process adds a listener.
     for (const stream of [process.stdout, process.stderr]) stream.setMaxListeners(0);
     process.on("disconnect", () => process.exit());

@@ -3,8 +3,8 @@ import { RESOURCES, type SimHost, type Simulation } from "../sim";
 import type { SimCluster } from "../sim/k0s/cluster";
 import { ControllerDaemon } from "../sim/k0s/controller";
 import type { KubeObject, Resource } from "../sim/model/store";
-import { resetHost } from "../sim/programs/k0s";
-import { settle } from "../sim/scene";
+import { resetHost } from "../sim/scripts/k0s";
+import { startEstablishedNode } from "../sim/cluster-setup";
 import { dataDirOf, hasLiveMember, memberAt } from "./queries";
 
 /** A node that no stack owns. */
@@ -28,8 +28,8 @@ export const AUTOPILOT_PLANS: Resource = {
 /** Removes the host's node, and joins a new machine with the same name and address. */
 export function replaceWithForeignNode(host: SimHost, sim: Simulation): ForeignNode {
     removeNode(host, sim);
-    host.wipe();
-    sim.addSettled(host.name, roleOf(host));
+    host.replaceWithBlankMachine();
+    sim.addJoinedNode(host.name, roleOf(host));
     return { isInCluster: true, memberId: memberAt(host, sim)?.id };
 }
 
@@ -50,8 +50,8 @@ export function joinManually(host: SimHost, sim: Simulation): ForeignNode {
 
 /** Wipes the host and joins it to another cluster as a worker. */
 export function moveToOtherCluster(host: SimHost, sim: Simulation): ForeignNode {
-    host.wipe();
-    settle(host, "worker", otherCluster(host, sim), {});
+    host.replaceWithBlankMachine();
+    startEstablishedNode(host, "worker", otherCluster(host, sim), {});
     return { isInCluster: false, memberId: undefined };
 }
 
@@ -69,7 +69,7 @@ export function removeNode(host: SimHost, sim: Simulation): void {
 export function removeMember(host: Pick<SimHost, "address">, sim: Simulation): void {
     const member = memberAt(host, sim);
     try {
-        if (member !== undefined) sim.removeMemberFromOutside(member.id);
+        if (member !== undefined) sim.removeEtcdMember(member.id);
     } catch {
         // etcd may refuse the removal, and the member then stays.
     }
@@ -114,5 +114,10 @@ function roleOf({ name }: SimHost): "controller+worker" | "worker" {
 function otherCluster({ address }: SimHost, sim: Simulation): SimCluster {
     const known = sim.hosts.find(({ name }) => name === "x1")?.units.daemon;
     if (known instanceof ControllerDaemon && known.cluster !== undefined) return known.cluster;
-    return settle(sim.host("x1", { address: address.replace(/\d+$/, "200") }), "controller", undefined, {});
+    return startEstablishedNode(
+        sim.addHost("x1", { address: address.replace(/\d+$/, "200") }),
+        "controller",
+        undefined,
+        {},
+    );
 }

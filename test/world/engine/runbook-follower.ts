@@ -134,7 +134,7 @@ const COMMANDS: readonly (readonly [RegExp, Effect])[] = [
         /^curl .*\/member\/remove -d '\{"ID": "(\d+)"\}'$/,
         (sim, _host, id) => {
             const member = sim.members().find((one) => one.id === BigInt(id));
-            if (member !== undefined) sim.removeMemberFromOutside(member.id);
+            if (member !== undefined) sim.removeEtcdMember(member.id);
         },
     ],
     [/^systemd-machine-id-setup$/, ({ world }, host) => (host.machineId = world.random.hex(32))],
@@ -153,7 +153,7 @@ export class RunbookFollower {
     constructor(
         private readonly sim: Simulation,
         /** Wraps each repair, for example to log it. */
-        private readonly perform = (repair: () => void, _description: string): void => sim.world.act(repair),
+        private readonly perform = (repair: () => void, _description: string): void => sim.world.runAtomically(repair),
     ) {}
 
     /** Follows the sections that these errors link to, and returns their topics. */
@@ -164,7 +164,10 @@ export class RunbookFollower {
             // The obstacle may be another controller that was asked to leave.
             const [, leaving] = /EtcdMember (\S+) is leaving/.exec(error?.message ?? "") ?? [];
             const other = this.sim.hosts.find(({ hostName }) => hostName === leaving);
-            const about = { host: other ?? this.sim.find(node), isRemoved: other === undefined && what === "delete" };
+            const about = {
+                host: other ?? this.sim.getHost(node),
+                isRemoved: other === undefined && what === "delete",
+            };
             return topic === undefined ? [] : [{ topic, ...about, ...omitUndefined({ lease }) }];
         });
         const own = refused.filter(({ topic }) => !BYSTANDER_TOPICS.includes(topic));

@@ -35,7 +35,7 @@ export function hostsOf(program: SceneProgram): string[] {
 export function registerProgram(sim: Simulation, stack: Stack, program: SceneProgram): Promise<Registrations> {
     const { cp, pools = {}, all, plane, args, per } = program;
     const entryOf = (name: string): string | { host: string } => {
-        const host = sim.find(name).address;
+        const host = sim.getHost(name).address;
         return per?.[name] ? { host, ...per[name] } : host;
     };
     const keyed = (hosts: string): Record<string, string | { host: string }> =>

@@ -132,16 +132,16 @@ export class Scene {
     }
 
     addMachine(name: string): void {
-        this.sim.host(name, { address: `10.93.0.${11 + this.sim.hosts.length}` });
+        this.sim.addHost(name, { address: `10.93.0.${11 + this.sim.hosts.length}` });
     }
 
     /** Sets the targets of the balancer at `ADDRESS`. */
     retarget(names: string): void {
         this.targets = names;
         const { network } = this.sim.world;
-        const hosts = namesIn(names).map((name) => this.sim.find(name));
+        const hosts = namesIn(names).map((name) => this.sim.getHost(name));
         const group = network.targetGroups.get(ADDRESS);
-        if (group === undefined) return network.balance(ADDRESS, hosts, {}, this.start.balancer === "failover");
+        if (group === undefined) return network.addLoadBalancer(ADDRESS, hosts, {}, this.start.balancer === "failover");
         group.deregister(...group.targets.filter((host) => !hosts.includes(host)));
         group.register(...hosts.filter((host) => !group.targets.includes(host)));
     }
@@ -150,7 +150,8 @@ export class Scene {
         const { sim, start } = this;
         const { balancer, targets = CONTROLLERS, role = "controller+worker" } = start;
         for (const name of namesIn(`${CONTROLLERS} ${WORKERS}`)) this.addMachine(name);
-        if (balancer === "nlb" || balancer === "nlb-no-hairpin") sim.networkBalancer(ADDRESS, balancer === "nlb");
+        if (balancer === "nlb" || balancer === "nlb-no-hairpin")
+            sim.addNetworkLoadBalancer(ADDRESS, balancer === "nlb");
         if (typeof balancer === "function") this.address = balancer(sim);
         else this.retarget(targets);
         const spec =
@@ -162,8 +163,8 @@ export class Scene {
         sim.bootstrapController(first, config, { role });
         // A balancer needs two health checks to admit a target.
         sim.advance(30);
-        for (const name of others) sim.addSettled(name, role, config);
-        for (const name of workersOf(start)) sim.addSettled(name, "worker");
+        for (const name of others) sim.addJoinedNode(name, role, config);
+        for (const name of workersOf(start)) sim.addJoinedNode(name, "worker");
         sim.advance(30);
         addSystemPods(sim);
     }

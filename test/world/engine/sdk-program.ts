@@ -1,7 +1,7 @@
 /** Runs a Pulumi program against the real SDK classes, and records what they register with the engine. */
 import * as pulumi from "@pulumi/pulumi";
 import { type RawObject, objectOrEmpty, isObject } from "../../../provider/model/raw-object";
-import { isMarkedSecret, known, listen } from "../support/mocks";
+import { isMarkedSecret, resolveOutput, recordOptions } from "../support/mocks";
 import type { Program, UpOptions } from "./stack";
 
 export interface Registrations extends Required<Pick<UpOptions, "dependencies">>, Pick<UpOptions, "programError"> {
@@ -37,7 +37,7 @@ export function tryRegister(
             return { id: name, state: plain };
         };
         await pulumi.runtime.setMocks({ newResource, call: () => ({}) }, project, stack, false, "organization");
-        const registered = listen();
+        const registered = recordOptions();
         const nodes: pulumi.Resource[] = [];
         let programError: Error | undefined;
         try {
@@ -45,7 +45,7 @@ export function tryRegister(
         } catch (error) {
             programError = error as Error;
         }
-        await Promise.all(nodes.map(({ urn }) => known(urn)));
+        await Promise.all(nodes.map(({ urn }) => resolveOutput(urn)));
         const dependencies = new Map([...registered].map(([name, { waitsFor }]) => [name, waitsFor]));
         return { program, dependencies, ...(programError !== undefined && { programError }) };
     });

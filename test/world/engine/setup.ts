@@ -21,7 +21,7 @@ export async function withSimulation<T>(
 
 /** Each stack has its own bastion, so that suspending one stack does not block the connections of another. */
 export async function addStack(sim: Simulation, name: string, patches: readonly Patch[] = []): Promise<Stack> {
-    return new Stack(name, await sim.anotherBastion(), patches);
+    return new Stack(name, await sim.addBastion(), patches);
 }
 
 /** Returns the `connection` input that reaches every host through this bastion. */

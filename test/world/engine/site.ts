@@ -35,8 +35,8 @@ export class Site {
         readonly sim: Simulation,
         readonly stack: Stack,
     ) {
-        MACHINES.forEach((name, at) => sim.host(name, { address: `10.91.0.${11 + at}` }));
-        WORKERS.forEach((name, at) => sim.host(name, { address: `10.91.0.${21 + at}` }));
+        MACHINES.forEach((name, at) => sim.addHost(name, { address: `10.91.0.${11 + at}` }));
+        WORKERS.forEach((name, at) => sim.addHost(name, { address: `10.91.0.${21 + at}` }));
         publishRelease(sim, K0S_VERSION);
     }
 
@@ -63,11 +63,11 @@ export class Site {
             };
             const { nodes, cluster } = new MkeControlPlane("cp", {
                 ...shared,
-                hosts: Object.fromEntries(hosts.map((name, at) => [keys[at] ?? name, sim.find(name).address])),
+                hosts: Object.fromEntries(hosts.map((name, at) => [keys[at] ?? name, sim.getHost(name).address])),
                 bootstrap: true,
                 ...args,
             });
-            const addresses = workers.map((name) => sim.find(name).address);
+            const addresses = workers.map((name) => sim.getHost(name).address);
             const workerPool = new MkeWorkerPool("pool", { ...shared, cluster, hosts: addresses, ...pool });
             return [...Object.values(nodes), ...Object.values(workerPool.nodes)];
         });
@@ -129,7 +129,7 @@ export class Site {
     }
 
     markerOn(name: string): HostMarker | undefined {
-        const text = markerText(this.sim.find(name));
+        const text = markerText(this.sim.getHost(name));
         return text === "" ? undefined : (JSON.parse(text) as HostMarker);
     }
 
@@ -138,7 +138,7 @@ export class Site {
         assert.equal(this.clustersCreated, 1, "clusters created");
         assert.deepEqual(differences(this.sim, hosts), []);
         for (const name of hosts) {
-            const { units, files } = this.sim.find(name);
+            const { units, files } = this.sim.getHost(name);
             const { clusterId, operation } = this.markerOn(name) ?? {};
             assert.deepEqual([clusterId, operation], [this.sim.cluster.id, undefined], `marker of ${name}`);
             assert.ok(units.installed?.args.includes("--token-file=/etc/k0s/k0stoken"), `${name} is not sealed`);

@@ -99,7 +99,7 @@ export class Stack {
     suspend(): () => void {
         const process = this.command?.process;
         process?.suspend();
-        const release = this.bastion.hold();
+        const release = this.bastion.pauseConnections();
         return () => {
             process?.resume();
             release();

@@ -18,7 +18,7 @@ const DAYS_AGO = 30;
  * From now on, the clock jumps to the next timer whenever the process is idle. Long waits take no real time, and a busy
  * machine causes no timeouts. All participants must run in this process, so their connections are in memory too.
  */
-export function hurryTime(): void {
+export function useVirtualTime(): void {
     useTransport("memory");
     const { nodeTiming } = realPerformance;
     // grpc-js does not set TCP_NODELAY, so a response in two segments would wait 40 ms for a delayed ACK.

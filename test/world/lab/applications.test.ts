@@ -8,7 +8,7 @@ import { ClientLogs } from "./client-logs";
 import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
 import { describeOnDefaultCluster, monitorsOfSuite } from "./default-suite";
 import { k0sUnderTest } from "./lab";
-import { c1, type Machine, on, textOf, w1, w2, w3, w4 } from "./machines";
+import { c1, type Machine, runOn, readLabFile, w1, w2, w3, w4 } from "./machines";
 import { apply, podsOf } from "./pods";
 import { RebootEmulator } from "./reboot-emulator";
 
@@ -60,7 +60,7 @@ describeOnDefaultCluster("applications on a default cluster", [c1], (lab) => {
     let cluster: DefaultCluster;
     let logs: ClientLogs;
     const monitors = monitorsOfSuite();
-    const kubectl = (command: string) => on(c1, `k0s kubectl ${command}`);
+    const kubectl = (command: string) => runOn(c1, `k0s kubectl ${command}`);
     const readyNodesOf = async (app: string) =>
         (await podsOf(c1, app)).flatMap(({ ready, deleting, node }) => (ready && !deleting ? node : [])).sort();
 
@@ -104,7 +104,7 @@ describeOnDefaultCluster("applications on a default cluster", [c1], (lab) => {
 
     it("refuses to replace the worker with a StatefulSet's only volume, and reverts in one run", async () => {
         await kubectl("delete deployment spread web");
-        await apply(c1, await textOf("applications.yaml"));
+        await apply(c1, await readLabFile("applications.yaml"));
         await kubectl("rollout status statefulset/db --timeout=120s");
         const container = () => kubectl("get pod db-0 -o jsonpath='{.status.containerStatuses[0].containerID}'");
         const before = await container();

@@ -5,14 +5,14 @@ import { join } from "node:path";
 import { after, before, it } from "mocha";
 import { MkeControllerNode } from "pulumi-mke";
 import { pulumiMke } from "../../cli/command";
-import { openWithAge } from "../support/age";
+import { decryptWithAge } from "../support/age";
 import { Engine } from "../support/engine";
-import { temporaryFolder } from "../support/program";
+import { temporaryFolder } from "../support/server-process";
 import { eventually } from "./checks";
 import { enableEncryption, ENCRYPTION_CONFIG, waitForApi } from "./encryption";
-import { membersSeenFrom, readyNodes } from "./inspect";
+import { listEtcdMembers, readyNodes } from "./inspect";
 import { describeWithoutLab, k0sUnderTest } from "./lab";
-import { bootMachine, CONTROLLER_FLAGS, destroyLab, labKey, machineAt, on, startFirstController } from "./machines";
+import { bootMachine, CONTROLLER_FLAGS, destroyLab, labKey, machineAt, runOn, startFirstController } from "./machines";
 
 const b1 = machineAt("b1", 31);
 const b2 = machineAt("b2", 32);
@@ -30,7 +30,7 @@ describeWithoutLab("backups of a real cluster", (cli) => {
         for (const machine of [b1, b2]) await bootMachine(machine);
         await startFirstController(b1);
         await enableEncryption(b1, [b2]);
-        await on(b1, "k0s kubectl create secret generic made-before --from-literal=word=kept");
+        await runOn(b1, "k0s kubectl create secret generic made-before --from-literal=word=kept");
         privateKey = await labKey();
         engine = await Engine.start(cli, { name: "backup", show: (text) => process.stdout.write(text) });
     });
@@ -55,21 +55,21 @@ describeWithoutLab("backups of a real cluster", (cli) => {
             });
             return Promise.resolve();
         });
-        assert.equal((await membersSeenFrom(b1)).length, 2);
+        assert.equal((await listEtcdMembers(b1)).length, 2);
         const [before = "", after = "", ...others] = readdirSync(directory).sort();
         console.log(`  ${before}\n  ${after}`);
         assert.match(before, /^\d{8}T\d{6}Z-b2-add\.tar\.gz\.age$/);
         assert.match(after, /^post_\d{8}T\d{6}Z-b2-add\.tar\.gz\.age$/);
         assert.deepEqual(others, []);
         for (const name of [before, after]) assert.equal(statSync(join(directory, name)).mode & 0o777, 0o600);
-        assert.equal(await on(b1, "ls -A /var/lib/pulumi-mke/backups"), "");
+        assert.equal(await runOn(b1, "ls -A /var/lib/pulumi-mke/backups"), "");
         assert.ok(!engine.output.join("").includes(PASSPHRASE));
         assert.ok(!(await engine.stateFiles()).includes(PASSPHRASE));
     });
 
     it("restores the cluster and the files that k0s.yaml refers to on a new machine at the same address", async () => {
         const [name = ""] = readdirSync(directory).sort();
-        const { skipped } = await openWithAge(join(directory, name), PASSPHRASE);
+        const { skipped } = await decryptWithAge(join(directory, name), PASSPHRASE);
         if (skipped !== undefined) console.log(`  not opened with the age tool: ${skipped}`);
 
         await destroyLab();
@@ -87,11 +87,11 @@ describeWithoutLab("backups of a real cluster", (cli) => {
         assert.equal(code, 0, stderr);
         await waitForApi(b1);
 
-        const secret = await on(b1, "k0s kubectl get secret made-before -o jsonpath='{.data.word}' | base64 -d");
+        const secret = await runOn(b1, "k0s kubectl get secret made-before -o jsonpath='{.data.word}' | base64 -d");
         assert.equal(secret, "kept");
-        const members = (await membersSeenFrom(b1)).map((member) => member.name);
+        const members = (await listEtcdMembers(b1)).map((member) => member.name);
         assert.deepEqual(members, ["b1"]);
-        assert.equal((await on(b1, `stat -c '%a %U' ${ENCRYPTION_CONFIG}`)).trim(), "640 kube-apiserver");
+        assert.equal((await runOn(b1, `stat -c '%a %U' ${ENCRYPTION_CONFIG}`)).trim(), "640 kube-apiserver");
         await eventually(120, async () => assert.deepEqual(await readyNodes(b1), ["b1"]));
     });
 });

@@ -3,14 +3,14 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster } from "./checks";
 import { describeOnOwnLab } from "./lab";
-import { c1, c2, c3, type Machine, on, w1 } from "./machines";
+import { c1, c2, c3, type Machine, runOn, w1 } from "./machines";
 
 const ALL = [c1, c2, c3];
 const OPTIONS = { controllers: ALL, onlyBindToAddress: true };
 
 /** Returns the local addresses of the sockets that listen on port 6443. */
 async function listeningOn(machine: Machine): Promise<string> {
-    return (await on(machine, "ss -Hltn 'sport = 6443' | awk '{ print $4 }'")).trim();
+    return (await runOn(machine, "ss -Hltn 'sport = 6443' | awk '{ print $4 }'")).trim();
 }
 
 describeOnOwnLab("a cluster whose API servers bind to a single address", OPTIONS, (lab) => {

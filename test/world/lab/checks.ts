@@ -1,8 +1,16 @@
 /** Assertions on the state of a lab cluster and its machines. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { etcdMembersSeenFrom, kubectl, membersSeenFrom, memberTable, namesOf, readyNodes, tracesOn } from "./inspect";
-import { type Machine, on } from "./machines";
+import {
+    listEtcdMemberObjects,
+    kubectl,
+    listEtcdMembers,
+    memberTable,
+    listNames,
+    readyNodes,
+    leftoversOn,
+} from "./inspect";
+import { type Machine, runOn } from "./machines";
 
 /** The expected state of the cluster and the machines. */
 export interface ExpectedCluster {
@@ -35,51 +43,51 @@ export async function eventually(seconds: number, check: () => Promise<unknown>)
 
 /** Prints the etcd members, then calls `assertClusterQuietly`. */
 export async function assertCluster(expected: ExpectedCluster): Promise<void> {
-    console.log(memberTable(await membersSeenFrom(expected.controllers[0])));
-    await assertSound(expected);
+    console.log(memberTable(await listEtcdMembers(expected.controllers[0])));
+    await assertClusterQuietly(expected);
 }
 
 /** Checks the etcd members, the EtcdMembers, the ControlNodes, the Nodes and the blank machines. */
-export async function assertSound(expected: ExpectedCluster): Promise<void> {
+export async function assertClusterQuietly(expected: ExpectedCluster): Promise<void> {
     const { controllers, workers = [], withoutKubelet = [], blank = [] } = expected;
     const [controller] = controllers;
-    const members = await membersSeenFrom(controller);
+    const members = await listEtcdMembers(controller);
     assert.deepEqual(
         members.map(({ name, peer, learner }) => ({ name, peer, learner })).sort(byName),
         controllers.map(({ name, address }) => ({ name, peer: `https://${address}:2380`, learner: false })),
     );
     assert.deepEqual(
-        (await etcdMembersSeenFrom(controller)).sort(byName),
+        (await listEtcdMemberObjects(controller)).sort(byName),
         members.map(({ name, id }) => ({ name, memberId: id, joined: "True", leave: false })).sort(byName),
     );
-    assert.deepEqual(await namesOf(controller, "controlnodes"), sortedNames(controllers));
+    assert.deepEqual(await listNames(controller, "controlnodes"), sortedNames(controllers));
     const nodes = sortedNames([...controllers.filter((machine) => !withoutKubelet.includes(machine)), ...workers]);
-    assert.deepEqual(await namesOf(controller, "nodes"), nodes);
+    assert.deepEqual(await listNames(controller, "nodes"), nodes);
     await eventually(NODE_FLAP_SECONDS, async () => assert.deepEqual(await readyNodes(controller), nodes));
-    for (const machine of blank) assert.deepEqual(await tracesOn(machine), [], `left on ${machine.name}`);
+    for (const machine of blank) assert.deepEqual(await leftoversOn(machine), [], `left on ${machine.name}`);
 }
 
 /** Waits until all Nodes are Ready and too old to flap. */
-export async function untilNodesAreSteady(controller: Machine): Promise<void> {
+export async function waitForStableNodes(controller: Machine): Promise<void> {
     await eventually(2 * NODE_FLAP_SECONDS, async () => {
         const { items } = await kubectl(controller, "get nodes");
         const recent = items.filter(
             ({ metadata }) => Date.now() - Date.parse(metadata.creationTimestamp) < NODE_FLAP_SECONDS * 1000,
         );
         assert.deepEqual(sortedNames(recent.map(({ metadata }) => metadata)), []);
-        assert.deepEqual(await readyNodes(controller), await namesOf(controller, "nodes"));
+        assert.deepEqual(await readyNodes(controller), await listNames(controller, "nodes"));
     });
 }
 
 /** Asserts that `k0s status` reports this version on each machine. */
 export async function assertK0sVersion(machines: readonly Machine[], version: string): Promise<void> {
-    for (const machine of machines) assert.ok((await on(machine, "k0s status")).includes(version), machine.name);
+    for (const machine of machines) assert.ok((await runOn(machine, "k0s status")).includes(version), machine.name);
 }
 
 /** Captures the state that an operation could change. A refused operation must leave this snapshot unchanged. */
 export async function clusterSnapshot(controller: Machine, hosts: readonly Machine[]): Promise<unknown> {
     const kinds = ["etcdmembers", "controlnodes", "nodes"];
-    const members = await membersSeenFrom(controller);
+    const members = await listEtcdMembers(controller);
     return {
         members: members.map(({ id, name, peer, learner }) => ({ id, name, peer, learner })),
         objects: await Promise.all(kinds.map((kind) => objectsOf(controller, kind))),
@@ -89,7 +97,7 @@ export async function clusterSnapshot(controller: Machine, hosts: readonly Machi
 
 /** Captures the state that an operation could change on one machine. */
 export function hostSnapshot(machine: Machine): Promise<string> {
-    return on(machine, HOST_STATE);
+    return runOn(machine, HOST_STATE);
 }
 
 async function objectsOf(controller: Machine, kind: string): Promise<unknown> {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { eventually } from "./checks";
 import { longestGapSeconds, MAX_GAP_SECONDS } from "./client-logs";
-import { type Machine, on, textOf } from "./machines";
+import { type Machine, runOn, readLabFile } from "./machines";
 import { apply, podsOf } from "./pods";
 
 const START_SECONDS = 120;
@@ -14,9 +14,9 @@ export class Clients {
 
     /** Returns once the client on each worker has had a response. */
     static async start(controller: Machine, workers: readonly Machine[]): Promise<Clients> {
-        await apply(controller, await textOf("client.yaml"));
-        await on(controller, `k0s kubectl rollout status deployment/web --timeout=${START_SECONDS}s`);
-        await on(controller, `k0s kubectl rollout status daemonset/client --timeout=${START_SECONDS}s`);
+        await apply(controller, await readLabFile("client.yaml"));
+        await runOn(controller, `k0s kubectl rollout status deployment/web --timeout=${START_SECONDS}s`);
+        await runOn(controller, `k0s kubectl rollout status daemonset/client --timeout=${START_SECONDS}s`);
         const pods = await podsOf(controller, "client");
         assert.deepEqual(pods.map(({ node }) => node).sort(), workers.map(({ name }) => name).sort());
         await eventually(START_SECONDS, async () => {
@@ -38,7 +38,7 @@ export class Clients {
 
     /** Deletes the clients, but keeps the Service and its pods. */
     private static async stop(controller: Machine): Promise<void> {
-        await on(controller, "k0s kubectl delete daemonset client --ignore-not-found --cascade=foreground");
+        await runOn(controller, "k0s kubectl delete daemonset client --ignore-not-found --cascade=foreground");
     }
 
     /** Asserts that `kubectl logs` works through every controller, and that no request has failed since the start. */
@@ -59,7 +59,7 @@ export class Clients {
         // A restarted container has a new log, which would hide its failures.
         const restarts = "get pods -l app=client -o jsonpath='{.items[*].status.containerStatuses[0].restartCount}'";
         const [controller = assert.fail("no controller")] = controllers;
-        assert.equal(await on(controller, `k0s kubectl ${restarts}`), this.pods.map(() => 0).join(" "));
+        assert.equal(await runOn(controller, `k0s kubectl ${restarts}`), this.pods.map(() => 0).join(" "));
     }
 }
 
@@ -70,6 +70,6 @@ interface Request {
 
 /** `k0s kubectl` uses the API server of its own host, which reaches the kubelet through konnectivity. */
 async function requestsOf(pod: string, controller: Machine): Promise<Request[]> {
-    const log = await on(controller, `k0s kubectl logs --timestamps --request-timeout=20s ${pod}`);
+    const log = await runOn(controller, `k0s kubectl logs --timestamps --request-timeout=20s ${pod}`);
     return [...log.matchAll(/^(\S+) (.*)$/gm)].map(([, time = "", response = ""]) => ({ time, response }));
 }

@@ -1,7 +1,7 @@
 /** A fake cloud provider whose instances are lab machines. */
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { tracesOn } from "./inspect";
+import { leftoversOn } from "./inspect";
 import type { Lab } from "./lab";
 import { bootMachine, c1, c2, c3, destroyMachine, type Machine, machineAt } from "./machines";
 
@@ -79,7 +79,7 @@ export class LabCloud {
         const machine = this.instances.get(id);
         if (machine === undefined || !this.instances.delete(id)) throw new Error(`there is no instance ${id}`);
         this.lab.controllers.splice(this.lab.controllers.indexOf(machine), 1);
-        this.destroyed.push({ machine, leftovers: await tracesOn(machine) });
+        this.destroyed.push({ machine, leftovers: await leftoversOn(machine) });
         await destroyMachine(machine);
         return {};
     }

@@ -5,7 +5,7 @@ import { assertCluster, assertK0sVersion, eventually } from "./checks";
 import { binaryIn, clusterProgram, type Layout } from "./from-blank";
 import { readyNodes } from "./inspect";
 import { describeOnOwnLab, k0sUnderTest } from "./lab";
-import { bootMachine, c1, c2, c3, c4, c5, c6, killMachine, w1, w2, w3, w4 } from "./machines";
+import { bootMachine, c1, c2, c3, c4, c5, c6, powerOff, w1, w2, w3, w4 } from "./machines";
 
 const OLD: Layout = { controllers: [c1, c2, c3], workers: [w1, w2], nodeLocal: true, isKeyedByPosition: true };
 const NEW: Layout = { ...OLD, controllers: [c4, c5, c6], workers: [w3, w4] };
@@ -19,7 +19,7 @@ describeOnOwnLab("combined edits", { controllers: OLD.controllers, bootstrap: fa
         for (const machine of [...OLD.controllers, ...OLD.workers]) await lab().placeImage(machine);
         await lab().engine.up(clusterProgram(OLD, from));
 
-        await killMachine(c2);
+        await powerOff(c2);
         for (const machine of successors) {
             await bootMachine(machine);
             await lab().placeImage(machine);

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { after, before, it } from "mocha";
 import { pulumiMke } from "../../cli/command";
 import { asProgram } from "../../scenes/e2e/guide-program";
-import { temporaryFolder } from "../support/program";
-import { joinByHand } from "./by-hand";
+import { temporaryFolder } from "../support/server-process";
+import { joinManually } from "./manual-join";
 import { assertCluster } from "./checks";
 import { describeOnOwnLab } from "./lab";
-import { c1, c2, CONTROLLER_FLAGS, type Machine, on, w1, WORKER_FLAGS } from "./machines";
+import { c1, c2, CONTROLLER_FLAGS, type Machine, runOn, w1, WORKER_FLAGS } from "./machines";
 import { deployWith } from "./pods";
 
 const ALL = [c1, c2, w1];
@@ -24,7 +24,7 @@ describeOnOwnLab("a cluster that is described by a k0sctl.yaml", { controllers: 
         const k0s = process.env["K0S_BINARY"] ?? "";
         for (const machine of [c2, w1]) {
             await lab().placeImage(machine);
-            await joinByHand(machine, c1, { k0s, isWorker: machine === w1 });
+            await joinManually(machine, c1, { k0s, isWorker: machine === w1 });
         }
     });
     after(() => folder.remove());
@@ -67,5 +67,5 @@ function k0sctlYaml(keyPath: string): string {
 function k0sStartTimes(): Promise<string[]> {
     const show = (machine: Machine): string =>
         `systemctl show --property=ActiveEnterTimestampMonotonic k0s${machine === w1 ? "worker" : "controller"}`;
-    return Promise.all(ALL.map((machine) => on(machine, show(machine))));
+    return Promise.all(ALL.map((machine) => runOn(machine, show(machine))));
 }

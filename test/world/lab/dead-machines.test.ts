@@ -4,7 +4,7 @@ import { before, it } from "mocha";
 import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 import { assertCluster, eventually } from "./checks";
 import { monitorCluster } from "./etcd-monitor";
-import { namesOf, readyNodes } from "./inspect";
+import { listNames, readyNodes } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
 import {
     bootMachine,
@@ -13,9 +13,9 @@ import {
     c3,
     c4,
     CONTROLLER_FLAGS,
-    killMachine,
+    powerOff,
     type Machine,
-    on,
+    runOn,
     w1,
     w2,
     w3,
@@ -32,7 +32,7 @@ describeOnOwnLab("a controller and a worker that lost power", { controllers: [c1
     });
 
     it("replaces both dead nodes with machines at new addresses in one up", async () => {
-        await Promise.all([c1, w2].map(killMachine));
+        await Promise.all([c1, w2].map(powerOff));
         await eventually(180, async () => assert.deepEqual(await readyNodes(c2), ["c2", "c3", "w1"]));
         const up = (): Promise<unknown> =>
             lab().engine.up(program(lab(), [c4, c2, c3], [w1, w3], "remove-from-cluster"));
@@ -45,10 +45,10 @@ describeOnOwnLab("a controller and a worker that lost power", { controllers: [c1
     it("keeps the etcd membership unchanged when the dead machines boot again", async () => {
         await Promise.all([c1, w2].map(bootMachine));
         await eventually(90, async () => {
-            assert.match(await on(c1, "journalctl -b -u k0scontroller --no-pager"), /permanently removed/);
+            assert.match(await runOn(c1, "journalctl -b -u k0scontroller --no-pager"), /permanently removed/);
         });
         // A kubelet's certificate cannot be revoked, so the worker registers again.
-        await eventually(90, async () => assert.ok((await namesOf(c2, "nodes")).includes(w2.name)));
+        await eventually(90, async () => assert.ok((await listNames(c2, "nodes")).includes(w2.name)));
         await assertCluster({ ...restored, workers: [w1, w2, w3] });
     });
 });

@@ -1,6 +1,6 @@
 /** Tests that a default cluster serves requests throughout an upgrade and a replacement of its controllers. */
 import { it } from "mocha";
-import { messagesIn } from "../support/messages";
+import { diagnosticsIn } from "../support/diagnostics";
 import { assertCluster, assertK0sVersion } from "./checks";
 import { Clients } from "./client";
 import { addMachine, type DefaultCluster, releaseOf } from "./default-cluster";
@@ -20,7 +20,7 @@ describeOnDefaultCluster("a default cluster under client traffic", [c1, c2, c3],
         cluster = { controllers: [c1, c2, c3], workers: [w1, w2], release };
         await addMachine(w2);
         await up("the bootstrap");
-        console.log(`lab: the bootstrap logged ${messagesIn(lab().output).trim().split("\n").length} lines`);
+        console.log(`lab: the bootstrap logged ${diagnosticsIn(lab().output).trim().split("\n").length} lines`);
         await assertCluster(cluster);
         clients = await Clients.start(c1, cluster.workers);
         await clients.assertServed(cluster.controllers);

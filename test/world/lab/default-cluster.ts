@@ -13,7 +13,7 @@ import {
 import { parseDocument } from "yaml";
 import type { K0sBinary } from "./from-blank";
 import * as machines from "./machines";
-import { GATEWAY, LAB_DIR, type Machine, on, PREFLIGHT, WORKER_FLAGS } from "./machines";
+import { GATEWAY, LAB_DIR, type Machine, runOn, PREFLIGHT, WORKER_FLAGS } from "./machines";
 
 export const BUNDLES = join(LAB_DIR, "bundles");
 
@@ -55,8 +55,8 @@ export async function addMachine(machine: Machine): Promise<void> {
  * the lab.
  */
 export async function prepareMachine(machine: Machine): Promise<void> {
-    await on(machine, "rm -f /etc/cni/net.d/10-lab.conflist /etc/resolv.conf");
-    await on(machine, `echo 'nameserver ${GATEWAY}' > /etc/resolv.conf`);
+    await runOn(machine, "rm -f /etc/cni/net.d/10-lab.conflist /etc/resolv.conf");
+    await runOn(machine, `echo 'nameserver ${GATEWAY}' > /etc/resolv.conf`);
 }
 
 /** Builds the image bundle of a k0s binary, without the omitted images. */
@@ -100,7 +100,7 @@ export function defaultProgram({ controllers, workers, release, ...overrides }: 
 
 /** The defaults of k0s, except that nothing is pulled, Traefik replaces Envoy, the host's conntrack limit stays, and CoreDNS exits gracefully. */
 export async function defaultConfig(externalAddress?: string): Promise<K0sConfig> {
-    const config = parseDocument(await machines.textOf("k0s.yaml"));
+    const config = parseDocument(await machines.readLabFile("k0s.yaml"));
     config.deleteIn(["spec", "api"]);
     config.deleteIn(["spec", "storage"]);
     config.setIn(["spec", "images"], { default_pull_policy: "Never" });

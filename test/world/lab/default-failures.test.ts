@@ -7,7 +7,7 @@ import { describeOnDefaultCluster } from "./default-suite";
 import { binaryIn } from "./from-blank";
 import { readyNodes } from "./inspect";
 import { k0sUnderTest } from "./lab";
-import { c1, type Machine, on, w1, w2 } from "./machines";
+import { c1, type Machine, runOn, w1, w2 } from "./machines";
 
 const LIMIT_SECONDS = 60;
 const MISSING_BALANCER = /error: .*pod nllb-w\d: ErrImageNeverPull: .*traefik/;
@@ -15,8 +15,8 @@ const MISSING_BALANCER = /error: .*pod nllb-w\d: ErrImageNeverPull: .*traefik/;
 /** Returns values that change if k0s restarts or the Node is cordoned. */
 async function stateOf(worker: Machine): Promise<string[]> {
     return [
-        await on(worker, "systemctl show -p ActiveState -p InvocationID k0sworker"),
-        await on(c1, `k0s kubectl get node ${worker.name} -o jsonpath='{.spec.unschedulable}'`),
+        await runOn(worker, "systemctl show -p ActiveState -p InvocationID k0sworker"),
+        await runOn(c1, `k0s kubectl get node ${worker.name} -o jsonpath='{.spec.unschedulable}'`),
     ];
 }
 
@@ -62,11 +62,11 @@ describeOnDefaultCluster("failures on a default cluster", [c1], (lab) => {
 
     it("refuses an upgrade before any restart if a worker's host name has changed", async function () {
         const release = { ...cluster.release, k0s: binaryIn("K0S_UPGRADE_BINARY") ?? this.skip() };
-        await on(w2, "hostname other");
+        await runOn(w2, "hostname other");
         const cause = /error: .*renamed to other, but its Node is w2/;
         assert.deepEqual(await workersUntouchedByFailure({ release }, cause), [w1, w2]);
         await assertK0sVersion([c1], k0s.version);
-        await on(w2, "hostname w2");
+        await runOn(w2, "hostname w2");
     });
 
     it("stops an upgrade at the first worker that lacks the new balancer's image", async function () {

@@ -4,7 +4,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { after, it } from "mocha";
 import { pulumiMke } from "../../cli/command";
-import { temporaryFolder } from "../support/program";
+import { temporaryFolder } from "../support/server-process";
 import { assertCluster, assertK0sVersion, eventually } from "./checks";
 import { Clients } from "./client";
 import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
@@ -12,7 +12,7 @@ import { describeOnDefaultCluster, upWithoutDrift } from "./default-suite";
 import { binaryIn } from "./from-blank";
 import { readClusterId } from "./inspect";
 import { k0sUnderTest } from "./lab";
-import { c1, c2, c3, c4, c5, c6, destroyMachine, type Machine, on, w1, w2 } from "./machines";
+import { c1, c2, c3, c4, c5, c6, destroyMachine, type Machine, runOn, w1, w2 } from "./machines";
 import { apply } from "./pods";
 
 /** A pod on w1 that appends the Secret's value to a file on a local volume each time that it starts. */
@@ -87,7 +87,9 @@ describeOnDefaultCluster("restoring a default cluster", [c1, c2, c3], (lab) => {
         assert.equal(readdirSync(folder.path).length, 1);
         // The workers are about to receive the pod CIDRs of these routes.
         for (const worker of cluster.workers)
-            await eventually(120, async () => assert.equal(await on(worker, "ip route show proto 17 | wc -l"), "4\n"));
+            await eventually(120, async () =>
+                assert.equal(await runOn(worker, "ip route show proto 17 | wc -l"), "4\n"),
+            );
     });
 
     it("restores the bootstrap's backup on a new machine at a new address", async () => {
@@ -97,7 +99,7 @@ describeOnDefaultCluster("restoring a default cluster", [c1, c2, c3], (lab) => {
         cluster = { ...cluster, controllers: [c4, c5, c6] };
         for (const machine of cluster.controllers) await addMachine(machine);
         await timed("the restore", () => restore(readdirSync(folder.path).join(), id, ...gone));
-        const revision = await on(c4, "k0s kubectl get node w1 -o jsonpath='{.metadata.resourceVersion}'");
+        const revision = await runOn(c4, "k0s kubectl get node w1 -o jsonpath='{.metadata.resourceVersion}'");
         assert.ok(Number(revision) > 1e9, revision);
         await Clients.assertReachable(c4, cluster.workers);
     });
@@ -106,42 +108,42 @@ describeOnDefaultCluster("restoring a default cluster", [c1, c2, c3], (lab) => {
         upWithRefresh("the rebuild"));
 
     it("repairs two deleted Nodes, one of which was registered again by a manual restart", async () => {
-        await on(c4, "k0s kubectl delete node w1 w2");
+        await runOn(c4, "k0s kubectl delete node w1 w2");
         // The pods on w2 outlive their Node and keep their addresses from its old pod CIDR.
-        await on(w2, "systemctl restart k0sworker");
-        await eventually(120, async () => assert.match(await on(c4, "k0s kubectl get nodes"), /^w2 /m));
+        await runOn(w2, "systemctl restart k0sworker");
+        await eventually(120, async () => assert.match(await runOn(c4, "k0s kubectl get nodes"), /^w2 /m));
         await upWithRefresh("the repair");
     });
 
     it("undoes an upgrade, and keeps a Secret and a local volume", async function () {
         const k0s = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
-        await on(w1, "mkdir -p /srv/db");
+        await runOn(w1, "mkdir -p /srv/db");
         await apply(c4, WORKLOAD);
-        await eventually(120, async () => assert.equal(await on(w1, "cat /srv/db/file"), "kept\n"));
+        await eventually(120, async () => assert.equal(await runOn(w1, "cat /srv/db/file"), "kept\n"));
         const upgraded = { ...cluster, release: await releaseOf(k0s) };
         await timed("the upgrade", () => lab().engine.up(defaultProgram(upgraded)));
 
         const id = await readClusterId(c4);
         const archive = readdirSync(folder.path).find((name) => name.includes("upgrade")) ?? assert.fail("no backup");
-        const cidrOf = (node: Machine) => on(c4, `k0s kubectl get node ${node.name} -o jsonpath='{.spec.podCIDR}'`);
+        const cidrOf = (node: Machine) => runOn(c4, `k0s kubectl get node ${node.name} -o jsonpath='{.spec.podCIDR}'`);
         const [cidr5, cidr6] = [await cidrOf(c5), await cidrOf(c6)];
-        await Promise.all(cluster.controllers.map((machine) => on(machine, "systemctl stop k0scontroller")));
+        await Promise.all(cluster.controllers.map((machine) => runOn(machine, "systemctl stop k0scontroller")));
         await timed("the second restore", () => restore(archive, id, "--k0s-binary", cluster.release.k0s.localPath));
         // The reset left a route to one of the two CIDRs. With both, c5's next CIDR is shadowed whichever controller joins first.
-        assert.ok((await on(c5, "ip route show proto 17")).includes(cidr6));
-        await on(c5, `ip route add ${cidr5} via ${c6.address} proto 17`);
+        assert.ok((await runOn(c5, "ip route show proto 17")).includes(cidr6));
+        await runOn(c5, `ip route add ${cidr5} via ${c6.address} proto 17`);
         await upWithRefresh("the return to the old version");
         await assertK0sVersion([...cluster.controllers, ...cluster.workers], cluster.release.k0s.version);
-        const starts = await on(w1, "cat /srv/db/file");
-        await on(c4, "k0s kubectl delete pod db-0");
-        await eventually(120, async () => assert.equal(await on(w1, "cat /srv/db/file"), `${starts}kept\n`));
+        const starts = await runOn(w1, "cat /srv/db/file");
+        await runOn(c4, "k0s kubectl delete pod db-0");
+        await eventually(120, async () => assert.equal(await runOn(w1, "cat /srv/db/file"), `${starts}kept\n`));
     });
 });
 
 /** Asserts that every pod on the pod network has an address in its Node's pod CIDR. */
 async function assertPodAddresses(controller: Machine): Promise<void> {
     const rows = async (what: string, columns: string): Promise<string[][]> => {
-        const table = await on(controller, `k0s kubectl get ${what} --no-headers -o custom-columns=${columns}`);
+        const table = await runOn(controller, `k0s kubectl get ${what} --no-headers -o custom-columns=${columns}`);
         return table
             .trim()
             .split("\n")

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { eventually } from "./checks";
-import { type Machine, on } from "./machines";
+import { type Machine, runOn } from "./machines";
 
 /** The path of the EncryptionConfiguration. It is outside k0s's data directory, and `k0s.yaml` refers to it. */
 export const ENCRYPTION_CONFIG = "/etc/k0s/encryption.yaml";
@@ -18,15 +18,15 @@ export async function enableEncryption(controller: Machine, others: readonly Mac
         ],
     };
     for (const machine of [controller, ...others]) {
-        await on(machine, `mkdir -p /etc/k0s && echo '${JSON.stringify(config)}' >${ENCRYPTION_CONFIG}`);
+        await runOn(machine, `mkdir -p /etc/k0s && echo '${JSON.stringify(config)}' >${ENCRYPTION_CONFIG}`);
     }
-    await on(controller, `chown kube-apiserver ${ENCRYPTION_CONFIG} && chmod 640 ${ENCRYPTION_CONFIG}`);
+    await runOn(controller, `chown kube-apiserver ${ENCRYPTION_CONFIG} && chmod 640 ${ENCRYPTION_CONFIG}`);
     const args = `    extraArgs: { encryption-provider-config: ${ENCRYPTION_CONFIG} }`;
-    await on(controller, `sed -i 's|^  api:|&\\n${args}|' /etc/k0s/k0s.yaml && systemctl restart k0scontroller`);
+    await runOn(controller, `sed -i 's|^  api:|&\\n${args}|' /etc/k0s/k0s.yaml && systemctl restart k0scontroller`);
     await waitForApi(controller);
     return secret;
 }
 
 export function waitForApi(machine: Machine): Promise<void> {
-    return eventually(120, async () => assert.equal(await on(machine, "k0s kubectl get --raw /readyz"), "ok"));
+    return eventually(120, async () => assert.equal(await runOn(machine, "k0s kubectl get --raw /readyz"), "ok"));
 }

@@ -1,9 +1,9 @@
 /** Monitors etcd membership and API availability while an operation runs. */
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type EtcdMemberInfo, etcdSeenFrom, memberTable } from "./inspect";
+import { type EtcdMemberInfo, queryEtcd, memberTable } from "./inspect";
 import type { Machine } from "./machines";
-import { Writer, type WriteStats } from "./writer";
+import { ApiWriter, type WriteStats } from "./api-writer";
 
 /** Milliseconds between queries, which go to the machines in turn. */
 const POLL_INTERVAL_MS = 400;
@@ -27,19 +27,19 @@ export async function monitorCluster(
     machines: () => readonly Machine[],
     action: () => Promise<unknown>,
 ): Promise<Observations> {
-    const writer = await Writer.start(admin, machines);
+    const writer = await ApiWriter.start(admin, machines);
     const monitor = new EtcdMonitor(machines);
     try {
         await action();
     } finally {
         await monitor.stop();
         await writer.stop();
-        const { longestGap, writes, failures } = writer.written;
+        const { longestGap, writes, failures } = writer.stats;
         console.log(
             `  longest gap between two writes: ${longestGap.toFixed(2)} s (${writes} writes, ${failures} failed)`,
         );
     }
-    return { voters: monitor.voters, clusterIds: [...monitor.clusterIds].sort(), writeStats: writer.written };
+    return { voters: monitor.voters, clusterIds: [...monitor.clusterIds].sort(), writeStats: writer.stats };
 }
 
 export function assertApiStayedAvailable({ longestGap }: WriteStats): void {
@@ -79,7 +79,7 @@ class EtcdMonitor {
 
     private query(machine: Machine): void {
         const sentAt = performance.now();
-        const response = etcdSeenFrom(machine).then(
+        const response = queryEtcd(machine).then(
             ({ clusterId, members }) => {
                 this.clusterIds.add(clusterId);
                 if (sentAt >= this.acceptedAt) this.record(members);

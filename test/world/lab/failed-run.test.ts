@@ -12,7 +12,7 @@ import {
     c2,
     CONTROLLER_FLAGS,
     type Machine,
-    on,
+    runOn,
     PREFLIGHT,
     w1,
     w2,
@@ -50,7 +50,7 @@ describeOnOwnLab("a failed or cancelled run", { controllers: [c1, c2], bootstrap
     }
 
     const leaving = async (): Promise<Machine[]> => {
-        const files = await Promise.all([w1, w2].map((worker) => on(worker, "ls /root")));
+        const files = await Promise.all([w1, w2].map((worker) => runOn(worker, "ls /root")));
         return [w1, w2].filter((_, at) => files[at]?.includes("leaving"));
     };
 
@@ -62,7 +62,7 @@ describeOnOwnLab("a failed or cancelled run", { controllers: [c1, c2], bootstrap
     });
 
     it("leaves the old workers running after a controller has failed under --continue-on-error", async () => {
-        await on(c2, "touch /root/broken");
+        await runOn(c2, "touch /root/broken");
         await assert.rejects(
             lab().engine.up(program([c1, c2], [w3]), { continueOnError: true }),
             /it stays in the cluster, because "pool-\S+" did not join/,
@@ -72,12 +72,12 @@ describeOnOwnLab("a failed or cancelled run", { controllers: [c1, c2], bootstrap
     });
 
     it("stops removing a pool after one Ctrl-C, and keeps the node whose removal had started", async () => {
-        for (const worker of [w1, w2]) await on(worker, "touch /root/hold");
+        for (const worker of [w1, w2]) await runOn(worker, "touch /root/hold");
         const run = assert.rejects(lab().engine.up(program([c1], [])), /the run was cancelled before this node's turn/);
         await eventually(180, async () => assert.equal((await leaving()).length, 1));
         lab().engine.interrupt();
         await eventually(30, async () => assert.match(lab().output, /Ctrl-C: nodes that have begun/));
-        for (const worker of [w1, w2]) await on(worker, "rm /root/hold");
+        for (const worker of [w1, w2]) await runOn(worker, "rm /root/hold");
         await run;
         assert.equal((await leaving()).length, 1);
         await assertCluster({ controllers: [c1], workers: [w1, w2] });

@@ -6,12 +6,12 @@ import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode } from "pu
 import { asProgram, guideProgram } from "../../scenes/e2e/guide-program";
 import { ec2InstancesOf } from "../../scenes/e2e/machines";
 import type { UpSummary } from "../support/engine";
-import { assertCluster, untilNodesAreSteady } from "./checks";
+import { assertCluster, waitForStableNodes } from "./checks";
 import { LabCloud } from "./cloud";
 import { assertApiStayedAvailable, monitorCluster } from "./etcd-monitor";
-import { membersSeenFrom, readySince } from "./inspect";
+import { listEtcdMembers, readySince } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
-import { addressAt, c1, c2, c3, CONTROLLER_FLAGS, hostKeyOf, type Machine, on, w1, WORKER_FLAGS } from "./machines";
+import { addressAt, c1, c2, c3, CONTROLLER_FLAGS, hostKeyOf, type Machine, runOn, w1, WORKER_FLAGS } from "./machines";
 
 const ALL: readonly [Machine, ...Machine[]] = [c1, c2, c3];
 /** The guide's program, with the lab's subnet and SSH user. */
@@ -44,7 +44,7 @@ describeOnOwnLab("replacing the machines of controllers that keep their addresse
     });
 
     it("replaces the controllers one at a time in one up, and never has fewer than two voters", async () => {
-        await untilNodesAreSteady(c1);
+        await waitForStableNodes(c1);
         const old = await Promise.all(ALL.map(identity));
         const ready = await readySince(c1, w1.name);
         const { voters, clusterIds, writeStats } = await monitorCluster(
@@ -91,7 +91,7 @@ function programOf(lab: Lab, cloud: LabCloud): () => Promise<void> {
 async function identity(machine: Machine): Promise<Record<string, string | undefined>> {
     return {
         hostKey: await hostKeyOf(machine),
-        machineId: await on(machine, "cat /etc/machine-id"),
-        memberId: (await membersSeenFrom(machine)).find(({ name }) => name === machine.name)?.id,
+        machineId: await runOn(machine, "cat /etc/machine-id"),
+        memberId: (await listEtcdMembers(machine)).find(({ name }) => name === machine.name)?.id,
     };
 }

@@ -2,7 +2,15 @@ import { execFileSync } from "node:child_process";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { type K0sConfig, MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool } from "pulumi-mke";
 import { parseDocument } from "yaml";
-import { CONTROLLER_FLAGS, GATEWAY, labKey, type Machine, PREFLIGHT_FLAGS, textOf, WORKER_FLAGS } from "./machines";
+import {
+    CONTROLLER_FLAGS,
+    GATEWAY,
+    labKey,
+    type Machine,
+    PREFLIGHT_FLAGS,
+    readLabFile,
+    WORKER_FLAGS,
+} from "./machines";
 
 export interface Layout {
     readonly controllers: readonly [Machine, ...Machine[]];
@@ -27,7 +35,7 @@ export function binaryIn(variable: "K0S_BINARY" | "K0S_UPGRADE_BINARY"): K0sBina
 
 /** The lab's k0s.yaml with the balancer's address or the proxy's image, and without the addresses of a single host. */
 export async function clusterConfig(nodeLocal = false): Promise<K0sConfig> {
-    const config = parseDocument(await textOf("k0s.yaml"));
+    const config = parseDocument(await readLabFile("k0s.yaml"));
     config.setIn(["spec", "api"], config.createNode({ externalAddress: GATEWAY, sans: [GATEWAY] }));
     if (nodeLocal) {
         config.deleteIn(["spec", "api"]);

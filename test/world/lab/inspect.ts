@@ -1,5 +1,5 @@
 /** Queries a lab cluster with etcdctl and kubectl, independently of the provider. */
-import { type Machine, on } from "./machines";
+import { type Machine, runOn } from "./machines";
 
 export interface EtcdMemberInfo {
     readonly id: string;
@@ -22,15 +22,15 @@ interface MemberList {
     readonly members: readonly { ID: string; name?: string; peerURLs: string[]; isLearner?: boolean }[];
 }
 
-export interface SeenEtcd {
+export interface EtcdInfo {
     readonly clusterId: string;
     readonly members: readonly EtcdMemberInfo[];
 }
 
 /** Queries the machine's etcd member. Throws if the member does not respond. */
-export async function etcdSeenFrom(machine: Machine): Promise<SeenEtcd> {
+export async function queryEtcd(machine: Machine): Promise<EtcdInfo> {
     const command = `${etcdctl("member list -w json")} && ${etcdctl("endpoint status -w json")}`;
-    const [list = "", status = ""] = (await on(machine, command)).split("\n");
+    const [list = "", status = ""] = (await runOn(machine, command)).split("\n");
     const leader = hexField(status, "leader");
     const { members } = JSON.parse(quoteIds(list)) as MemberList;
     return {
@@ -45,13 +45,13 @@ export async function etcdSeenFrom(machine: Machine): Promise<SeenEtcd> {
     };
 }
 
-export async function membersSeenFrom(machine: Machine): Promise<EtcdMemberInfo[]> {
-    return [...(await etcdSeenFrom(machine)).members];
+export async function listEtcdMembers(machine: Machine): Promise<EtcdMemberInfo[]> {
+    return [...(await queryEtcd(machine)).members];
 }
 
 /** Returns the hexadecimal ID of the member at the machine's address, according to `via`. */
 export async function memberIdOf({ address }: Machine, via: Machine): Promise<string> {
-    const member = (await membersSeenFrom(via)).find(({ peer }) => peer.includes(`//${address}:`));
+    const member = (await listEtcdMembers(via)).find(({ peer }) => peer.includes(`//${address}:`));
     if (member === undefined) throw new Error(`etcd has no member at ${address}`);
     return member.id;
 }
@@ -70,17 +70,17 @@ function hexField(json: string, key: string): string {
 export async function transferLeadership(machines: readonly Machine[], target: Machine): Promise<void> {
     const [first] = machines;
     if (first === undefined) throw new Error("the list of machines is empty");
-    const members = await membersSeenFrom(first);
+    const members = await listEtcdMembers(first);
     const targetMember = members.find(({ peer }) => peer.includes(`//${target.address}:`));
     const leader = members.find((member) => member.leader);
     const leaderMachine = machines.find(({ address }) => leader?.peer.includes(`//${address}:`));
     if (targetMember === undefined || leaderMachine === undefined) throw new Error("no such member");
     if (targetMember.leader) return;
-    await on(leaderMachine, etcdctl(`move-leader ${targetMember.id}`));
+    await runOn(leaderMachine, etcdctl(`move-leader ${targetMember.id}`));
 }
 
 export async function kubectl(machine: Machine, args: string): Promise<KubeList> {
-    return JSON.parse(await on(machine, `k0s kubectl ${args} -o json`)) as KubeList;
+    return JSON.parse(await runOn(machine, `k0s kubectl ${args} -o json`)) as KubeList;
 }
 
 export interface KubeList {
@@ -105,7 +105,7 @@ export interface KubeList {
     }[];
 }
 
-export async function namesOf(machine: Machine, kind: string): Promise<string[]> {
+export async function listNames(machine: Machine, kind: string): Promise<string[]> {
     return (await kubectl(machine, `get ${kind}`)).items.map(({ metadata }) => metadata.name).sort();
 }
 
@@ -134,7 +134,7 @@ export interface EtcdMemberObject {
 }
 
 /** Returns the EtcdMember objects, with the requested `leave` and the status that k0s last wrote. */
-export async function etcdMembersSeenFrom(machine: Machine): Promise<EtcdMemberObject[]> {
+export async function listEtcdMemberObjects(machine: Machine): Promise<EtcdMemberObject[]> {
     const { items } = await kubectl(machine, "get etcdmembers");
     return items.map(({ metadata, spec, status }) => ({
         name: metadata.name,
@@ -145,18 +145,18 @@ export async function etcdMembersSeenFrom(machine: Machine): Promise<EtcdMemberO
 }
 
 export function readClusterId(machine: Machine): Promise<string> {
-    return on(machine, "k0s kubectl get namespace kube-system -o jsonpath='{.metadata.uid}'");
+    return runOn(machine, "k0s kubectl get namespace kube-system -o jsonpath='{.metadata.uid}'");
 }
 
 /** Returns the files, units and processes of k0s on a machine. The list is empty after a clean removal. */
-export async function tracesOn(machine: Machine): Promise<string[]> {
+export async function leftoversOn(machine: Machine): Promise<string[]> {
     const script = [
         "ls -d /etc/systemd/system/k0s*.service /etc/k0s/k0stoken /etc/k0s/k0s.yaml /etc/pulumi-mke /run/k0s 2>/dev/null",
         "ls -d /var/lib/k0s/* 2>/dev/null",
         "pgrep -fa '/usr/local/bin/k0s|kubelet|kube-apiserver' | grep -v pgrep",
         "true",
     ].join("; ");
-    return (await on(machine, script)).split("\n").filter((line) => line !== "");
+    return (await runOn(machine, script)).split("\n").filter((line) => line !== "");
 }
 
 export function memberTable(members: readonly EtcdMemberInfo[]): string {

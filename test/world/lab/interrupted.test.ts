@@ -1,12 +1,12 @@
 /** Tests that a bootstrap and an upgrade resume after the Pulumi run is killed. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { endNow } from "../support/engine-processes";
+import { killProcess } from "../support/engine-processes";
 import { assertCluster, eventually } from "./checks";
 import { monitorCluster } from "./etcd-monitor";
 import { binaryIn, clusterProgram, type K0sBinary, type Layout } from "./from-blank";
 import { describeOnOwnLab, k0sUnderTest } from "./lab";
-import { c1, c2, c3, c4, killMachine, type Machine, on, w1 } from "./machines";
+import { c1, c2, c3, c4, powerOff, type Machine, runOn, w1 } from "./machines";
 
 const LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1], nodeLocal: true };
 const OPTIONS = { controllers: [c1, c2, c3, c4], bootstrap: false, external: false } as const;
@@ -19,13 +19,13 @@ const CA = "cat /var/lib/k0s/pki/ca.crt";
 async function firstMachineWhere(command: string, machines: readonly Machine[]): Promise<Machine> {
     let found: Machine | undefined;
     await eventually(600, async () => {
-        found = await Promise.any(machines.map((machine) => on(machine, command).then(() => machine)));
+        found = await Promise.any(machines.map((machine) => runOn(machine, command).then(() => machine)));
     });
     return found ?? assert.fail();
 }
 
 async function runningVersion(machine: Machine): Promise<string | undefined> {
-    return /^Version: (\S+)/m.exec(await on(machine, "k0s status"))?.[1];
+    return /^Version: (\S+)/m.exec(await runOn(machine, "k0s status"))?.[1];
 }
 
 describeOnOwnLab("an interrupted bootstrap and upgrade", OPTIONS, (lab) => {
@@ -42,17 +42,17 @@ describeOnOwnLab("an interrupted bootstrap and upgrade", OPTIONS, (lab) => {
     /** Kills the CLI and the provider as soon as the command succeeds on the first controller. */
     async function killedUp(k0s: K0sBinary, command: string): Promise<void> {
         const { engine } = lab();
-        const kill = firstMachineWhere(command, [c1]).then(() => engine.processes().forEach(endNow));
+        const kill = firstMachineWhere(command, [c1]).then(() => engine.processes().forEach(killProcess));
         await Promise.all([assert.rejects(up(k0s), { name: "CommandError" }), kill]);
         await engine.cancel();
     }
 
     it("resumes a bootstrap that was killed after etcd had started, and keeps the CA", async () => {
         await killedUp(from, HAS_ETCD_DATA);
-        const ca = await on(c1, CA);
+        const ca = await runOn(c1, CA);
         await up(from);
         await assertCluster(layout);
-        assert.equal(await on(c3, CA), ca);
+        assert.equal(await runOn(c3, CA), ca);
     });
 
     it("resumes a killed upgrade, and stops it with quorum when the second controller dies", async function () {
@@ -60,18 +60,18 @@ describeOnOwnLab("an interrupted bootstrap and upgrade", OPTIONS, (lab) => {
         await killedUp(to, HAS_SWAPPED);
         const death = firstMachineWhere(HAS_SWAPPED, [c2, c3]).then(async (machine) => {
             survivor = machine === c2 ? c3 : c2;
-            await killMachine(machine);
+            await powerOff(machine);
         });
         await Promise.all([assert.rejects(up(to), /#upgrade-failed/), death]);
         const versions = await Promise.all([c1, survivor, w1].map(runningVersion));
         assert.deepEqual(versions, [to.version, from.version, from.version]);
-        await on(c1, "k0s kubectl create configmap has-quorum");
+        await runOn(c1, "k0s kubectl create configmap has-quorum");
     });
 
     it("replaces the dead controller while versions differ, and completes the upgrade", async function () {
         if (to === from) this.skip();
         layout = { ...layout, controllers: [c1, survivor, c4] };
-        await eventually(180, async () => assert.match(await on(c1, "k0s kubectl get nodes"), /NotReady/));
+        await eventually(180, async () => assert.match(await runOn(c1, "k0s kubectl get nodes"), /NotReady/));
         const { voters, clusterIds } = await monitorCluster(
             c1,
             () => layout.controllers,
@@ -82,6 +82,6 @@ describeOnOwnLab("an interrupted bootstrap and upgrade", OPTIONS, (lab) => {
         for (const machine of [...layout.controllers, w1])
             assert.equal(await runningVersion(machine), to.version, machine.name);
         await assertCluster(layout);
-        assert.doesNotMatch(await on(c1, "k0s kubectl get nodes,namespaces -o yaml"), /pulumi-mke\/upgrad/);
+        assert.doesNotMatch(await runOn(c1, "k0s kubectl get nodes,namespaces -o yaml"), /pulumi-mke\/upgrad/);
     });
 });

@@ -65,7 +65,7 @@ export class Lab {
         if (first === undefined) throw new Error("a lab needs a first controller");
         await machines.destroyLab();
         const folder = await mkdtemp(join(tmpdir(), "pulumi-mke-lab-"));
-        await machines.makeImage(join(folder, "image.tar"));
+        await machines.buildImage(join(folder, "image.tar"));
         for (const machine of [...controllers, w1]) await machines.bootMachine(machine);
         if (options.image !== false) await machines.placeImage(first, join(folder, "image.tar"));
         const balancers = external
@@ -74,7 +74,7 @@ export class Lab {
         const externalAddress = external ? GATEWAY : undefined;
         if (options.bootstrap !== false) {
             await (options.bootstrap ?? machines.startFirstController)(first, { externalAddress, onlyBindToAddress });
-            console.log(`lab: k0s ${(await machines.on(first, "k0s version")).trim()}`);
+            console.log(`lab: k0s ${(await machines.runOn(first, "k0s version")).trim()}`);
         }
         const show = (text: string): boolean => process.stdout.write(text);
         const engine = await Engine.start(cli, { name: "lab", ...(options.engine ?? { show }) });

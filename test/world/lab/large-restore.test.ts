@@ -5,10 +5,10 @@ import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { after, describe, it } from "mocha";
-import { temporaryFolder } from "../support/program";
+import { temporaryFolder } from "../support/server-process";
 import { enableEncryption } from "./encryption";
 import { etcdctl, readClusterId } from "./inspect";
-import { bootMachine, c1, c2, destroyLab, labKey, type Machine, on, startFirstController } from "./machines";
+import { bootMachine, c1, c2, destroyLab, labKey, type Machine, runOn, startFirstController } from "./machines";
 
 const CLI = join(__dirname, "../../../cli/main.js");
 const DATABASE_MIB = Number(process.env["LAB_DATABASE_MIB"] ?? 1024);
@@ -56,17 +56,17 @@ describe(`a restore of a ${DATABASE_MIB} MiB database with a custom etcd CA, at 
     it(`takes less than ${MEMORY_LIMIT_MIB} MiB of memory, and keeps all data`, async () => {
         await destroyLab();
         await bootMachine(c1);
-        await on(c1, CUSTOM_CA);
+        await runOn(c1, CUSTOM_CA);
         await startFirstController(c1);
         await enableEncryption(c1);
-        await on(c1, "k0s kubectl create secret generic before --from-literal=word=kept");
-        await on(c1, FILL);
+        await runOn(c1, "k0s kubectl create secret generic before --from-literal=word=kept");
+        await runOn(c1, FILL);
         const clusterId = await readClusterId(c1);
         writeFileSync(join(folder.path, "key"), await labKey(), { mode: 0o600 });
         await measure("backup", hostsFile(c1), "--to", backups);
         const archive = join(backups, readdirSync(backups)[0] ?? "");
         console.log(
-            `archive: ${statSync(archive).size} bytes; ${await on(c1, "wc -c /var/lib/k0s/etcd/member/snap/db")}`,
+            `archive: ${statSync(archive).size} bytes; ${await runOn(c1, "wc -c /var/lib/k0s/etcd/member/snap/db")}`,
         );
 
         await destroyLab();
@@ -75,11 +75,14 @@ describe(`a restore of a ${DATABASE_MIB} MiB database with a custom etcd CA, at 
         const peak = await measure("restore", hostsFile(c2), "--from", archive, ...target, "--confirm", clusterId);
         assert.ok(peak < MEMORY_LIMIT_MIB, `${peak} MiB`);
 
-        assert.equal(await on(c2, "k0s kubectl get secret before -o jsonpath='{.data.word}' | base64 -d"), "kept");
-        const listed = await on(c2, etcdctl("get /filler/ --prefix --keys-only --limit=1 -w json"));
+        assert.equal(await runOn(c2, "k0s kubectl get secret before -o jsonpath='{.data.word}' | base64 -d"), "kept");
+        const listed = await runOn(c2, etcdctl("get /filler/ --prefix --keys-only --limit=1 -w json"));
         const { count, header } = JSON.parse(listed) as { count: number; header: { revision: number } };
         assert.deepEqual([count, header.revision > 1e9], [128 * DATABASE_MIB, true]);
-        const peer = await on(c2, "openssl x509 -in /var/lib/k0s/pki/etcd/peer.crt -noout -issuer -ext subjectAltName");
+        const peer = await runOn(
+            c2,
+            "openssl x509 -in /var/lib/k0s/pki/etcd/peer.crt -noout -issuer -ext subjectAltName",
+        );
         assert.ok(peer.includes("custom-etcd-ca") && peer.includes(c2.address), peer);
     });
 });

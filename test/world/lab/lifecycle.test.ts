@@ -1,12 +1,12 @@
 /** Tests a cluster from bootstrap through upgrade and rebuild to destroy. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { assertCluster, assertK0sVersion, eventually, untilNodesAreSteady } from "./checks";
+import { assertCluster, assertK0sVersion, eventually, waitForStableNodes } from "./checks";
 import { monitorCluster } from "./etcd-monitor";
 import { binaryIn, clusterProgram, type Layout } from "./from-blank";
-import { readClusterId, tracesOn } from "./inspect";
+import { readClusterId, leftoversOn } from "./inspect";
 import { describeOnOwnLab, k0sUnderTest } from "./lab";
-import { bootMachine, c1, c2, c3, destroyMachine, on, w1, w2 } from "./machines";
+import { bootMachine, c1, c2, c3, destroyMachine, runOn, w1, w2 } from "./machines";
 import { MIN_AVAILABLE, replicasDuring, startPods } from "./pods";
 
 /** There are two workers, because an upgrade drains a worker only if another worker can take its pods. */
@@ -29,7 +29,7 @@ describeOnOwnLab("the lifecycle of a cluster, with one Pulumi command per step",
         await up();
         await assertCluster(LAYOUT);
         await eventually(30, async () => {
-            const upstreams = await on(w1, "cat /run/k0s/nllb/envoy/cds.yaml");
+            const upstreams = await runOn(w1, "cat /run/k0s/nllb/envoy/cds.yaml");
             for (const { address } of LAYOUT.controllers) assert.ok(upstreams.includes(`"${address}"`), upstreams);
         });
         await startPods(c1);
@@ -38,7 +38,7 @@ describeOnOwnLab("the lifecycle of a cluster, with one Pulumi command per step",
 
     it("upgrades every node to K0S_UPGRADE_BINARY within the disruption budget", async function () {
         k0s = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
-        await untilNodesAreSteady(c1);
+        await waitForStableNodes(c1);
         // Each API server restarts once, so two of them are watched.
         let fromC2: number[] = [];
         const fromC1 = await replicasDuring(c1, async () => {
@@ -47,7 +47,10 @@ describeOnOwnLab("the lifecycle of a cluster, with one Pulumi command per step",
         console.log(`  ready replicas: ${fromC1.join(" ")}`);
         assert.equal(Math.min(...fromC1, ...fromC2), MIN_AVAILABLE);
         await assertK0sVersion(ALL, k0s.version);
-        const kubelets = await on(c1, "k0s kubectl get nodes -o jsonpath='{.items[*].status.nodeInfo.kubeletVersion}'");
+        const kubelets = await runOn(
+            c1,
+            "k0s kubectl get nodes -o jsonpath='{.items[*].status.nodeInfo.kubeletVersion}'",
+        );
         const minor = (version: string): string | undefined => version.split(".")[1];
         assert.deepEqual(
             kubelets.split(" ").map(minor),
@@ -72,9 +75,9 @@ describeOnOwnLab("the lifecycle of a cluster, with one Pulumi command per step",
     it("destroys the cluster", async () => {
         // Pulumi would delete the budget first if the program managed it. Left in place, it blocks the last drains
         // until they time out.
-        await on(c1, "k0s kubectl delete poddisruptionbudget shop");
+        await runOn(c1, "k0s kubectl delete poddisruptionbudget shop");
         await lab().engine.destroy();
-        for (const machine of ALL) assert.deepEqual(await tracesOn(machine), [], machine.name);
+        for (const machine of ALL) assert.deepEqual(await leftoversOn(machine), [], machine.name);
     });
 
     it("bootstraps a new cluster on the same machines", async () => {
@@ -84,18 +87,18 @@ describeOnOwnLab("the lifecycle of a cluster, with one Pulumi command per step",
     });
 
     it("keeps the first controller from forming a new cluster after it loses its etcd data, until --token-file is removed", async () => {
-        await on(c1, "systemctl stop k0scontroller");
+        await runOn(c1, "systemctl stop k0scontroller");
         for (const machine of [c2, c3, w1, w2]) await destroyMachine(machine);
-        await on(c1, "rm -r /var/lib/k0s/etcd && systemctl start k0scontroller");
+        await runOn(c1, "rm -r /var/lib/k0s/etcd && systemctl start k0scontroller");
         await eventually(30, async () =>
-            assert.match(await on(c1, "journalctl -u k0scontroller -n 20"), /failed to join controller/),
+            assert.match(await runOn(c1, "journalctl -u k0scontroller -n 20"), /failed to join controller/),
         );
-        await on(c1, `test ! -e ${DATABASE}`);
+        await runOn(c1, `test ! -e ${DATABASE}`);
 
-        await on(c1, "sed -i 's/ --token-file=[^ ]*//' /etc/systemd/system/k0scontroller.service");
-        await on(c1, "systemctl daemon-reload && systemctl restart k0scontroller");
+        await runOn(c1, "sed -i 's/ --token-file=[^ ]*//' /etc/systemd/system/k0scontroller.service");
+        await runOn(c1, "systemctl daemon-reload && systemctl restart k0scontroller");
         await eventually(90, async () =>
-            assert.match(await on(c1, "k0s etcd member-list"), /"members":\{"c1":"[^"]+"\}/),
+            assert.match(await runOn(c1, "k0s etcd member-list"), /"members":\{"c1":"[^"]+"\}/),
         );
     });
 });

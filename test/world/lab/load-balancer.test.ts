@@ -18,7 +18,7 @@ import { k0sUnderTest } from "./lab";
 import { c1, c2, c3, c4, c5, c6, destroyMachine, GATEWAY, machineAt, w1 } from "./machines";
 import { type NetworkBalancer, startNetworkBalancer } from "./network-balancer";
 import { RebootEmulator } from "./reboot-emulator";
-import { Writer } from "./writer";
+import { ApiWriter } from "./api-writer";
 
 const OLD = [c1, c2, c3] as const;
 const NEW = [c4, c5, c6] as const;
@@ -43,11 +43,11 @@ describeOnDefaultCluster("controllers behind a network load balancer", OLD, (lab
     /** Runs the action while a client writes through the balancer, with a new connection each time and no retries. */
     async function withClient(step: string, action: () => Promise<unknown>): Promise<void> {
         const endpoint = { name: "balancer", address: GATEWAY };
-        const writer = await Writer.start(cluster.controllers[0], () => [endpoint], WRITE_PAUSE_MS, false);
+        const writer = await ApiWriter.start(cluster.controllers[0], () => [endpoint], WRITE_PAUSE_MS, false);
         await timed(step, action).finally(() => writer.stop());
-        console.log(`lab: ${step}: ${JSON.stringify(writer.written)}`);
-        assert.ok(writer.written.writes > 100);
-        if (writer.written.failures > 0) failures.push(`${step}: ${writer.errors.join(", ")}`);
+        console.log(`lab: ${step}: ${JSON.stringify(writer.stats)}`);
+        assert.ok(writer.stats.writes > 100);
+        if (writer.stats.failures > 0) failures.push(`${step}: ${writer.errors.join(", ")}`);
     }
 
     before("starts the balancer", async () => {

@@ -78,12 +78,12 @@ export async function destroyMachine({ name }: Machine): Promise<void> {
 }
 
 /** Powers the machine off, and keeps its disk. */
-export async function killMachine({ name }: Machine): Promise<void> {
+export async function powerOff({ name }: Machine): Promise<void> {
     await runScript("lab.sh", "kill", name);
 }
 
 /** Silently drops the machine's packets to that TCP port in both directions, or all its packets if no port is given. */
-export async function cutOff({ name }: Machine, port?: number): Promise<void> {
+export async function partition({ name }: Machine, port?: number): Promise<void> {
     await runScript("lab.sh", "cut", name, ...(port === undefined ? [] : [String(port)]));
 }
 
@@ -127,12 +127,12 @@ export async function labKey(): Promise<string> {
 }
 
 /** Runs a command on a machine and returns its standard output. Throws with its standard error if it fails. */
-export function on({ address }: Machine, command: string): Promise<string> {
+export function runOn({ address }: Machine, command: string): Promise<string> {
     return runScript("lab.sh", "ssh", address, command);
 }
 
 /** Builds the container image of the lab's pods. */
-export async function makeImage(file: string): Promise<void> {
+export async function buildImage(file: string): Promise<void> {
     await runScript("image.sh", file);
 }
 
@@ -147,7 +147,7 @@ export async function buildPostgresImages(operator: string, file: string): Promi
 }
 
 /** Reads a file of this folder, such as pods.yaml. */
-export function textOf(file: string): Promise<string> {
+export function readLabFile(file: string): Promise<string> {
     return readFile(join(SCRIPTS, file), "utf8");
 }
 
@@ -160,7 +160,7 @@ export async function placeImage({ name }: Machine, file: string): Promise<void>
 }
 
 /** Copies a local file to a machine. */
-export async function send({ address }: Machine, from: string, to: string): Promise<void> {
+export async function upload({ address }: Machine, from: string, to: string): Promise<void> {
     const copy = 'exec bash "$1" ssh "$2" "cat > $3" < "$4"';
     await run("bash", ["-c", copy, "send", join(SCRIPTS, "lab.sh"), address, to, from]);
 }

@@ -1,14 +1,14 @@
 /** Tests rolling maintenance and reboots of a default cluster under client traffic. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { endNow } from "../support/engine-processes";
+import { killProcess } from "../support/engine-processes";
 import { assertCluster } from "./checks";
 import { Clients } from "./client";
 import { ClientLogs } from "./client-logs";
 import { addMachine, type DefaultCluster, defaultProgram, releaseOf } from "./default-cluster";
 import { describeOnDefaultCluster, monitorsOfSuite, upWithoutDrift } from "./default-suite";
 import { k0sUnderTest } from "./lab";
-import { c1, c2, c3, type Machine, on, w1, w2 } from "./machines";
+import { c1, c2, c3, type Machine, runOn, w1, w2 } from "./machines";
 import { RebootEmulator } from "./reboot-emulator";
 
 const [CONTROLLERS, WORKERS] = [[c1, c2, c3] as const, [w1, w2]];
@@ -26,7 +26,7 @@ function maintenanceRound(id: string, reboot: "always" | "if-required") {
 
 /** Returns how often each machine has run the commands of a round. */
 function runCounts(id: string, machines: readonly Machine[]): Promise<number[]> {
-    return Promise.all(machines.map(async (machine) => Number(await on(machine, `grep -cx ${id} ${LOG}`))));
+    return Promise.all(machines.map(async (machine) => Number(await runOn(machine, `grep -cx ${id} ${LOG}`))));
 }
 
 describeOnDefaultCluster("rolling maintenance of a default cluster", CONTROLLERS, (lab) => {
@@ -38,7 +38,7 @@ describeOnDefaultCluster("rolling maintenance of a default cluster", CONTROLLERS
 
     async function assertInService(): Promise<void> {
         await assertCluster(cluster);
-        assert.doesNotMatch(await on(c1, "k0s kubectl get nodes -o yaml"), /unschedulable|example\.com\/evict/);
+        assert.doesNotMatch(await runOn(c1, "k0s kubectl get nodes -o yaml"), /unschedulable|example\.com\/evict/);
         await logs.assertServed();
     }
 
@@ -71,7 +71,7 @@ describeOnDefaultCluster("rolling maintenance of a default cluster", CONTROLLERS
         const { engine } = lab();
         cluster = { ...cluster, controlPlane: maintenanceRound("b", "always") };
         reboots.rebooted.length = 0;
-        reboots.onNextShutdown(() => engine.processes().forEach(endNow));
+        reboots.onNextShutdown(() => engine.processes().forEach(killProcess));
         await assert.rejects(engine.up(defaultProgram(cluster)), { name: "CommandError" });
         await engine.cancel();
         await up("the resumed maintenance");

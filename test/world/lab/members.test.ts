@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { before, it } from "mocha";
 import { membershipProtocolOf } from "../../../provider/decide/state/membership-protocol";
 import { assertCluster, eventually } from "./checks";
-import { etcdMembersSeenFrom, transferLeadership } from "./inspect";
+import { listEtcdMemberObjects, transferLeadership } from "./inspect";
 import { describeOnLab } from "./lab";
-import { c1, c2, c3, on } from "./machines";
+import { c1, c2, c3, runOn } from "./machines";
 import { blockDrain, podsOf } from "./pods";
 
 const TIMEOUT_SECONDS = 60;
@@ -45,7 +45,7 @@ describeOnLab("etcd membership on a real cluster", (lab) => {
 
     it("removes the member by ID if the leaving controller restarts and revokes its leave request", async function () {
         // With protocol A, the provider always removes members by ID and sends no leave request to k0s.
-        if (membershipProtocolOf(await on(c1, "k0s version")) === "A") this.skip();
+        if (membershipProtocolOf(await runOn(c1, "k0s version")) === "A") this.skip();
         const hold = await blockDrain(c1, c3.name);
         const outputStart = lab().output.length;
         const removal = lab().up({ controllers: [c2] });
@@ -58,12 +58,12 @@ describeOnLab("etcd membership on a real cluster", (lab) => {
 /** Suspends k0s on c3 until the leave is requested, then kills it. systemd restarts k0s, which revokes the request. */
 async function revokeLeave(release: () => Promise<void>): Promise<void> {
     const signal = (name: string): Promise<string> =>
-        on(c3, `kill -${name} $(systemctl show -p MainPID --value k0scontroller)`);
+        runOn(c3, `kill -${name} $(systemctl show -p MainPID --value k0scontroller)`);
     await eventually(TIMEOUT_SECONDS, async () => assert.ok((await podsOf(c1, "hold"))[0]?.deleting));
     await signal("STOP");
     await release();
     await eventually(TIMEOUT_SECONDS, async () => {
-        const object = (await etcdMembersSeenFrom(c1)).find(({ name }) => name === c3.name);
+        const object = (await listEtcdMemberObjects(c1)).find(({ name }) => name === c3.name);
         assert.ok(object?.leave);
     });
     await signal("KILL");

@@ -5,9 +5,9 @@ import { it } from "mocha";
 import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
 import { assertCluster } from "./checks";
 import { clusterConfig } from "./from-blank";
-import { tracesOn } from "./inspect";
+import { leftoversOn } from "./inspect";
 import { describeOnOwnLab, k0sUnderTest } from "./lab";
-import { c1, c2, CONTROLLER_FLAGS, on, PREFLIGHT, w1, WORKER_FLAGS } from "./machines";
+import { c1, c2, CONTROLLER_FLAGS, runOn, PREFLIGHT, w1, WORKER_FLAGS } from "./machines";
 
 interface Edit {
     readonly name?: string;
@@ -68,7 +68,7 @@ describeOnOwnLab('mistaken edits to a single-controller cluster with onDestroy: 
 
     /** Returns UIDs that change if the cluster or a Node is recreated. */
     const identities = (): Promise<string> =>
-        on(c1, "k0s kubectl get namespace/kube-system node/c1 node/w1 -o jsonpath='{.items[*].metadata.uid}'");
+        runOn(c1, "k0s kubectl get namespace/kube-system node/c1 node/w1 -o jsonpath='{.items[*].metadata.uid}'");
 
     it("bootstraps a controller and a worker", async () => {
         for (const machine of [c1, w1]) await lab().placeImage(machine);
@@ -96,6 +96,6 @@ describeOnOwnLab('mistaken edits to a single-controller cluster with onDestroy: 
 
     it("removes the cluster on destroy", async () => {
         await lab().engine.destroy();
-        for (const machine of [c1, w1]) assert.deepEqual(await tracesOn(machine), [], machine.name);
+        for (const machine of [c1, w1]) assert.deepEqual(await leftoversOn(machine), [], machine.name);
     });
 });

@@ -6,7 +6,7 @@ import { KUBELET_ROOT } from "../support/mkectl";
 import { assertCluster } from "./checks";
 import { etcdctl } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
-import { bootMachine, c1, c2, c3, c4, c5, c6, type Machine, on, PREFLIGHT_FLAGS, w1, w2 } from "./machines";
+import { bootMachine, c1, c2, c3, c4, c5, c6, type Machine, runOn, PREFLIGHT_FLAGS, w1, w2 } from "./machines";
 import { createMkeConfig, installLikeMkectl, MAX_PODS, MKE_VERSION } from "./mkectl";
 
 const OLD = [c1, c2, c3] as const;
@@ -20,13 +20,13 @@ describeOnOwnLab("a cluster with mkectl's layout", { controllers: OLD, bootstrap
         for (const machine of [c2, c3, w1])
             await installLikeMkectl(machine, machine === w1 ? "worker" : "controller", c1);
         await createMkeConfig(OLD, [w1]);
-        await on(c1, `k0s kubectl create secret generic kept --from-literal=value=${SECRET}`);
+        await runOn(c1, `k0s kubectl create secret generic kept --from-literal=value=${SECRET}`);
     });
 
     it("adopts the nodes given only hosts and credentials, without a restart or drift", async () => {
         const invocations = (): Promise<string[]> =>
             Promise.all(
-                [...OLD, w1].map((machine) => on(machine, "systemctl show -p InvocationID k0scontroller k0sworker")),
+                [...OLD, w1].map((machine) => runOn(machine, "systemctl show -p InvocationID k0scontroller k0sworker")),
             );
         const started = await invocations();
         assert.deepEqual((await lab().engine.up(program(lab(), OLD, w1))).changes, { create: 5 });
@@ -44,8 +44,11 @@ describeOnOwnLab("a cluster with mkectl's layout", { controllers: OLD, bootstrap
         await assertCluster({ controllers: NEW, workers: [w2], blank: [...OLD, w1] });
         for (const machine of NEW) assert.deepEqual(await settingsOf(machine, c4), manager);
         assert.deepEqual(await settingsOf(w2, c4), worker);
-        for (const machine of [...OLD, w1]) assert.equal(await on(machine, `ls -A ${KUBELET_ROOT} || true`), "");
-        const listed = await on(c4, "k0s kubectl -n mke get mkeconfig mke -o jsonpath='{.spec.hosts[*].ssh.address}'");
+        for (const machine of [...OLD, w1]) assert.equal(await runOn(machine, `ls -A ${KUBELET_ROOT} || true`), "");
+        const listed = await runOn(
+            c4,
+            "k0s kubectl -n mke get mkeconfig mke -o jsonpath='{.spec.hosts[*].ssh.address}'",
+        );
         assert.deepEqual(
             listed.split(" ").sort(),
             [...NEW, w2].map(({ address }) => address),
@@ -54,17 +57,17 @@ describeOnOwnLab("a cluster with mkectl's layout", { controllers: OLD, bootstrap
 
     it("preserves the old controllers' audit logs, but not the encryption key", async () => {
         for (const machine of OLD) {
-            const preserved = await on(machine, "find /var/lib/pulumi-mke/preserved -type f");
+            const preserved = await runOn(machine, "find /var/lib/pulumi-mke/preserved -type f");
             assert.match(preserved, /mke4_audit\.log/);
             assert.doesNotMatch(preserved, /encryption\.cfg/);
         }
     });
 
     it("serves the encrypted Secret through each new controller", async () => {
-        assert.match(await on(c4, etcdctl("get /registry/secrets/default/kept")), /k8s:enc:aescbc:v1:key1/);
+        assert.match(await runOn(c4, etcdctl("get /registry/secrets/default/kept")), /k8s:enc:aescbc:v1:key1/);
         for (const machine of NEW) {
             const get = `k0s kubectl --server=https://${machine.address}:6443 get secret kept -o jsonpath={.data.value}`;
-            assert.equal(await on(machine, `${get} | base64 -d`), SECRET);
+            assert.equal(await runOn(machine, `${get} | base64 -d`), SECRET);
         }
     });
 });
@@ -80,7 +83,10 @@ function program(lab: Lab, controllers: readonly Machine[], worker: Machine): ()
 
 /** Returns the arguments of the running k0s, and the Node's pod capacity and version label. */
 async function settingsOf(machine: Machine, via: Machine): Promise<{ args: string[]; node: string }> {
-    const { Args } = JSON.parse(await on(machine, "k0s status -o json")) as { Args: string[] };
+    const { Args } = JSON.parse(await runOn(machine, "k0s status -o json")) as { Args: string[] };
     const fields = "{.status.capacity.pods},{.metadata.labels.mke/version}";
-    return { args: Args.sort(), node: await on(via, `k0s kubectl get node ${machine.name} -o jsonpath='${fields}'`) };
+    return {
+        args: Args.sort(),
+        node: await runOn(via, `k0s kubectl get node ${machine.name} -o jsonpath='${fields}'`),
+    };
 }

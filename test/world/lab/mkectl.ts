@@ -4,7 +4,7 @@ import { parse, stringify } from "yaml";
 import { MKE_CRDS } from "../support/mke-crds";
 import { API_ARGS, AUDIT_DIR, KUBELET_ROOT, mkectlFiles, mkectlFlags, PROFILES } from "../support/mkectl";
 import { eventually } from "./checks";
-import { DISABLED_COMPONENTS, GATEWAY, type Machine, on, PREFLIGHT_FLAGS, send, textOf } from "./machines";
+import { DISABLED_COMPONENTS, GATEWAY, type Machine, runOn, PREFLIGHT_FLAGS, upload, readLabFile } from "./machines";
 import { apply } from "./pods";
 
 export const MKE_VERSION = "v4.1.0";
@@ -15,14 +15,15 @@ const READY_SECONDS = 300;
 
 /** Installs k0s and waits until the Node is Ready. The machine joins through `via`, or else bootstraps the cluster. */
 export async function installLikeMkectl(machine: Machine, kind: keyof typeof PROFILES, via?: Machine): Promise<void> {
-    await send(machine, process.env["K0S_BINARY"] ?? "", "/usr/local/bin/k0s");
-    await on(machine, "chmod 755 /usr/local/bin/k0s && mkdir -p /etc/k0s");
-    if (kind === "controller") await on(machine, `mkdir -p ${AUDIT_DIR}`);
+    await upload(machine, process.env["K0S_BINARY"] ?? "", "/usr/local/bin/k0s");
+    await runOn(machine, "chmod 755 /usr/local/bin/k0s && mkdir -p /etc/k0s");
+    if (kind === "controller") await runOn(machine, `mkdir -p ${AUDIT_DIR}`);
     const files = {
         ...(kind === "controller" && { ...FILES, "/etc/k0s/k0s.yaml": await k0sYaml(machine) }),
-        ...(via && { "/etc/k0s/k0stoken": await on(via, `k0s token create --role=${kind}`) }),
+        ...(via && { "/etc/k0s/k0stoken": await runOn(via, `k0s token create --role=${kind}`) }),
     };
-    for (const [path, text] of Object.entries(files)) await on(machine, `umask 077; ${printCommand(text)} > ${path}`);
+    for (const [path, text] of Object.entries(files))
+        await runOn(machine, `umask 077; ${printCommand(text)} > ${path}`);
     const flags = [
         ...mkectlFlags(kind, MKE_VERSION, DISABLED_COMPONENTS),
         ...PREFLIGHT_FLAGS,
@@ -30,11 +31,12 @@ export async function installLikeMkectl(machine: Machine, kind: keyof typeof PRO
         ...(kind === "controller" ? ["--config=/etc/k0s/k0s.yaml", "--enable-worker"] : []),
         ...(via ? ["--token-file=/etc/k0s/k0stoken"] : []),
     ];
-    await on(machine, `k0s install ${kind} ${flags.join(" ")}`);
-    if (kind === "controller") await on(machine, `chown kube-apiserver ${AUDIT_DIR} ${Object.keys(FILES).join(" ")}`);
-    await on(machine, "k0s start");
+    await runOn(machine, `k0s install ${kind} ${flags.join(" ")}`);
+    if (kind === "controller")
+        await runOn(machine, `chown kube-apiserver ${AUDIT_DIR} ${Object.keys(FILES).join(" ")}`);
+    await runOn(machine, "k0s start");
     await eventually(READY_SECONDS, async () => {
-        await on(via ?? machine, `k0s kubectl wait --for=condition=Ready node/${machine.name}`);
+        await runOn(via ?? machine, `k0s kubectl wait --for=condition=Ready node/${machine.name}`);
     });
 }
 
@@ -45,8 +47,8 @@ export async function createMkeConfig(
     const [first] = controllers;
     const create = (object: object): Promise<void> => apply(first, JSON.stringify(object));
     for (const crd of MKE_CRDS.filter(({ spec }) => spec.group === "mke.mirantis.com")) await create(crd);
-    await on(first, "k0s kubectl create namespace mke");
-    await on(first, "k0s kubectl wait --for=condition=Established crd/mkeconfigs.mke.mirantis.com");
+    await runOn(first, "k0s kubectl create namespace mke");
+    await runOn(first, "k0s kubectl wait --for=condition=Established crd/mkeconfigs.mke.mirantis.com");
     const hosts = [...controllers, ...workers].map((machine) => ({
         role: workers.includes(machine) ? "worker" : "controller+worker",
         ssh: { address: machine.address, user: "root", port: 22, keyPath: "/keys/cluster.pem" },
@@ -64,7 +66,7 @@ export async function createMkeConfig(
 }
 
 async function k0sYaml({ address }: Machine): Promise<string> {
-    const text = (await textOf("k0s.yaml")).replaceAll("EXTERNAL", GATEWAY).replaceAll("ADDRESS", address);
+    const text = (await readLabFile("k0s.yaml")).replaceAll("EXTERNAL", GATEWAY).replaceAll("ADDRESS", address);
     const { spec, ...rest } = parse(text) as { spec: { api: object; workerProfiles: [{ values: object }] } };
     const workerProfiles = (["controller", "worker"] as const).map((kind) => ({
         name: PROFILES[kind],

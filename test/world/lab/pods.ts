@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { eventually } from "./checks";
 import { isReady, kubectl } from "./inspect";
-import { type Machine, on, textOf } from "./machines";
+import { type Machine, runOn, readLabFile } from "./machines";
 
 const START_SECONDS = 60;
 /** The replicas of the Deployment in pods.yaml, and the `minAvailable` of its disruption budget. */
@@ -11,7 +11,7 @@ export const MIN_AVAILABLE = 2;
 
 /** Applies pods.yaml, and waits until the pods of the Deployment and the DaemonSet are Ready. */
 export async function startPods(machine: Machine): Promise<void> {
-    await apply(machine, await textOf("pods.yaml"));
+    await apply(machine, await readLabFile("pods.yaml"));
     await waitForDeployment(machine);
     await eventually(START_SECONDS, async () => {
         const agents = (await podsOf(machine, "agent")).filter(({ ready }) => ready);
@@ -26,7 +26,7 @@ export async function deployWith(kubeconfig: string, machine: Machine): Promise<
     const config = new KubeConfig();
     config.loadFromString(kubeconfig);
     const api = KubernetesObjectApi.makeApiClient(config);
-    for (const object of loadAllYaml(await textOf("pods.yaml"))) await api.create(object);
+    for (const object of loadAllYaml(await readLabFile("pods.yaml"))) await api.create(object);
     await waitForDeployment(machine);
 }
 
@@ -58,13 +58,13 @@ export async function podsOf(machine: Machine, app: string): Promise<PodInfo[]> 
 export async function replicasDuring(machine: Machine, action: () => Promise<unknown>): Promise<number[]> {
     // The loop restarts the watch, which ends whenever the API server restarts.
     const get = `while :; do k0s kubectl get deployment shop --watch -o jsonpath="{.kind} {.status.readyReplicas}{'\\n'}"; sleep 2; done`;
-    await on(machine, `systemd-run -q --unit=watch-shop sh -c '${get.replaceAll("'", `'\\''`)} > /tmp/shop.log'`);
+    await runOn(machine, `systemd-run -q --unit=watch-shop sh -c '${get.replaceAll("'", `'\\''`)} > /tmp/shop.log'`);
     try {
         await action();
     } finally {
-        await on(machine, "systemctl stop watch-shop; true");
+        await runOn(machine, "systemctl stop watch-shop; true");
     }
-    const lines = (await on(machine, "cat /tmp/shop.log")).trimEnd().split("\n");
+    const lines = (await runOn(machine, "cat /tmp/shop.log")).trimEnd().split("\n");
     // Ignore the Status objects that a broken watch prints.
     return lines.filter((line) => line.startsWith("Deployment")).map((line) => Number(line.split(" ")[1] ?? 0));
 }
@@ -83,11 +83,11 @@ spec:
   containers: [{ name: app, image: lab-app:1, imagePullPolicy: Never }]`;
     await apply(machine, pod);
     const release = async (): Promise<void> => {
-        await on(machine, `k0s kubectl patch pod hold --type merge -p '{"metadata":{"finalizers":null}}'`);
+        await runOn(machine, `k0s kubectl patch pod hold --type merge -p '{"metadata":{"finalizers":null}}'`);
     };
     return { release };
 }
 
 export async function apply(machine: Machine, manifest: string): Promise<void> {
-    await on(machine, `k0s kubectl apply -f - <<'EOF'\n${manifest}\nEOF`);
+    await runOn(machine, `k0s kubectl apply -f - <<'EOF'\n${manifest}\nEOF`);
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import type { MkeWorkerPoolArgs } from "pulumi-mke";
-import { endNow } from "../support/engine-processes";
+import { killProcess } from "../support/engine-processes";
 import { assertCluster, eventually } from "./checks";
 import { ClientLogs } from "./client-logs";
 import { addMachine, defaultProgram, type Release, releaseOf, timed } from "./default-cluster";
@@ -118,7 +118,7 @@ function declareTests(lab: () => Lab, binary: string, manifest: string): void {
         await timed("the killed run", async () => {
             const run = engine.up(program(fourth, RECREATE)).then(() => assert.fail("the run was not killed"));
             const claim = await Promise.race([postgres.firstDeletedClaim(), run]);
-            engine.processes().forEach(endNow);
+            engine.processes().forEach(killProcess);
             await assert.rejects(run, { name: "CommandError" });
             console.log(
                 `lab: killed the run after it deleted ${claim}\n${(await postgres.podsAndClaims()).join("\n")}`,

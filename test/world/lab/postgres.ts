@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { eventually } from "./checks";
 import { type ClientKind, type ClientRequest, longestGapSeconds } from "./client-logs";
 import { BUNDLES } from "./default-cluster";
-import { c1, type Machine, on, placeImage, send, textOf } from "./machines";
+import { c1, type Machine, runOn, placeImage, upload, readLabFile } from "./machines";
 import { apply } from "./pods";
 
 export const IMAGES = join(BUNDLES, "postgres.tar");
@@ -26,7 +26,7 @@ const OPERATOR_PATCH = {
 const VOLUME_PATH = "/srv/postgres";
 
 function kubectl(command: string): Promise<string> {
-    return on(c1, `k0s kubectl ${command}`);
+    return runOn(c1, `k0s kubectl ${command}`);
 }
 
 async function linesOf(command: string): Promise<string[]> {
@@ -36,7 +36,7 @@ async function linesOf(command: string): Promise<string[]> {
 /** Copies the images to a blank machine, and creates the directory of its volume. */
 export async function prepareForPostgres(machine: Machine): Promise<void> {
     await placeImage(machine, IMAGES);
-    await on(machine, `mkdir ${VOLUME_PATH}`);
+    await runOn(machine, `mkdir ${VOLUME_PATH}`);
 }
 
 /** Creates one local PersistentVolume for each worker, which need not have joined yet. */
@@ -56,7 +56,7 @@ export async function createVolumes(workers: readonly Machine[]): Promise<void> 
 }
 
 export async function startOperator(manifest: string): Promise<void> {
-    await send(c1, manifest, "/root/operator.yaml");
+    await upload(c1, manifest, "/root/operator.yaml");
     await kubectl("apply --server-side -f /root/operator.yaml");
     const patch = JSON.stringify({ spec: { template: { spec: { containers: [OPERATOR_PATCH] } } } });
     await kubectl(`-n cnpg-system patch deployment cnpg-controller-manager -p '${patch}'`);
@@ -64,7 +64,7 @@ export async function startOperator(manifest: string): Promise<void> {
 }
 
 export async function startDatabase(): Promise<void> {
-    const manifest = await textOf("postgres.yaml");
+    const manifest = await readLabFile("postgres.yaml");
     // The operator's webhook is reachable only some time after its pod is Ready.
     await eventually(120, () => apply(c1, manifest));
     await kubectl("wait cluster/pg --for=jsonpath='{.status.readyInstances}'=3 --timeout=600s");
@@ -91,7 +91,7 @@ export function podsAndClaims(): Promise<string[]> {
 /** Resolves with the name of the first claim whose deletion is requested. */
 export async function firstDeletedClaim(): Promise<string> {
     const watch = `k0s kubectl get pvc --watch -o jsonpath='{.metadata.name} {.metadata.deletionTimestamp}{"\\n"}'`;
-    const line = await on(c1, `grep -m 1 ' .' <(${watch} 2>/dev/null)`);
+    const line = await runOn(c1, `grep -m 1 ' .' <(${watch} 2>/dev/null)`);
     return line.split(" ")[0] ?? "";
 }
 

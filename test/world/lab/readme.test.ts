@@ -9,14 +9,14 @@ import { after, before, it } from "mocha";
 import { blocksOf } from "../../docs/blocks";
 import { findPulumi } from "../support/find-pulumi";
 import { publishWorkingTree } from "../support/git-repository";
-import { skipWithout } from "../support/real-parts";
-import { joinByHand } from "./by-hand";
+import { skipWithout } from "../support/prerequisites";
+import { joinManually } from "./manual-join";
 import { assertCluster } from "./checks";
 import { DEFAULT_FLAGS, defaultConfig, releaseOf } from "./default-cluster";
 import { describeOnDefaultCluster } from "./default-suite";
 import { binaryIn, type K0sBinary } from "./from-blank";
 import { describeOnOwnLab } from "./lab";
-import { c1, c2, c3, GATEWAY, hostKeyOf, labKey, on, w1, WORKER_FLAGS } from "./machines";
+import { c1, c2, c3, GATEWAY, hostKeyOf, labKey, runOn, w1, WORKER_FLAGS } from "./machines";
 
 const MACHINES = [c1, c2, c3, w1];
 
@@ -110,7 +110,7 @@ const block = (words: string): string =>
         ?.replace(/^\$ /gm, "") ?? assert.fail(words);
 
 const serviceStarts = (): Promise<string[]> =>
-    Promise.all([c1, w1].map((machine) => on(machine, "systemctl show -p InvocationID k0scontroller k0sworker")));
+    Promise.all([c1, w1].map((machine) => runOn(machine, "systemctl show -p InvocationID k0scontroller k0sworker")));
 
 describeOnOwnLab("the adoption guide, followed from an empty folder", { controllers: [c1] }, (lab) => {
     let folder: string;
@@ -123,7 +123,7 @@ describeOnOwnLab("the adoption guide, followed from an empty folder", { controll
     it("adopts a cluster from hosts.yaml through a ProxyCommand", async function () {
         skipWithout(this, "pulumi-language-nodejs", "busybox");
         await lab().placeImage(w1);
-        await joinByHand(w1, c1, { k0s: process.env["K0S_BINARY"] ?? "", isWorker: true });
+        await joinManually(w1, c1, { k0s: process.env["K0S_BINARY"] ?? "", isWorker: true });
         const starts = await serviceStarts();
 
         for (const name of ["bin", "project"]) await mkdir(join(folder, name));

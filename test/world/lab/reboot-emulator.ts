@@ -2,7 +2,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { bootMachine, killMachine, LAB_DIR, type Machine } from "./machines";
+import { bootMachine, powerOff, LAB_DIR, type Machine } from "./machines";
 
 /** The time that the killed processes get to exit. */
 const POWER_OFF_MS = 3000;
@@ -39,7 +39,7 @@ export class RebootEmulator {
         this.rebooted.push(machine.name);
         this.action?.();
         this.action = undefined;
-        await killMachine(machine);
+        await powerOff(machine);
         await sleep(POWER_OFF_MS);
         await bootMachine(machine);
     }

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { before, it } from "mocha";
 import { assertCluster, clusterSnapshot, eventually } from "./checks";
-import { etcdctl, memberIdOf, membersSeenFrom } from "./inspect";
+import { etcdctl, memberIdOf, listEtcdMembers } from "./inspect";
 import { describeOnLab } from "./lab";
-import { addressAt, bootMachine, c1, c2, c3, destroyMachine, killMachine, type Machine, on, w1 } from "./machines";
+import { addressAt, bootMachine, c1, c2, c3, destroyMachine, powerOff, type Machine, runOn, w1 } from "./machines";
 import { followRunbook } from "./runbook";
 
 /** No machine has this address. */
@@ -27,14 +27,14 @@ describeOnLab("recovery on a real cluster", (lab) => {
                 assert.deepEqual(await clusterSnapshot(c1, [c3]), refused);
             }
             await followRunbook("ghost-member", block, { helper: c1, node: ghost, memberId });
-            assert.equal((await membersSeenFrom(c1)).length, 2);
+            assert.equal((await listEtcdMembers(c1)).length, 2);
         }
         await lab().up({ controllers: [c2, c3], workers: [w1] });
         await assertCluster({ controllers: [c1, c2, c3], workers: [w1] });
     });
 
     it("reports a controller that was removed out of band, and changes nothing until the runbook's repair", async () => {
-        await on(c1, `k0s etcd leave --peer-address ${c3.address}`);
+        await runOn(c1, `k0s etcd leave --peer-address ${c3.address}`);
         await lab().engine.refresh();
         const drifted = await lab().engine.outputsOf("c3");
         assert.equal(drifted["status"], "degraded");
@@ -53,7 +53,7 @@ describeOnLab("recovery on a real cluster", (lab) => {
     });
 
     it("removes a machine that was wiped without leaving, and adds it again", async () => {
-        await on(c3, "systemctl disable --now k0scontroller && k0s reset && rm -rf /etc/k0s /etc/pulumi-mke");
+        await runOn(c3, "systemctl disable --now k0scontroller && k0s reset && rm -rf /etc/k0s /etc/pulumi-mke");
         await lab().engine.refresh();
         const drifted = await lab().engine.outputsOf("c3");
         assert.equal(drifted["status"], "degraded");
@@ -65,7 +65,7 @@ describeOnLab("recovery on a real cluster", (lab) => {
     });
 
     it("removes a powered-off controller once onUnreachable allows it, and joins a new machine in its place", async () => {
-        await killMachine(c3);
+        await powerOff(c3);
         const before = await clusterSnapshot(c1, []);
         const refusal = await lab().failingUp({ controllers: [c2], workers: [w1] });
         assert.match(refusal, /the host is unreachable, and onUnreachable is "fail"/);
@@ -89,6 +89,8 @@ describeOnLab("recovery on a real cluster", (lab) => {
 
 /** Adds a member that never starts, and returns its ID. It retries because etcd rejects additions just after a join. */
 async function addGhost(): Promise<string> {
-    await eventually(30, () => on(c1, etcdctl(`member add ${ghost.name} --peer-urls=https://${ghost.address}:2380`)));
+    await eventually(30, () =>
+        runOn(c1, etcdctl(`member add ${ghost.name} --peer-urls=https://${ghost.address}:2380`)),
+    );
     return memberIdOf(ghost, c1);
 }

@@ -1,10 +1,10 @@
 /** Tests changes to the install flags and k0s configuration of running nodes, and their rollback. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { assertCluster, untilNodesAreSteady } from "./checks";
-import { membersSeenFrom } from "./inspect";
+import { assertCluster, waitForStableNodes } from "./checks";
+import { listEtcdMembers } from "./inspect";
 import { describeOnLab } from "./lab";
-import { c1, c2, c3, CONTROLLER_FLAGS, type Machine, on, w1, WORKER_FLAGS } from "./machines";
+import { c1, c2, c3, CONTROLLER_FLAGS, type Machine, runOn, w1, WORKER_FLAGS } from "./machines";
 
 const NODES = { controllers: [c2, c3], workers: [w1] };
 const NEW_SETTINGS = {
@@ -31,32 +31,35 @@ const RESPELLED_SETTINGS = {
 describeOnLab("changing the settings of running nodes", (lab) => {
     it("joins two controllers and a worker, and then edits one systemd unit manually", async () => {
         await lab().up(NODES);
-        await on(c2, `sed -i '/^RestartSec=/i Environment="LAB=theirs"' /etc/systemd/system/k0scontroller.service`);
-        await on(c2, "mkdir -p /etc/systemd/system/k0scontroller.service.d");
-        await on(c2, "printf '[Service]\\nLimitNPROC=99999\\n' > /etc/systemd/system/k0scontroller.service.d/lab.conf");
-        await on(c2, "systemctl daemon-reload");
+        await runOn(c2, `sed -i '/^RestartSec=/i Environment="LAB=theirs"' /etc/systemd/system/k0scontroller.service`);
+        await runOn(c2, "mkdir -p /etc/systemd/system/k0scontroller.service.d");
+        await runOn(
+            c2,
+            "printf '[Service]\\nLimitNPROC=99999\\n' > /etc/systemd/system/k0scontroller.service.d/lab.conf",
+        );
+        await runOn(c2, "systemctl daemon-reload");
         await assertCluster({ controllers: [c1, c2, c3], workers: [w1] });
-        await untilNodesAreSteady(c1);
+        await waitForStableNodes(c1);
     });
 
     it("restarts the nodes with their new flags, one controller at a time, and keeps the etcd members", async () => {
-        const members = await membersSeenFrom(c1);
+        const members = await listEtcdMembers(c1);
         const { changes } = await lab().up({ ...NODES, ...NEW_SETTINGS });
         assert.deepEqual(changes, { same: 1, update: 3 });
         const ids = (list: typeof members): string[] => list.map(({ id }) => id).sort();
-        assert.deepEqual(ids(await membersSeenFrom(c1)), ids(members));
+        assert.deepEqual(ids(await listEtcdMembers(c1)), ids(members));
         await assertCluster({ controllers: [c1, c2, c3], workers: [w1] });
         for (const machine of [c2, c3, w1]) {
-            const kubelet = await on(machine, "cat /proc/$(pgrep -x kubelet | head -n 1)/cmdline | tr '\\0' ' '");
+            const kubelet = await runOn(machine, "cat /proc/$(pgrep -x kubelet | head -n 1)/cmdline | tr '\\0' ' '");
             assert.match(kubelet, /--max-pods=100/);
             assert.match(await k0sCommandLine(machine), /--token-file=\/etc\/k0s\/k0stoken/);
         }
         for (const machine of [c2, c3]) {
             assert.match(await k0sCommandLine(machine), /--debug=true/);
             const manager = "cat /proc/$(pgrep -x kube-controller | head -n 1)/cmdline | tr '\\0' ' '";
-            assert.match(await on(machine, `${manager}; true`), /node-monitor-period=4s|^$/);
+            assert.match(await runOn(machine, `${manager}; true`), /node-monitor-period=4s|^$/);
         }
-        const service = await on(c2, "systemctl show k0scontroller -p Environment -p LimitNPROC -p UnitFileState");
+        const service = await runOn(c2, "systemctl show k0scontroller -p Environment -p LimitNPROC -p UnitFileState");
         assert.match(service, /LAB=theirs/);
         assert.match(service, /LimitNPROC=99999/);
         assert.match(service, /UnitFileState=enabled/);
@@ -108,14 +111,14 @@ describeOnLab("changing the settings of running nodes", (lab) => {
         await lab().up(NODES);
         await assertCluster({ controllers: [c1, c2, c3], workers: [w1] });
         for (const machine of [c2, c3, w1]) assert.doesNotMatch(await k0sCommandLine(machine), /max-pods|--debug/);
-        assert.doesNotMatch(await on(c2, "cat /etc/k0s/k0s.yaml"), /node-monitor-period/);
+        assert.doesNotMatch(await runOn(c2, "cat /etc/k0s/k0s.yaml"), /node-monitor-period/);
         assert.doesNotMatch(await taintsOf(w1), /lab\/reinstall/);
         assert.deepEqual(await lab().engine.refresh(), { same: 4 });
     });
 });
 
 function k0sCommandLine(machine: Machine): Promise<string> {
-    return on(
+    return runOn(
         machine,
         "cat /proc/$(systemctl show -p MainPID --value k0scontroller k0sworker | grep -v '^0$' | grep .)/cmdline | tr '\\0' ' '",
     );
@@ -123,11 +126,14 @@ function k0sCommandLine(machine: Machine): Promise<string> {
 
 /** Returns the systemd invocation ID, which changes each time k0s starts. */
 function invocationId(machine: Machine): Promise<string> {
-    return on(machine, "systemctl show k0scontroller k0sworker -p InvocationID --value");
+    return runOn(machine, "systemctl show k0scontroller k0sworker -p InvocationID --value");
 }
 
 function taintsOf({ name }: Machine): Promise<string> {
-    return on(c1, `k0s kubectl get node ${name} -o jsonpath='{range .spec.taints[*]}{.key}={.value}:{.effect} {end}'`);
+    return runOn(
+        c1,
+        `k0s kubectl get node ${name} -o jsonpath='{range .spec.taints[*]}{.key}={.value}:{.effect} {end}'`,
+    );
 }
 
 /** Returns the offsets in the output at which a controller's restart begins and ends. */

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { after, before, it } from "mocha";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { Machine as Instance } from "../../scenes/e2e/machines";
-import { assertCluster, hostSnapshot, untilNodesAreSteady } from "./checks";
+import { assertCluster, hostSnapshot, waitForStableNodes } from "./checks";
 import { LabCloud } from "./cloud";
 import { assertApiStayedAvailable, monitorCluster } from "./etcd-monitor";
-import { etcdMembersSeenFrom, kubectl, readySince } from "./inspect";
+import { listEtcdMemberObjects, kubectl, readySince } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
 import { c1, CONTROLLER_FLAGS, type Machine, w1, WORKER_FLAGS } from "./machines";
 
@@ -27,7 +27,7 @@ describeOnOwnLab("replacing the machines of all controllers in one up", { contro
 
     it("scales from three voters to six and back to three, while the worker stays Ready", async () => {
         const old = [...cloud.machines];
-        await untilNodesAreSteady(c1);
+        await waitForStableNodes(c1);
         const ready = await readySince(c1, w1.name);
         const up = (): Promise<unknown> => lab().engine.up(program(lab(), cloud, LOCATIONS, "new"));
         const { voters, clusterIds, writeStats } = await monitorCluster(c1, () => cloud.machines, up);
@@ -60,7 +60,7 @@ describeOnOwnLab("replacing a controller without an external address", WITHOUT_E
         );
         await assertCluster({ controllers: sortedMachines(cloud), workers: [w1] });
         assert.equal(await hostSnapshot(c1), untouched);
-        assert.equal((await etcdMembersSeenFrom(c1)).find(({ name }) => name === c1.name)?.leave, false);
+        assert.equal((await listEtcdMemberObjects(c1)).find(({ name }) => name === c1.name)?.leave, false);
         const { items } = await kubectl(c1, "get nodes");
         assert.ok(items.every(({ spec }) => spec?.unschedulable !== true));
         assert.deepEqual(cloud.destroyed, []);

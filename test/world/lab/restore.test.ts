@@ -6,12 +6,12 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it } from "mocha";
 import { type Ended, pulumiMke } from "../../cli/command";
-import { temporaryFolder } from "../support/program";
+import { temporaryFolder } from "../support/server-process";
 import { assertCluster, clusterSnapshot, eventually } from "./checks";
 import { clusterProgram, type Layout } from "./from-blank";
-import { membersSeenFrom, readClusterId, readyNodes, tracesOn } from "./inspect";
+import { listEtcdMembers, readClusterId, readyNodes, leftoversOn } from "./inspect";
 import { describeOnOwnLab, k0sUnderTest } from "./lab";
-import { bootMachine, c1, c2, c3, c4, destroyMachine, type Machine, on, w1 } from "./machines";
+import { bootMachine, c1, c2, c3, c4, destroyMachine, type Machine, runOn, w1 } from "./machines";
 
 const CLI = join(__dirname, "../../../cli/main.js");
 const OPTIONS = { controllers: [c1, c2, c3], bootstrap: false, external: false } as const;
@@ -58,22 +58,22 @@ describeOnOwnLab("restoring an archive of `k0s backup` while a controller surviv
     }
 
     async function assertRestoredOn(target: Machine): Promise<void> {
-        const members = await membersSeenFrom(target);
+        const members = await listEtcdMembers(target);
         assert.deepEqual(
             members.map(({ peer }) => peer),
             [`https://${target.address}:2380`],
         );
-        assert.equal(await on(target, "k0s kubectl get secrets -o name"), "secret/before\n");
+        assert.equal(await runOn(target, "k0s kubectl get secrets -o name"), "secret/before\n");
         await eventually(120, async () => assert.deepEqual(await readyNodes(target), [target.name, w1.name]));
     }
 
     it("refuses to restore while etcd has quorum", async () => {
         await up([c1, c2, c3]);
         clusterId = await readClusterId(c1);
-        await on(c1, "k0s kubectl create secret generic before --from-literal=word=kept");
-        const encoded = await on(c2, "k0s backup --save-path /root >&2 && base64 /root/k0s_backup_*.tar.gz");
+        await runOn(c1, "k0s kubectl create secret generic before --from-literal=word=kept");
+        const encoded = await runOn(c2, "k0s backup --save-path /root >&2 && base64 /root/k0s_backup_*.tar.gz");
         writeFileSync(archive, Buffer.from(encoded, "base64"), { mode: 0o600 });
-        await on(c1, "k0s kubectl create secret generic after --from-literal=word=lost");
+        await runOn(c1, "k0s kubectl create secret generic after --from-literal=word=lost");
 
         const before = await clusterSnapshot(c1, [c1, c2, c3, w1]);
         const { code, stderr } = await restore(argsFor(c1, []));
@@ -89,7 +89,7 @@ describeOnOwnLab("restoring an archive of `k0s backup` while a controller surviv
         for (const stage of stages) await killDuring(stage, args);
         assert.equal((await restore(args)).code, 0);
         await assertRestoredOn(c1);
-        assert.equal((await on(c1, KEPT_DATABASES)).trim().split("\n").length, 1);
+        assert.equal((await runOn(c1, KEPT_DATABASES)).trim().split("\n").length, 1);
     });
 
     it("adds a controller with one up --refresh after the restore", async () => {
@@ -103,8 +103,8 @@ describeOnOwnLab("restoring an archive of `k0s backup` while a controller surviv
         await lab().placeImage(c4);
         assert.equal((await restore(argsFor(c4, [c1, c3]))).code, 0);
         await assertRestoredOn(c4);
-        assert.match(await on(c2, KEPT_DATABASES), /snap\/db\n$/);
-        assert.deepEqual(await tracesOn(c2), []);
+        assert.match(await runOn(c2, KEPT_DATABASES), /snap\/db\n$/);
+        assert.deepEqual(await leftoversOn(c2), []);
         await up([c2, c4]);
     });
 });

@@ -16,7 +16,7 @@ import { root } from "../support/root";
 import { eventually } from "./checks";
 import { etcdctl, memberIdOf, readClusterId, transferLeadership } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
-import { addressAt, c1, c2, c3, type Machine, on, textOf, w1 } from "./machines";
+import { addressAt, c1, c2, c3, type Machine, runOn, readLabFile, w1 } from "./machines";
 import { apply } from "./pods";
 import { checkBlocksOf, type CheckOutput, runCheck } from "./runbook";
 
@@ -131,8 +131,8 @@ async function duringJoins(checks: Checks): Promise<void> {
 /** These sections describe a working node that is not what the program expects. */
 async function withHealthyNodes(checks: Checks): Promise<void> {
     const member = await memberLine(c3);
-    const machineId = (await on(c3, "cat /etc/machine-id")).trim();
-    const [, hostKey = ""] = (await on(c3, "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub")).split(" ");
+    const machineId = (await runOn(c3, "cat /etc/machine-id")).trim();
+    const [, hostKey = ""] = (await runOn(c3, "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub")).split(" ");
     const owner = `${PROJECT}/lab/c3`;
     await checks.expect(FIRST_STEPS, {
         helper: [member, BACKUP_CREATED, /^etcdmember\S+\/c3 /m, /^controlnode\S+\/c3 /m, /^node\/w1 /m],
@@ -157,13 +157,13 @@ async function withHealthyNodes(checks: Checks): Promise<void> {
         helper: [new RegExp(`^node/c3 +\\w*Ready .*${c3.address}`, "m"), /^c3 .* True/m],
     });
     await checks.expect("bootstrap-spent", { helper: ["Role: controller"], host: ["Role: controller"] });
-    const server = /https:\/\/[\d.]+:6443/.exec(await on(w1, "cat /var/lib/k0s/kubelet.conf"))?.[0];
+    const server = /https:\/\/[\d.]+:6443/.exec(await runOn(w1, "cat /var/lib/k0s/kubelet.conf"))?.[0];
     await checks.expect(
         "stranded-workers",
         { host: [`server: ${server}`], helper: [new RegExp(`^w1 +${server}$`, "m")] },
         { node: w1 },
     );
-    await on(w1, "touch /var/lib/k0s/customers.db");
+    await runOn(w1, "touch /var/lib/k0s/customers.db");
     const directories = ['"DataDir": "/var/lib/k0s"', '"KubeletRootDir": "/var/lib/k0s/kubelet"'];
     await checks.expect("directories", { host: [...directories, "ExecStart=", "customers.db"] }, { node: w1 });
     await checks.expect("foreign-cluster", {}, { node: w1, verify: (output) => assertFingerprints(output, 1) });
@@ -178,8 +178,8 @@ async function withHealthyNodes(checks: Checks): Promise<void> {
         { verify: ({ helper }) => assert.doesNotMatch(helper, /externalCluster/) },
     );
 
-    await on(c1, "echo old > /etc/k0s/audit-policy.yaml && cp -p /etc/k0s/k0s.yaml /root/k0s.yaml");
-    await on(
+    await runOn(c1, "echo old > /etc/k0s/audit-policy.yaml && cp -p /etc/k0s/k0s.yaml /root/k0s.yaml");
+    await runOn(
         c1,
         "sed -i 's#^  api:#&\\n    extraArgs: { audit-policy-file: /etc/k0s/audit-policy.yaml }#' /etc/k0s/k0s.yaml",
     );
@@ -187,7 +187,7 @@ async function withHealthyNodes(checks: Checks): Promise<void> {
         helper: [/^-rw.* root root /m, /^[0-9a-f]{64} /m, /^\d+:.*audit-policy-file/m],
         host: ["No such file"],
     });
-    await on(c1, "mv /root/k0s.yaml /etc/k0s/k0s.yaml");
+    await runOn(c1, "mv /root/k0s.yaml /etc/k0s/k0s.yaml");
 }
 
 /** A pod whose image is missing, a database whose volume cannot be mounted, and an unfinished autopilot plan. */
@@ -197,7 +197,7 @@ async function withPendingWork(checks: Checks): Promise<void> {
         `{ apiVersion: v1, kind: Pod, metadata: { name: kube-proxy-x7k2p, namespace: kube-system },
            spec: { nodeName: w1, containers: [{ name: proxy, image: "missing:1", imagePullPolicy: Never }] } }`,
     );
-    await apply(c1, await textOf("volumes.yaml"));
+    await apply(c1, await readLabFile("volumes.yaml"));
     await apply(
         c1,
         `{ apiVersion: autopilot.k0sproject.io/v1beta2, kind: Plan, metadata: { name: autopilot },
@@ -222,16 +222,16 @@ async function withPendingWork(checks: Checks): Promise<void> {
         { helper: [...versions, /^autopilot +IncompleteTargets/m] },
         { seconds: 30 },
     );
-    await on(c1, "k0s kubectl delete plan autopilot");
+    await runOn(c1, "k0s kubectl delete plan autopilot");
 }
 
 async function withBrokenWorker(checks: Checks): Promise<void> {
     const version = await versionOn(w1);
     const unit = "/etc/systemd/system/k0sworker.service";
     const onWorker = { node: w1, seconds: 20 };
-    await on(c1, "k0s kubectl cordon w1");
-    await on(w1, `sed -i 's/^ExecStart=.*/& --wrong-flag=value/' ${unit} && systemctl daemon-reload`);
-    await on(w1, "systemctl restart k0sworker");
+    await runOn(c1, "k0s kubectl cordon w1");
+    await runOn(w1, `sed -i 's/^ExecStart=.*/& --wrong-flag=value/' ${unit} && systemctl daemon-reload`);
+    await runOn(w1, "systemctl restart k0sworker");
     const cause = "unknown flag: --wrong-flag";
     await checks.expect("k0s-settings", { host: [/^ExecStart=.*--wrong-flag/m, cause] }, onWorker);
     await checks.expect("maintenance-failed", { host: [cause] }, onWorker);
@@ -245,11 +245,11 @@ async function withBrokenWorker(checks: Checks): Promise<void> {
     );
 
     const dropIn = "/etc/k0s/containerd.d/runtime.toml";
-    await on(w1, `mkdir -p /etc/k0s/containerd.d && echo 'version = 2' > ${dropIn}`);
+    await runOn(w1, `mkdir -p /etc/k0s/containerd.d && echo 'version = 2' > ${dropIn}`);
     await checks.expect("upgrade-refused", { host: [new RegExp(version), /^(cgroup2fs|tmpfs)$/m, dropIn] }, onWorker);
 
-    await on(w1, `rm ${dropIn} && sed -i 's/ --wrong-flag=value//' ${unit} && systemctl daemon-reload`);
-    await on(w1, "hostname renamed && systemctl reset-failed k0sworker && systemctl restart k0sworker");
+    await runOn(w1, `rm ${dropIn} && sed -i 's/ --wrong-flag=value//' ${unit} && systemctl daemon-reload`);
+    await runOn(w1, "hostname renamed && systemctl reset-failed k0sworker && systemctl restart k0sworker");
     await checks.expect(
         "renamed-machine",
         { host: [/^renamed$/m, "Role: worker"], helper: [/^w1 +NotReady/m] },
@@ -261,8 +261,11 @@ async function withWrongObjects(checks: Checks): Promise<void> {
     const member = await memberLine(c3);
     const id = await memberIdOf(c3, c1);
     const setStatus = (status: object): Promise<string> =>
-        on(c1, `k0s kubectl patch etcdmember c3 --subresource status --type merge -p '${JSON.stringify({ status })}'`);
-    await on(c1, "k0s kubectl delete etcdmember c3");
+        runOn(
+            c1,
+            `k0s kubectl patch etcdmember c3 --subresource status --type merge -p '${JSON.stringify({ status })}'`,
+        );
+    await runOn(c1, "k0s kubectl delete etcdmember c3");
     await checks.expect("member-without-cr", { host: [/^active$/m, /k0s\[\d+\]: /], helper: [member] });
 
     await apply(c1, "{ apiVersion: etcd.k0sproject.io/v1beta1, kind: EtcdMember, metadata: { name: c3 } }");
@@ -275,15 +278,17 @@ async function withWrongObjects(checks: Checks): Promise<void> {
     await setStatus({ peerAddress: c3.address, memberID: "dead" });
     await checks.expect("cr-status-stale", { helper: [/^dead /m, member] });
 
-    await on(c1, "k0s kubectl annotate etcdmember c3 pulumi-mke/leave-member-id=dead");
+    await runOn(c1, "k0s kubectl annotate etcdmember c3 pulumi-mke/leave-member-id=dead");
     await checks.expect("interrupted-removal", { helper: ['"pulumi-mke/leave-member-id":"dead"', member] });
-    await on(c1, "k0s kubectl annotate etcdmember c3 pulumi-mke/leave-member-id-");
+    await runOn(c1, "k0s kubectl annotate etcdmember c3 pulumi-mke/leave-member-id-");
     await setStatus({ memberID: id });
 }
 
 async function withUnhealthyEtcd(checks: Checks): Promise<void> {
     const ghost = { name: "ghost", address: addressAt(99) };
-    await eventually(30, () => on(c1, etcdctl(`member add ghost --learner --peer-urls=https://${ghost.address}:2380`)));
+    await eventually(30, () =>
+        runOn(c1, etcdctl(`member add ghost --learner --peer-urls=https://${ghost.address}:2380`)),
+    );
     const id = await memberIdOf(ghost, c1);
     const unnamed = new RegExp(`^${id} "ID":"${BigInt(`0x${id}`)}", ?"peerURLs":.*"isLearner":true`, "m");
     await checks.expect(
@@ -298,12 +303,12 @@ async function withUnhealthyEtcd(checks: Checks): Promise<void> {
         host: ["active (running)", "ca.crt", /^[0-9a-f]{32}$/m],
     });
     await checks.record("the files of unknown-state", async () => {
-        assertContains(await on(c1, "grep '^  kind:' /root/objects.yaml"), ["EtcdMember", "ControlNode", ": Node"]);
-        assertContains(await on(c3, "tail /root/k0s.log"), [/k0s\[\d+\]: /]);
+        assertContains(await runOn(c1, "grep '^  kind:' /root/objects.yaml"), ["EtcdMember", "ControlNode", ": Node"]);
+        assertContains(await runOn(c3, "tail /root/k0s.log"), [/k0s\[\d+\]: /]);
     });
 
     const alarm = (action: string): Promise<string> =>
-        on(
+        runOn(
             c1,
             `${readEtcdFunctions()}etcd_api maintenance/alarm '"action": "${action}", "alarm": "NOSPACE", "memberID": "1"'`,
         );
@@ -322,13 +327,13 @@ async function withUnhealthyEtcd(checks: Checks): Promise<void> {
     } finally {
         await signalEtcd(c3, "CONT");
         await alarm("DEACTIVATE");
-        await eventually(30, () => on(c1, etcdctl(`member remove ${id}`)));
+        await eventually(30, () => runOn(c1, etcdctl(`member remove ${id}`)));
     }
 }
 
 async function withoutQuorum(checks: Checks): Promise<void> {
     const member = await memberLine(c3);
-    await on(
+    await runOn(
         c3,
         "systemctl stop k0scontroller && mkdir /root/disk && mv /var/lib/k0s/etcd /var/lib/k0s/pki /root/disk",
     );
@@ -337,16 +342,16 @@ async function withoutQuorum(checks: Checks): Promise<void> {
         { helper: [member, `${c1.address} ok`, `${c2.address} ok`, new RegExp(`^${c3.address} .*refused`, "m")] },
         { seconds: 20, verify: assertQuorum },
     );
-    await on(c3, "mv /root/disk/* /var/lib/k0s");
+    await runOn(c3, "mv /root/disk/* /var/lib/k0s");
 
-    await on(c2, "systemctl stop k0scontroller");
+    await runOn(c2, "systemctl stop k0scontroller");
     const refused = [c2, c3].map(({ address }) => new RegExp(`^${address} .*refused`, "m"));
     await checks.expect(
         "quorum",
         { helper: [/^NO QUORUM/m, member, `${c1.address} Error from server`, ...refused] },
         { seconds: 20 },
     );
-    await on(c1, "rm /root/k0s_backup_*");
+    await runOn(c1, "rm /root/k0s_backup_*");
     await checks.expect(FIRST_STEPS, { helper: [/^NO QUORUM/m, member, BACKUP_CREATED] });
     await checks.expectOfCli("inspect", [
         /^cluster: k0s is stopped on /,
@@ -360,7 +365,7 @@ async function withoutQuorum(checks: Checks): Promise<void> {
         `for address in ${c1.address} ${c2.address} ${c3.address};`,
     ]);
 
-    await Promise.all([c2, c3].map((machine) => on(machine, "systemctl start k0scontroller")));
+    await Promise.all([c2, c3].map((machine) => runOn(machine, "systemctl start k0scontroller")));
     const ready = [c1, c2, c3].map(({ address }) => `${address} ok`);
     await checks.expect("quorum", { helper: ready }, { seconds: 120, verify: assertQuorum });
 }
@@ -368,7 +373,7 @@ async function withoutQuorum(checks: Checks): Promise<void> {
 async function withRemovedController(checks: Checks): Promise<void> {
     const id = await memberIdOf(c3, c1);
     const [remaining, uid] = [await memberLine(c1), await readClusterId(c1)];
-    await eventually(60, () => on(c1, `k0s etcd leave --peer-address ${c3.address}`));
+    await eventually(60, () => runOn(c1, `k0s etcd leave --peer-address ${c3.address}`));
     await checks.expect(
         "removed-out-of-band",
         { helper: [new RegExp(`^c3 +${c3.address} +${id} `, "m"), remaining] },
@@ -379,12 +384,12 @@ async function withRemovedController(checks: Checks): Promise<void> {
     );
 
     // Without its database and its join token, the controller creates a cluster with the same CA.
-    await on(c3, "systemctl stop k0scontroller");
-    await on(
+    await runOn(c3, "systemctl stop k0scontroller");
+    await runOn(
         c3,
         "rm -r /var/lib/k0s/etcd && sed -i 's/ --token-file=[^ ]*//' /etc/systemd/system/k0scontroller.service",
     );
-    await on(c3, "systemctl daemon-reload && systemctl start k0scontroller");
+    await runOn(c3, "systemctl daemon-reload && systemctl start k0scontroller");
     const clusterId = (text: string): string | undefined => /^"cluster_id":"\d+"$/m.exec(text)?.[0];
     await checks.expect(
         "second-cluster",
@@ -402,13 +407,13 @@ async function withRemovedController(checks: Checks): Promise<void> {
 /** Turns c3 into a separate cluster, with a new CA and an external etcd. */
 async function withForeignController(checks: Checks): Promise<void> {
     const uid = await readClusterId(c1);
-    await on(c3, "systemctl stop k0scontroller");
+    await runOn(c3, "systemctl stop k0scontroller");
     await checks.expect("bootstrap-refused", {
         host: [/Active: (inactive|failed)/, /^pki$/m, `${PROJECT}/lab/c3`, uid],
     });
 
     const storage = `{ type: etcd, etcd: { externalCluster: { endpoints: ["http://127.0.0.1:2379"], etcdPrefix: k0s } } }`;
-    await on(
+    await runOn(
         c3,
         `set -e; cd /var/lib/k0s; rm -rf etcd pki kubelet.conf kubelet/pki
         sed -i '/^  storage:/,/^ \\{0,2\\}[a-z]/{/^  storage:/d;/^   /d}' /etc/k0s/k0s.yaml
@@ -427,18 +432,18 @@ async function withForeignController(checks: Checks): Promise<void> {
         { helper: ['"SingleNode": false', "externalCluster:"] },
         { helper: c3, seconds: 30 },
     );
-    await on(c3, "systemctl stop k0scontroller");
+    await runOn(c3, "systemctl stop k0scontroller");
 }
 
 async function downToOneController(checks: Checks): Promise<void> {
-    await on(c1, `k0s kubectl patch etcdmember c2 --type merge -p '{"spec": {"leave": true}}'`);
+    await runOn(c1, `k0s kubectl patch etcdmember c2 --type merge -p '{"spec": {"leave": true}}'`);
     await checks.expect("leave-in-progress", { helper: [/^c2 +true /m, /^c1 +\S+ +True$/m] }, { seconds: 20 });
     await checks.expect(
         "leave-in-progress",
         { helper: [/^c2 +true +False$/m, /"name":"c1"/] },
         { seconds: 120, verify: ({ helper }) => assert.doesNotMatch(helper, /"name":"c2"/) },
     );
-    await on(c1, "systemctl stop k0scontroller");
+    await runOn(c1, "systemctl stop k0scontroller");
     await checks.expect(
         "lone-controller",
         { host: [/Active: (inactive|failed)/, "Stopped k0scontroller", /^\/var\/lib\/k0s\/etcd\/member\/snap\/db$/m] },
@@ -473,10 +478,10 @@ async function memberLine(machine: Machine): Promise<RegExp> {
 
 /** Returns the k0s version, escaped for a regular expression. */
 async function versionOn(machine: Machine): Promise<string> {
-    return (await on(machine, "k0s version")).trim().replace(/[.+]/g, "\\$&");
+    return (await runOn(machine, "k0s version")).trim().replace(/[.+]/g, "\\$&");
 }
 
 /** Signals the etcd process that k0s supervises. */
 async function signalEtcd(machine: Machine, signal: "STOP" | "CONT"): Promise<void> {
-    await on(machine, `kill -${signal} "$(cat /run/k0s/etcd.pid)"`);
+    await runOn(machine, `kill -${signal} "$(cat /run/k0s/etcd.pid)"`);
 }

@@ -9,7 +9,7 @@ import {
     replaceExamples,
     replacementsForNode,
 } from "../../../cli/runbook";
-import { c1, c2, c3, type Machine, on } from "./machines";
+import { c1, c2, c3, type Machine, runOn } from "./machines";
 
 /** Seconds after which a block of commands counts as hanging. */
 const BLOCK_TIMEOUT = 60;
@@ -28,7 +28,7 @@ export async function followRunbook(topic: string, block: number, target: Repair
     const values = replacementsForNode({ ...omitUndefined({ memberId }), name: node.name, address: node.address });
     for (const { location, script } of stepsOf(topic, block)) {
         const functions = readResetFunction() + readEtcdFunctions();
-        await on(location === "host" ? node : helper, `set -e\n${functions}${replaceExamples(script, values)}`);
+        await runOn(location === "host" ? node : helper, `set -e\n${functions}${replaceExamples(script, values)}`);
     }
 }
 
@@ -84,7 +84,7 @@ export async function runCheck(block: string, { helper, node, lease, workstation
         const command = `timeout ${BLOCK_TIMEOUT} bash -c ${script} 2>&1`;
         for (const place of places) {
             const machine = place === "helper" ? helper : node;
-            output[place] += await (place === "workstation" ? workstation(command) : on(machine, command));
+            output[place] += await (place === "workstation" ? workstation(command) : runOn(machine, command));
         }
     }
     return output;

@@ -5,10 +5,10 @@ import { gunzipSync } from "node:zlib";
 import { after, before, it } from "mocha";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { Engine } from "../support/engine";
-import { Planted } from "../support/planted";
-import { temporaryFolder } from "../support/program";
+import { SecretScanner } from "../support/secret-scanner";
+import { temporaryFolder } from "../support/server-process";
 import { enableEncryption, ENCRYPTION_CONFIG } from "./encryption";
-import { membersSeenFrom, readyNodes, tracesOn } from "./inspect";
+import { listEtcdMembers, readyNodes, leftoversOn } from "./inspect";
 import { describeWithoutLab } from "./lab";
 import {
     bootMachine,
@@ -17,7 +17,7 @@ import {
     labKey,
     type Machine,
     machineAt,
-    on,
+    runOn,
     startFirstController,
     WORKER_FLAGS,
 } from "./machines";
@@ -72,7 +72,7 @@ LAB_MARK=${CONTROL} timeout 60 sh -c 'until grep -q "$0" ${MONITOR_FILES}.cmdlin
 
 describeWithoutLab("secrets on real machines", (cli) => {
     const folder = temporaryFolder("lab-secrets");
-    const scanner = new Planted({ CONTROL, SUDO_PASSWORD, PASSPHRASE });
+    const scanner = new SecretScanner({ CONTROL, SUDO_PASSWORD, PASSPHRASE });
     let engine: Engine | undefined;
     let program: (debug: boolean) => () => Promise<void>;
 
@@ -99,33 +99,33 @@ describeWithoutLab("secrets on real machines", (cli) => {
         assert.ok(engine !== undefined);
         assert.deepEqual((await engine.up(program(false))).changes, { create: 3 });
         assert.deepEqual(await readyNodes(s1), ["s1", "s2", "s3"]);
-        await on(s2, `test -s ${ENCRYPTION_CONFIG}`);
+        await runOn(s2, `test -s ${ENCRYPTION_CONFIG}`);
         await addKeysOf(s1, [...OWN_KEYS, ...SHARED_KEYS], scanner);
         await addKeysOf(s2, OWN_KEYS, scanner);
         assert.deepEqual((await engine.up(program(true))).changes, { same: 1, update: 2 });
         const state = await engine.stateFiles();
         await engine.destroy();
-        assert.equal((await membersSeenFrom(s1)).length, 1);
-        for (const machine of [s2, s3]) assert.deepEqual(await tracesOn(machine), []);
+        assert.equal((await listEtcdMembers(s1)).length, 1);
+        for (const machine of [s2, s3]) assert.deepEqual(await leftoversOn(machine), []);
 
         for (const machine of MACHINES) await stopMonitor(machine);
         for (const machine of [s2, s3]) await addTokensOf(machine, scanner);
         for (const machine of MACHINES) {
             for (const [location, command] of Object.entries(LOCATIONS)) {
-                const found = scanner.in(await on(machine, `${command}; true`));
+                const found = scanner.findIn(await runOn(machine, `${command}; true`));
                 assert.deepEqual([machine.name, location, found], [machine.name, location, ["CONTROL"]]);
             }
-            assert.match(await on(machine, LOCATIONS["the journal"] ?? ""), /deploy : .*COMMAND=/);
+            assert.match(await runOn(machine, LOCATIONS["the journal"] ?? ""), /deploy : .*COMMAND=/);
         }
-        assert.deepEqual(scanner.in(engine.output.join("")), []);
-        assert.deepEqual(scanner.in(state), []);
+        assert.deepEqual(scanner.findIn(engine.output.join("")), []);
+        assert.deepEqual(scanner.findIn(state), []);
     });
 });
 
 async function addUser(machine: Machine): Promise<void> {
-    await on(machine, `useradd -m -s /bin/bash ${USER} && echo '${USER}:${SUDO_PASSWORD}' | chpasswd`);
-    await on(machine, `echo '${USER} ALL=(ALL) ALL' >/etc/sudoers.d/${USER} && chmod 440 /etc/sudoers.d/${USER}`);
-    await on(machine, `install -D -o ${USER} -m 600 /root/.ssh/authorized_keys /home/${USER}/.ssh/authorized_keys`);
+    await runOn(machine, `useradd -m -s /bin/bash ${USER} && echo '${USER}:${SUDO_PASSWORD}' | chpasswd`);
+    await runOn(machine, `echo '${USER} ALL=(ALL) ALL' >/etc/sudoers.d/${USER} && chmod 440 /etc/sudoers.d/${USER}`);
+    await runOn(machine, `install -D -o ${USER} -m 600 /root/.ssh/authorized_keys /home/${USER}/.ssh/authorized_keys`);
 }
 
 /** Declares a controller and a worker. `debug` adds `--debug`, which restarts both nodes with verbose logs. */
@@ -148,17 +148,17 @@ function programOf(privateKey: string, directory: string): (debug: boolean) => (
 
 /** Starts the process monitor, and waits until it has recorded the marker. */
 async function startMonitor(machine: Machine): Promise<void> {
-    await on(
+    await runOn(
         machine,
         `touch ${MONITOR_FILES}.begin; nohup perl -MIO::Handle -e '${MONITOR_SCRIPT}' >${MONITOR_FILES}.rounds 2>${MONITOR_FILES}.errors </dev/null &`,
     );
-    await on(machine, PLANT_CONTROL);
+    await runOn(machine, PLANT_CONTROL);
 }
 
 async function stopMonitor(machine: Machine): Promise<void> {
     const rounds = `timeout 60 sh -c 'until [ -s ${MONITOR_FILES}.rounds ]; do sleep 0.1; done'; cat ${MONITOR_FILES}.rounds`;
     const countLines = `grep -c . ${MONITOR_FILES}.cmdline`;
-    const [samples, lines] = (await on(machine, `touch ${MONITOR_FILES}.end; ${rounds}; echo; ${countLines}`)).split(
+    const [samples, lines] = (await runOn(machine, `touch ${MONITOR_FILES}.end; ${rounds}; echo; ${countLines}`)).split(
         "\n",
     );
     console.log(`  ${machine.name}: ${samples} samples, ${lines} distinct command-line arguments`);
@@ -168,14 +168,14 @@ async function stopMonitor(machine: Machine): Promise<void> {
 /**
  * Adds the named private keys of a controller to the scanner. Only some keys are used, because each adds many patterns.
  */
-async function addKeysOf(machine: Machine, names: readonly string[], scanner: Planted): Promise<void> {
+async function addKeysOf(machine: Machine, names: readonly string[], scanner: SecretScanner): Promise<void> {
     for (const name of names)
-        scanner.add(`${machine.name}: ${name}`, await on(machine, `cat /var/lib/k0s/pki/${name}.key`));
+        scanner.add(`${machine.name}: ${name}`, await runOn(machine, `cat /var/lib/k0s/pki/${name}.key`));
 }
 
 /** Adds each join token that was seen on the machine to the scanner, with the bootstrap token that it contains. */
-async function addTokensOf(machine: Machine, scanner: Planted): Promise<void> {
-    const tokens = (await on(machine, `cat ${MONITOR_FILES}.token`)).split("\n").filter((line) => line.length > 100);
+async function addTokensOf(machine: Machine, scanner: SecretScanner): Promise<void> {
+    const tokens = (await runOn(machine, `cat ${MONITOR_FILES}.token`)).split("\n").filter((line) => line.length > 100);
     assert.notEqual(tokens.length, 0, `no join token was seen on ${machine.name}`);
     for (const token of tokens) {
         scanner.add(`a join token of ${machine.name}`, token);

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { eventually } from "./checks";
 import { describeOnOwnLab } from "./lab";
-import { c1, c2, on, w1 } from "./machines";
+import { c1, c2, runOn, w1 } from "./machines";
 
 describeOnOwnLab("a worker without a load balancer", { controllers: [c1, c2], external: false }, (lab) => {
     const readiness = (): Promise<string> =>
-        on(c2, `k0s kubectl get node ${w1.name} -o jsonpath='{.status.conditions[?(@.type=="Ready")].status}'`);
+        runOn(c2, `k0s kubectl get node ${w1.name} -o jsonpath='{.status.conditions[?(@.type=="Ready")].status}'`);
 
     it("redirects the worker after its only controller is replaced", async () => {
         const common = { workers: [w1], controllerInputs: { allowStrandedWorkers: true, backup: { skip: true } } };

@@ -5,7 +5,7 @@ import { assertCluster } from "./checks";
 import { binaryIn, clusterProgram, type Layout } from "./from-blank";
 import { etcdctl } from "./inspect";
 import { describeOnOwnLab, k0sUnderTest } from "./lab";
-import { c1, c2, c3, type Machine, on, w1 } from "./machines";
+import { c1, c2, c3, type Machine, runOn, w1 } from "./machines";
 
 const LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1], nodeLocal: true };
 const ALL = [...LAYOUT.controllers, ...LAYOUT.workers];
@@ -14,8 +14,8 @@ const hooks = { beforeUpgrade: [LOG_VERSION], afterUpgrade: [LOG_VERSION] };
 
 /** Returns the member's etcd version, and asserts that it matches the binary that k0s installed. */
 async function etcdVersion(machine: Machine): Promise<string> {
-    const [, running = ""] = /"version":"([^"]+)"/.exec(await on(machine, etcdctl("endpoint status -w json"))) ?? [];
-    const installed = await on(machine, "/var/lib/k0s/bin/etcd --version");
+    const [, running = ""] = /"version":"([^"]+)"/.exec(await runOn(machine, etcdctl("endpoint status -w json"))) ?? [];
+    const installed = await runOn(machine, "/var/lib/k0s/bin/etcd --version");
     assert.equal(running, /etcd Version: (\S+)/.exec(installed)?.[1], machine.name);
     return running;
 }
@@ -35,7 +35,7 @@ describeOnOwnLab(
                 assert.equal(versions.size, 1);
             }
             for (const machine of ALL) {
-                const logged = (await on(machine, "cat /root/hooks.log")).trim().split("\n");
+                const logged = (await runOn(machine, "cat /root/hooks.log")).trim().split("\n");
                 assert.deepEqual(logged, [from.version, to.version], machine.name);
             }
             await assertCluster(LAYOUT);

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { eventually } from "./checks";
 import { describeOnOwnLab } from "./lab";
-import { c1, on, textOf, w1 } from "./machines";
+import { c1, runOn, readLabFile, w1 } from "./machines";
 import { apply, podsOf } from "./pods";
 
 /** The lab mounts a disk at /var/lib/k0s. This moves it to /data and leaves a symlink. */
@@ -19,15 +19,15 @@ const WITH_WORKER = {
 } as const;
 
 async function countMatches(pattern: string, files: string): Promise<number> {
-    return Number(await on(w1, `cat ${files} 2>/dev/null | grep -c '${pattern}' || true`));
+    return Number(await runOn(w1, `cat ${files} 2>/dev/null | grep -c '${pattern}' || true`));
 }
 
 describeOnOwnLab("a worker with mounted volumes and a symlinked data directory", { controllers: [c1] }, (lab) => {
     it("joins and mounts the volumes of a StatefulSet and a DaemonSet", async () => {
         await lab().placeImage(w1);
-        await on(w1, LINK_DATA_DIRECTORY);
+        await runOn(w1, LINK_DATA_DIRECTORY);
         await lab().up(WITH_WORKER);
-        await apply(c1, await textOf("volumes.yaml"));
+        await apply(c1, await readLabFile("volumes.yaml"));
         await eventually(120, async () => {
             assert.equal((await podsOf(c1, "storage")).filter(({ ready }) => ready).length, 2);
         });
@@ -36,14 +36,14 @@ describeOnOwnLab("a worker with mounted volumes and a symlinked data directory",
     });
 
     it("keeps the volumes' data on removal, and leaves no credentials, mounts or containers", async () => {
-        await on(w1, "echo mine >/var/lib/k0s/notes");
+        await runOn(w1, "echo mine >/var/lib/k0s/notes");
         await lab().up({ controllers: [] });
-        assert.equal(await on(w1, "cat /srv/volumes/db/file /srv/volumes/collector/file"), "db\ncollector\n");
-        assert.equal(await on(w1, "ls -A /var/lib/k0s/"), "");
+        assert.equal(await runOn(w1, "cat /srv/volumes/db/file /srv/volumes/collector/file"), "db\ncollector\n");
+        assert.equal(await runOn(w1, "ls -A /var/lib/k0s/"), "");
         assert.equal(await countMatches("/k0s/", "/proc/self/mountinfo"), 0);
         assert.equal(await countMatches("^app$", "/proc/[0-9]*/comm"), 0);
         assert.equal(
-            await on(w1, "cd /var/lib/pulumi-mke/preserved/*/data/k0s && ls -A && cat notes"),
+            await runOn(w1, "cd /var/lib/pulumi-mke/preserved/*/data/k0s && ls -A && cat notes"),
             "notes\nmine\n",
         );
         assert.match(lab().output, /k0s recommends rebooting/);
@@ -52,6 +52,6 @@ describeOnOwnLab("a worker with mounted volumes and a symlinked data directory",
 
     it("joins again through the same symlink", async () => {
         await lab().up(WITH_WORKER);
-        assert.equal(await on(w1, "readlink -e /var/lib/k0s/kubelet.conf"), "/data/k0s/kubelet.conf\n");
+        assert.equal(await runOn(w1, "readlink -e /var/lib/k0s/kubelet.conf"), "/data/k0s/kubelet.conf\n");
     });
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster, eventually } from "./checks";
 import { describeOnOwnLab, type DesiredNodes } from "./lab";
-import { c1, c2, on, w1 } from "./machines";
+import { c1, c2, runOn, w1 } from "./machines";
 import { apply, podsOf } from "./pods";
 
 const OPTIONS = { controllers: [c1, c2], external: false };
@@ -37,28 +37,28 @@ spec:
       containers: [{ name: app, image: lab-app:1, imagePullPolicy: Never }]
 `;
 
-const nodeField = (path: string): Promise<string> => on(c1, `k0s kubectl get node w1 -o jsonpath='{${path}}'`);
+const nodeField = (path: string): Promise<string> => runOn(c1, `k0s kubectl get node w1 -o jsonpath='{${path}}'`);
 const readiness = (): Promise<string> => nodeField('.status.conditions[?(@.type=="Ready")].status');
 
 describeOnOwnLab("a worker with a late CNI, an operator and a finalizer", OPTIONS, (lab) => {
     it("joins without a CNI, with its startup taint, and does not block a controller", async () => {
-        await on(w1, `mv ${CNI} /root/cni`);
+        await runOn(w1, `mv ${CNI} /root/cni`);
         await lab().up({ ...ALL, controllers: [] });
         await lab().up(ALL);
         assert.equal(await readiness(), "False");
         assert.match(lab().output, /registered; Node w1 is NotReady \(.*cni plugin not initialized/);
         assert.ok((await nodeField(".spec.taints[*].key")).includes(TAINT));
-        await on(w1, `mv /root/cni ${CNI}`);
-        await on(c1, `k0s kubectl taint node w1 ${TAINT}-`);
+        await runOn(w1, `mv /root/cni ${CNI}`);
+        await runOn(c1, `k0s kubectl taint node w1 ${TAINT}-`);
     });
 
     it("refuses to remove the controller that the kubelet was manually pointed at, even without a refresh", async () => {
-        await on(
+        await runOn(
             w1,
             `sed -i 's#//${c1.address}:#//${c2.address}:#' /var/lib/k0s/kubelet.conf && systemctl restart k0sworker`,
         );
         await eventually(90, async () => {
-            await on(w1, "k0s status");
+            await runOn(w1, "k0s status");
             assert.equal(await readiness(), "True");
         });
         const refusal = await lab().failingUp({ ...ALL, controllers: [] });
@@ -73,14 +73,14 @@ describeOnOwnLab("a worker with a late CNI, an operator and a finalizer", OPTION
 
     it("drains the worker despite a recreated pod, and removes it after the advised finalizer patch", async () => {
         await apply(c1, OPERATOR);
-        await on(c1, `k0s kubectl patch node w1 --type=merge -p '{"metadata":{"finalizers":["example.com/hold"]}}'`);
+        await runOn(c1, `k0s kubectl patch node w1 --type=merge -p '{"metadata":{"finalizers":["example.com/hold"]}}'`);
         await eventually(60, async () => assert.ok((await podsOf(c1, "operator")).some(({ ready }) => ready)));
         const refusal = await lab().failingUp({ ...ALL, workers: [] });
         assert.match(lab().output, /1 pod evicted; recreated on the cordoned node.*default\/operator-/);
         assert.match(refusal, /held by finalizers: example\.com\/hold/);
         const [command] = /kubectl patch node [^`]+/.exec(refusal) ?? [];
         assert.ok(command, refusal);
-        await on(c1, `k0s ${command}`);
+        await runOn(c1, `k0s ${command}`);
         await lab().up({ ...ALL, workers: [] });
         await assertCluster({ controllers: [c1, c2], blank: [w1] });
     });

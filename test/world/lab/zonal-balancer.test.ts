@@ -6,9 +6,21 @@ import { balancerHooks } from "../../scenes/examples/example";
 import { assertCluster, eventually } from "./checks";
 import { timed } from "./default-cluster";
 import { describeOnOwnLab, k0sUnderTest } from "./lab";
-import { addGatewayAddress, c1, c2, c3, c4, c5, c6, CONTROLLER_FLAGS, type Machine, machineAt, on } from "./machines";
+import {
+    addGatewayAddress,
+    c1,
+    c2,
+    c3,
+    c4,
+    c5,
+    c6,
+    CONTROLLER_FLAGS,
+    type Machine,
+    machineAt,
+    runOn,
+} from "./machines";
 import { acceptsJoins, type NetworkBalancer, servesReadyz, startNetworkBalancer } from "./network-balancer";
-import { Writer } from "./writer";
+import { ApiWriter } from "./api-writer";
 
 const NAME = "api.lab.test";
 /** The balancer's addresses. Each serves the controllers at its own position in `OLD` and `NEW`. */
@@ -108,14 +120,14 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
      */
     async function failuresDuring(step: string, admin: Machine, action: () => Promise<void>): Promise<number> {
         const writers = await Promise.all(
-            ZONES.map((zone) => Writer.start(admin, () => [zone], WRITE_PAUSE_MS, false)),
+            ZONES.map((zone) => ApiWriter.start(admin, () => [zone], WRITE_PAUSE_MS, false)),
         );
         await timed(step, action).finally(() => Promise.all(writers.map((writer) => writer.stop())));
-        for (const { written, errors } of writers) {
+        for (const { stats: written, errors } of writers) {
             console.log(`lab: ${step}: ${JSON.stringify({ ...written, errors })}`);
             assert.ok(written.writes > 10);
         }
-        return writers.reduce((sum, { written }) => sum + written.failures, 0);
+        return writers.reduce((sum, { stats: written }) => sum + written.failures, 0);
     }
 
     before("starts the balancer", async () => {
@@ -125,7 +137,7 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
             zones.push(await startNetworkBalancer({ host, isHealthy, intervalSeconds: CHECK_SECONDS }));
         }
         const records = ZONES.map(({ address }) => `echo '${address} ${NAME}' >> /etc/hosts`);
-        for (const machine of ALL) await on(machine, [...records, "echo 'multi on' > /etc/host.conf"].join(" && "));
+        for (const machine of ALL) await runOn(machine, [...records, "echo 'multi on' > /etc/host.conf"].join(" && "));
     });
     after("stops the balancer", () => Promise.all(zones.map((zone) => zone.close())));
 
@@ -133,7 +145,7 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
         registerByZone(OLD);
         await timed("the bootstrap", () => up(OLD));
         // Create the ConfigMap now, or the clients would race to create it.
-        await on(c1, "k0s kubectl create configmap written");
+        await runOn(c1, "k0s kubectl create configmap written");
         await waitForHealthyTargets(1);
     });
 
@@ -152,7 +164,7 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
     });
 
     it("restarts and removes a controller without hooks, if the balancer checks /readyz", async function () {
-        if (!(await on(c4, "k0s controller --help")).includes("--api-server-stop-timeout")) this.skip();
+        if (!(await runOn(c4, "k0s controller --help")).includes("--api-server-stop-timeout")) this.skip();
         // A zone's only controller cannot stop unnoticed, so this needs cross-zone balancing.
         for (const { group } of zones) group.register(...NEW.filter((machine) => !group.targets.includes(machine)));
         await timed("the new settings", () => up(NEW, GRACEFUL));
@@ -160,7 +172,7 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
         healthCheck = servesReadyz;
         await waitForHealthyTargets(3);
 
-        const invocation = (): Promise<string> => on(c6, "systemctl show -p InvocationID k0scontroller");
+        const invocation = (): Promise<string> => runOn(c6, "systemctl show -p InvocationID k0scontroller");
         const first = await invocation();
         const restart = await failuresDuring("the restart", c4, () => up(NEW, GRACEFUL, c6));
         assert.notEqual(await invocation(), first);

@@ -23,8 +23,8 @@ describe("a simulated host over SSH", () => {
 
     beforeEach(async () => {
         sim = await startSimulation();
-        sim.host("c1", { address: "10.77.0.11" });
-        sim.host("n1", { address: "10.77.0.21" });
+        sim.addHost("c1", { address: "10.77.0.11" });
+        sim.addHost("n1", { address: "10.77.0.21" });
         sim.bootstrapController("c1");
     });
 
@@ -40,7 +40,7 @@ describe("a simulated host over SSH", () => {
             ...dialOptions,
             ...(proxy && { proxy: { ...proxy, ...dialOptions } }),
         };
-        return openHost(sim.find(name).address, connection).bindToMachine({ machineId: "" });
+        return openHost(sim.getHost(name).address, connection).bindToMachine({ machineId: "" });
     }
 
     it("runs a script for a plain SSH client", async () => {
@@ -80,7 +80,7 @@ describe("a simulated host over SSH", () => {
 
     it("distinguishes open, refused and blocked ports", async () => {
         const n1 = connectTo("n1");
-        sim.find("c1").firewall({ port: 2380 });
+        sim.getHost("c1").addFirewallRule({ port: 2380 });
         assert.equal(await n1.probePort("10.77.0.11", 6443, deadline()), "open");
         assert.equal(await n1.probePort("10.77.0.11", 2379, deadline()), "refused");
         assert.equal(await n1.probePort("10.77.0.11", 2380, Deadline.after(1000)), "blocked");
@@ -125,7 +125,7 @@ describe("a simulated host over SSH", () => {
     });
 
     it("reports a hung etcd as not ready after two simulated seconds", async () => {
-        sim.find("c1").hangEtcd();
+        sim.getHost("c1").hangEtcd();
         const kube = await connectKube(connectTo("c1"), PATHS.dataDir, deadline());
         try {
             const before = sim.now;
@@ -137,7 +137,7 @@ describe("a simulated host over SSH", () => {
     });
 
     it("requires the correct sudo password from users other than root", async () => {
-        sim.host("s1", { address: "10.77.0.51", sudoPassword: "open sesame" });
+        sim.addHost("s1", { address: "10.77.0.51", sudoPassword: "open sesame" });
         const { privateKey, port, proxy } = sim.connectionArgs("s1");
         const options = { dialErrorLimit: 0, perDialTimeout: 30, privateKey, port };
         const withPassword = (sudoPassword: string): HostView => {
@@ -154,9 +154,9 @@ describe("a simulated host over SSH", () => {
     it("closes connections on power loss, and responds again after power-on", async () => {
         const n1 = connectTo("n1");
         await n1.exists("/", deadline());
-        sim.find("n1").powerOff();
+        sim.getHost("n1").powerOff();
         await assert.rejects(n1.exists("/", Deadline.after(500)), { name: /^(Connection|Timeout)Error$/ });
-        sim.find("n1").powerOn();
+        sim.getHost("n1").powerOn();
         const poll = async (): Promise<PollResult<boolean>> => ({ done: await n1.exists("/", deadline()) });
         assert.equal(await waitFor({ stage: "waiting for n1", deadline: deadline(), poll }), true);
     });

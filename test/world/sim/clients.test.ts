@@ -21,10 +21,10 @@ describe("the servers of a simulated controller", () => {
 
     beforeEach(async () => {
         sim = await startSimulation({ speed: 50 });
-        for (const index of [1, 2, 3]) sim.host(`c${index}`, { address: `10.77.0.1${index}` });
+        for (const index of [1, 2, 3]) sim.addHost(`c${index}`, { address: `10.77.0.1${index}` });
         sim.bootstrapController("c1");
-        sim.addSettled("c2", "controller+worker");
-        sim.addSettled("c3", "controller+worker");
+        sim.addJoinedNode("c2", "controller+worker");
+        sim.addJoinedNode("c3", "controller+worker");
     });
 
     afterEach(async () => {
@@ -52,7 +52,7 @@ describe("the servers of a simulated controller", () => {
     ): Promise<{ kube: KubeClient; config: InstanceType<KubeClient["KubeConfig"]> }> {
         const kube = await import("@kubernetes/client-node");
         const config = new kube.KubeConfig();
-        config.loadFromString(sim.find(name).files.text("/var/lib/k0s/pki/admin.conf") ?? "");
+        config.loadFromString(sim.getHost(name).files.text("/var/lib/k0s/pki/admin.conf") ?? "");
         const [cluster] = config.clusters;
         const server = `https://localhost:${await forward(name, 6443)}`;
         config.clusters = [{ ...cluster, name: cluster?.name ?? "", server, skipTLSVerify: false }];
@@ -204,7 +204,7 @@ describe("the servers of a simulated controller", () => {
             const { items } = await core.listPodForAllNamespaces({ fieldSelector: "spec.nodeName=c3" });
             return items.map(({ metadata }) => metadata?.name ?? "");
         };
-        await sim.until("the pod is gone", () => sim.cluster.store.list(RESOURCES.pods).length === 1);
+        await sim.waitUntil("the pod is gone", () => sim.cluster.store.list(RESOURCES.pods).length === 1);
         assert.deepEqual(await remaining(), ["held"]);
     });
 });

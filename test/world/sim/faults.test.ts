@@ -3,28 +3,28 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { type Simulation, startSimulation, TIMING } from ".";
 import { encodeScript } from "../../../provider/adapters/host/script-protocol";
-import { decodeProgram } from "./servers/wire";
+import { decodeScript } from "./servers/command-decoder";
 import { resetScriptVariables } from "../../../provider/adapters/host/script-variables";
 import { isReady } from "./k0s/kubelet";
 import { EtcdError } from "./model/etcd";
 import { RESOURCES } from "./model/store";
-import { runScript } from "./programs";
-import type { ScriptOutput } from "./programs/program";
+import { runScript } from "./scripts";
+import type { ScriptOutput } from "./scripts/handler";
 
 describe("a simulated cluster under faults", () => {
     let sim: Simulation;
 
     beforeEach(async () => {
         sim = await startSimulation({ speed: 0 });
-        for (const index of [1, 2, 3]) sim.host(`c${index}`, { address: `10.77.0.1${index}` });
-        sim.host("w1", { address: "10.77.0.31" });
+        for (const index of [1, 2, 3]) sim.addHost(`c${index}`, { address: `10.77.0.1${index}` });
+        sim.addHost("w1", { address: "10.77.0.31" });
         sim.bootstrapController("c1");
     });
 
     afterEach(() => sim.close());
 
     function growToThreeControllers(): void {
-        for (const name of ["c2", "c3"]) sim.addSettled(name, "controller+worker");
+        for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
         sim.advance(5);
     }
 
@@ -44,19 +44,19 @@ describe("a simulated cluster under faults", () => {
     }
 
     function run(name: string, script: string, values: Record<string, string>): Promise<ScriptOutput> {
-        return runScript(sim.find(name), decodeProgram(encodeScript(script, values, ":")));
+        return runScript(sim.getHost(name), decodeScript(encodeScript(script, values, ":")));
     }
 
     it("restarts a controller that has no quorum after two minutes, and recovers when a second controller starts", () => {
         growToThreeControllers();
-        for (const name of ["c1", "c2", "c3"]) sim.find(name).powerOff();
-        sim.find("c2").powerOn();
-        const restarts = (): number | undefined => sim.find("c2").units.installed?.restarts;
+        for (const name of ["c1", "c2", "c3"]) sim.getHost(name).powerOff();
+        sim.getHost("c2").powerOn();
+        const restarts = (): number | undefined => sim.getHost("c2").units.installed?.restarts;
         sim.advance(TIMING.etcdStartTimeout);
         assert.equal(restarts(), 0);
         sim.advance(TIMING.restartPause + TIMING.restartEtcd + 1);
         assert.equal(restarts(), 1);
-        sim.find("c1").powerOn();
+        sim.getHost("c1").powerOn();
         sim.advance(TIMING.restartEtcd + TIMING.restartEtcdMember + 2);
         assert.ok(sim.cluster.etcd.hasQuorum(idOf("c2")));
         assert.equal(restarts(), 1);
@@ -64,25 +64,25 @@ describe("a simulated cluster under faults", () => {
 
     it("commits nothing without a quorum, and resumes when the quorum is restored", async () => {
         growToThreeControllers();
-        sim.find("c2").powerOff();
+        sim.getHost("c2").powerOff();
         sim.assertInvariants(/ghost/);
-        sim.find("c3").powerOff();
+        sim.getHost("c3").powerOff();
         sim.advance(TIMING.writeGap);
-        const result = await settledAfter(sim.cluster.etcd.committed(idOf("c1")), TIMING.etcdRequest);
+        const result = await settledAfter(sim.cluster.etcd.waitForCommit(idOf("c1")), TIMING.etcdRequest);
         assert.ok(result instanceof EtcdError);
         assert.match(result.message, /request timed out/);
         assert.throws(() => sim.assertInvariants(), /no quorum/);
-        sim.find("c2").powerOn();
-        await sim.until("c2 serves", () => sim.cluster.etcd.leaderId !== undefined, 60);
+        sim.getHost("c2").powerOn();
+        await sim.waitUntil("c2 serves", () => sim.cluster.etcd.leaderId !== undefined, 60);
         assert.equal(sim.cluster.etcd.hasQuorum(idOf("c1")), true);
     });
 
     it("blocks writes for seven seconds after the etcd leader is removed, and fails one of them", async () => {
         growToThreeControllers();
-        sim.removeMemberFromOutside(sim.cluster.etcd.leaderId ?? 0n);
+        sim.removeEtcdMember(sim.cluster.etcd.leaderId ?? 0n);
         const results: string[] = [];
         for (const name of ["first", "second"]) {
-            sim.cluster.etcd.committed(idOf("c2")).then(
+            sim.cluster.etcd.waitForCommit(idOf("c2")).then(
                 () => results.push(`${name} done`),
                 (error: unknown) => results.push(`${name}: ${(error as Error).message}`),
             );
@@ -99,8 +99,8 @@ describe("a simulated cluster under faults", () => {
         growToThreeControllers();
         const leader = sim.cluster.etcd.leaderId ?? 0n;
         sim.cluster.etcd.moveLeader(leader, idOf("c2"));
-        sim.removeMemberFromOutside(leader);
-        await sim.cluster.etcd.committed(idOf("c2"));
+        sim.removeEtcdMember(leader);
+        await sim.cluster.etcd.waitForCommit(idOf("c2"));
     });
 
     it("transfers k0s leadership before the leader leaves", async () => {
@@ -108,7 +108,7 @@ describe("a simulated cluster under faults", () => {
         const leader = (): string | undefined => sim.cluster.leader.holder?.host.name;
         assert.equal(leader(), "c1");
         sim.requestLeave("c1");
-        await sim.until("c1 has left", () => idOf("c1") === 0n, 30);
+        await sim.waitUntil("c1 has left", () => idOf("c1") === 0n, 30);
         assert.notEqual(leader(), "c1");
         assert.equal(sim.members().length, 2);
     });
@@ -124,15 +124,15 @@ describe("a simulated cluster under faults", () => {
 
     it("rejects a member removal that would leave too few live voters", () => {
         growToThreeControllers();
-        sim.find("c3").powerOff();
-        assert.throws(() => sim.removeMemberFromOutside(idOf("c2")), /unhealthy cluster/);
-        sim.removeMemberFromOutside(idOf("c3"));
+        sim.getHost("c3").powerOff();
+        assert.throws(() => sim.removeEtcdMember(idOf("c2")), /unhealthy cluster/);
+        sim.removeEtcdMember(idOf("c3"));
         assert.equal(sim.members().length, 2);
     });
 
     it("reports a healthy host for a controller whose etcd member was removed", async () => {
         growToThreeControllers();
-        sim.removeMemberFromOutside(idOf("c3"));
+        sim.removeEtcdMember(idOf("c3"));
         sim.advance(60);
         const probed = (await run("c3", "probe", PROBE_VARIABLES)).stdout.toString();
         assert.match(probed, /^unit-controller\tyes active running 0$/m);
@@ -157,32 +157,36 @@ describe("a simulated cluster under faults", () => {
         const values = { K0S: "/usr/local/bin/k0s", ...resetScriptVariables({ dataDir: "/var/lib/k0s" }, "c1") };
         const refused = await run("c1", "reset", values);
         assert.deepEqual([refused.exitCode, refused.stderr.trim()], [1, "k0s is still running"]);
-        sim.find("c1").stopService();
+        sim.getHost("c1").stopService();
         assert.match((await run("c1", "reset", values)).stdout.toString(), /^0\n/);
-        assert.equal(sim.find("c1").files.exists("/var/lib/k0s"), false);
-        assert.equal(sim.find("c1").files.isFile("/etc/k0s/k0s.yaml"), true);
-        assert.equal(sim.find("c1").units.installed, undefined);
+        assert.equal(sim.getHost("c1").files.exists("/var/lib/k0s"), false);
+        assert.equal(sim.getHost("c1").files.isFile("/etc/k0s/k0s.yaml"), true);
+        assert.equal(sim.getHost("c1").units.installed, undefined);
     });
 
     it("bootstraps a second cluster if a controller starts without a token and without data", async () => {
         growToThreeControllers();
-        const host = sim.find("c3");
-        sim.removeMemberFromOutside(idOf("c3"));
+        const host = sim.getHost("c3");
+        sim.removeEtcdMember(idOf("c3"));
         host.stopService();
         host.files.removeTree("/var/lib/k0s/etcd");
         host.units.remove("k0scontroller");
         host.units.install("k0scontroller", ["/usr/local/bin/k0s", "controller", "--enable-worker=true"]);
         host.startService();
-        await sim.until("the second cluster has a quorum", () => sim.world.clusters[1]?.etcd.works === true, 60);
+        await sim.waitUntil(
+            "the second cluster has a quorum",
+            () => sim.world.clusters[1]?.etcd.isAvailable === true,
+            60,
+        );
         assert.equal(sim.world.clusters[1]?.pki, sim.cluster.pki);
         assert.throws(() => sim.assertInvariants(), /2 clusters/);
     });
 
     it("restarts a controller on cgroup v1 in a loop, and logs the reason in the journal", async () => {
-        sim.host("old", { address: "10.77.0.41", cgroup: 1 });
+        sim.addHost("old", { address: "10.77.0.41", cgroup: 1 });
         sim.startJoin("old", "controller+worker", "c1");
         sim.advance(25);
-        const unit = sim.find("old").units.installed;
+        const unit = sim.getHost("old").units.installed;
         assert.equal(unit?.restarts, 2);
         assert.match(unit.journal.at(-1) ?? "", /cgroup v1 is not supported/);
         assert.equal(
@@ -193,29 +197,29 @@ describe("a simulated cluster under faults", () => {
 
     it("joins a worker in seconds, and registers a deleted Node again only after k0s restarts", async () => {
         sim.startJoin("w1", "worker", "c1");
-        await sim.until("the Node is Ready", () => isNodeReady("w1"), 4);
+        await sim.waitUntil("the Node is Ready", () => isNodeReady("w1"), 4);
         sim.cluster.store.delete(RESOURCES.nodes, "w1");
         sim.advance(60);
         assert.equal(sim.cluster.store.get(RESOURCES.nodes, "w1"), undefined);
-        sim.find("w1").stopService();
-        sim.find("w1").startService();
-        await sim.until("the Node is registered again", () => isNodeReady("w1"), 5);
+        sim.getHost("w1").stopService();
+        sim.getHost("w1").startService();
+        await sim.waitUntil("the Node is registered again", () => isNodeReady("w1"), 5);
     });
 
     it("gives a replaced machine a new machine ID and host key", () => {
-        const host = sim.find("w1");
+        const host = sim.getHost("w1");
         const before = { id: host.machineId, key: host.hostKey };
-        host.wipe();
+        host.replaceWithBlankMachine();
         assert.notEqual(host.machineId, before.id);
         assert.notEqual(host.hostKey, before.key);
     });
 
     it("loses the quorum if a firewall separates the only two members", () => {
-        sim.addSettled("c2", "controller+worker");
-        sim.find("c2").firewall({ port: 2380, from: "10.77.0.11" });
-        assert.equal(sim.cluster.etcd.works, false);
-        sim.find("c2").clearFirewall();
-        assert.equal(sim.cluster.etcd.works, true);
+        sim.addJoinedNode("c2", "controller+worker");
+        sim.getHost("c2").addFirewallRule({ port: 2380, from: "10.77.0.11" });
+        assert.equal(sim.cluster.etcd.isAvailable, false);
+        sim.getHost("c2").clearFirewall();
+        assert.equal(sim.cluster.etcd.isAvailable, true);
     });
 });
 

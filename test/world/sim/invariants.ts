@@ -1,10 +1,10 @@
 /** Safety invariants that tests check on a simulation. */
 import { majority } from "./model/etcd";
-import type { World } from "./model/world";
+import type { SimWorld } from "./model/world";
 import { RESOURCES } from "./model/store";
 
 /** Returns one message for each violated invariant. */
-export function brokenInvariants(world: World): string[] {
+export function invariantViolations(world: SimWorld): string[] {
     const { events } = world;
     const clusters = world.clusters.filter(({ isSuperseded }) => !isSuperseded);
     const problems = events.ofKind("problem").map(({ host, what }) => (host === undefined ? what : `${host}: ${what}`));
@@ -13,14 +13,14 @@ export function brokenInvariants(world: World): string[] {
         ...problems,
         ...quorumLosses.map(({ at }) => `etcd had no quorum at ${at.toFixed(1)} s`),
         ...(clusters.length > 1 ? [`there are ${clusters.length} clusters`] : []),
-        ...twinsIn(world),
+        ...splitBrainViolations(world),
         ...membershipViolations(clusters),
     ];
 }
 
 /** Reports a violation if two clusters with the same CA have a quorum at the same time. */
-export function twinsIn({ clusters }: World): string[] {
-    const serving = clusters.filter(({ etcd }) => etcd.works);
+export function splitBrainViolations({ clusters }: SimWorld): string[] {
+    const serving = clusters.filter(({ etcd }) => etcd.isAvailable);
     const sharesKeys = new Set(serving.map(({ pki }) => pki.ca)).size < serving.length;
     return sharesKeys ? ["two clusters serve with the same keys"] : [];
 }
@@ -28,10 +28,10 @@ export function twinsIn({ clusters }: World): string[] {
 export const NO_QUORUM = "etcd has no quorum";
 
 /** Reports etcd members without a running controller (ghosts), EtcdMember objects without a member, and a lost quorum. */
-function membershipViolations(clusters: World["clusters"]): string[] {
+function membershipViolations(clusters: SimWorld["clusters"]): string[] {
     return clusters.flatMap((cluster) => {
         const { members, voters } = cluster.etcd;
-        const dead = members.filter(({ id }) => cluster.daemonOf(id) === undefined);
+        const dead = members.filter(({ id }) => cluster.daemonOfMember(id) === undefined);
         const alive = voters.filter(({ id }) => cluster.etcd.isAlive(id)).length;
         const ids = new Set(members.map(({ id }) => id.toString(16)));
         const stale = cluster.store

@@ -12,14 +12,19 @@ describe("a simulated kubelet's Lease", () => {
     it("shows each renewal, even if the Lease is older at every read", async () => {
         const sim = await startSimulation({ speed: 0, wobble: false });
         try {
-            sim.host("c1", { address: "10.77.0.11" });
+            sim.addHost("c1", { address: "10.77.0.11" });
             sim.bootstrapController("c1");
             const { clock } = sim.cluster.world;
             const target = { resource: RESOURCES.leases, namespace: NODE_LEASES } as ApiTarget;
             const response = { status: 200, content: { metadata: { name: "c1" } } };
             const times = [11, 11, 11, 11].map((seconds) => {
                 clock.advance(seconds);
-                const { content } = withRenewals(sim.cluster, target, response, (at) => clock.wallOf(at) + clock.drift);
+                const { content } = withRenewals(
+                    sim.cluster,
+                    target,
+                    response,
+                    (at) => clock.toEpochMs(at) + clock.drift,
+                );
                 return String((content as KubeObject).spec?.["renewTime"]);
             });
             assert.equal(countRenewals(times), 3);

@@ -5,7 +5,7 @@ import type { SimCluster } from "./k0s/cluster";
 import { type KubeObject, type Resource, RESOURCES, type StoreChange } from "./model/store";
 import { StatusError } from "./servers/api-request";
 import { API_ARGS, KUBELET_ROOT, mkectlFiles, mkectlFlags, PROFILES } from "../support/mkectl";
-import { k0sProgram } from "./model/k0s-program";
+import { fakeK0sBinary } from "./model/k0s-binary";
 import type { Simulation } from "./simulation";
 
 export const MKE_CONFIGS = resource("mkeconfigs", "MkeConfig", true);
@@ -60,7 +60,7 @@ export class SimMke {
         this.publishProfiles();
         cluster.watchers.push((kind, object, change) => this.onChange(kind, object, change));
         cluster.admission = (kind) => this.admit(kind);
-        cluster.interloper = (kind) => this.runConcurrentWrite(kind);
+        cluster.beforeWrite = (kind) => this.runConcurrentWrite(kind);
         this.addWorkload("mke", "dex");
         this.addWorkload("k0rdent", "kcm");
         this.members = cluster.etcd.members.length;
@@ -200,7 +200,7 @@ export function mkectlApply(
     workers: readonly string[],
 ): SimMke {
     for (const name of [...controllers, ...workers])
-        sim.find(name).files.write("/usr/local/bin/k0s", k0sProgram(k0sVersion), 0o755);
+        sim.getHost(name).files.write("/usr/local/bin/k0s", fakeK0sBinary(k0sVersion), 0o755);
     const config = {
         spec: {
             api: { extraArgs: API_ARGS },
@@ -210,14 +210,14 @@ export function mkectlApply(
     const flags = mkectlFlags("controller", "v4.2.1");
     const files = Object.entries(mkectlFiles(Buffer.alloc(32, 7).toString("base64")));
     for (const name of controllers) {
-        for (const [path, content] of files) sim.find(name).files.write(path, content, 0o600);
+        for (const [path, content] of files) sim.getHost(name).files.write(path, content, 0o600);
         if (name === controllers[0]) sim.bootstrapController(name, config, { flags });
-        else sim.addSettled(name, "controller+worker", config, flags);
+        else sim.addJoinedNode(name, "controller+worker", config, flags);
     }
-    for (const name of workers) sim.addSettled(name, "worker", {}, mkectlFlags("worker", "v4.2.1"));
+    for (const name of workers) sim.addJoinedNode(name, "worker", {}, mkectlFlags("worker", "v4.2.1"));
     return new SimMke(sim.cluster, [
-        ...controllers.map((name) => hostEntry(sim.find(name).address)),
-        ...workers.map((name) => hostEntry(sim.find(name).address, "worker")),
+        ...controllers.map((name) => hostEntry(sim.getHost(name).address)),
+        ...workers.map((name) => hostEntry(sim.getHost(name).address, "worker")),
     ]);
 }
 

@@ -1,13 +1,13 @@
 /** Publishes fake k0s releases for simulated hosts to download. */
 import { releaseUrls } from "../../../provider/stages/files/release-binary";
 import { sha256Hex } from "./model/checksum";
-import { k0sProgram } from "./model/k0s-program";
+import { fakeK0sBinary } from "./model/k0s-binary";
 import type { Simulation } from "./simulation";
 
 /** Serves the release's binary and checksum file from memory, at their real URLs. */
 export function publishRelease({ world }: Simulation, version: string): void {
     const { asset, binary, checksums } = releaseUrls(version, "amd64");
-    const content = k0sProgram(version);
+    const content = fakeK0sBinary(version);
     world.downloads.set(binary, content);
     world.downloads.set(checksums, Buffer.from(`${sha256Hex(content)} *${asset}\n`));
 }

@@ -13,10 +13,10 @@ import { Network } from "./model/network";
 import { PkiPool } from "./model/pki";
 import { Random } from "./model/random";
 import { type KubeObject, RESOURCES } from "./model/store";
-import type { World } from "./model/world";
-import { brokenInvariants } from "./invariants";
+import type { SimWorld } from "./model/world";
+import { invariantViolations } from "./invariants";
 import { type PodOptions, newPod } from "./pods";
-import { type K0sConfig, restoreBackup, settle, type SimRole, startJoin } from "./scene";
+import { type K0sConfig, restoreBackup, startEstablishedNode, type SimRole, startJoin } from "./cluster-setup";
 import { ApiServers } from "./servers/api-server";
 import { Bastion } from "./servers/bastion";
 import { EtcdServers } from "./servers/etcd-server";
@@ -78,7 +78,7 @@ export class Simulation {
 
     private constructor(
         /** The underlying model, for tests that need more than this class offers. */
-        readonly world: World,
+        readonly world: SimWorld,
         clientKey: string,
     ) {
         this.log = world.events;
@@ -88,7 +88,7 @@ export class Simulation {
 
     static async start({ speed = 20, seed = 1, wobble = true, clockSkew = 0 }: SimulationOptions): Promise<Simulation> {
         const clock = new SimClock(speed);
-        const world: World = {
+        const world: SimWorld = {
             clock,
             random: new Random(seed),
             events: new EventLog(clock),
@@ -103,7 +103,7 @@ export class Simulation {
                 etcd: (host, stream) => simulation.etcd.accept(host, stream),
             },
             newDaemon: (unit) => (unit.name === "k0scontroller" ? new ControllerDaemon(unit) : new WorkerDaemon(unit)),
-            act: (action) => clock.runAtomically(action),
+            runAtomically: (action) => clock.runAtomically(action),
             connectivityChanged: () => world.clusters.forEach(({ etcd }) => etcd.checkLeader()),
             disconnect: (host) => simulation.sshServers.get(host)?.server.disconnect(),
         };
@@ -125,8 +125,8 @@ export class Simulation {
     }
 
     /** Blocking closes all connections through the bastion and rejects new ones, as if the client process had been killed. */
-    cutOff(isBlocked: boolean): void {
-        this.bastionServer?.shut(isBlocked);
+    setBastionBlocked(isBlocked: boolean): void {
+        this.bastionServer?.setBlocked(isBlocked);
     }
 
     /** The simulated seconds since the start. */
@@ -149,7 +149,7 @@ export class Simulation {
     }
 
     /** Starts an additional bastion with the same key, so that one client's connections can be paused separately. */
-    async anotherBastion(): Promise<Bastion> {
+    async addBastion(): Promise<Bastion> {
         const bastion = await Bastion.start(this.world, newSshKey(), parseKey(this.bastionKey));
         this.otherBastions.push(bastion);
         return bastion;
@@ -180,14 +180,14 @@ export class Simulation {
     }
 
     /** Adds a blank machine that runs sshd. */
-    host(name: string, options: HostOptions): SimHost {
+    addHost(name: string, options: HostOptions): SimHost {
         const host = new SimHost(this.world, name, options);
         this.world.network.add(host);
         host.onSsh((stream) => this.acceptSsh(host, stream));
         return host;
     }
 
-    find(name: string): SimHost {
+    getHost(name: string): SimHost {
         const host = this.hosts.find((candidate) => candidate.name === name);
         if (host === undefined) throw new Error(`there is no host ${name}`);
         return host;
@@ -199,36 +199,36 @@ export class Simulation {
         config: K0sConfig = {},
         { role = "controller+worker", flags, configPath }: FirstControllerOptions = {},
     ): SimCluster {
-        const host = this.find(name);
-        return this.world.act(() => settle(host, role, undefined, config, flags, configPath));
+        const host = this.getHost(name);
+        return this.world.runAtomically(() => startEstablishedNode(host, role, undefined, config, flags, configPath));
     }
 
     /** Instantly makes the host an established node of the primary cluster. `flags` are additional flags for `k0s install`. */
-    addSettled(name: string, role: SimRole, config: K0sConfig = {}, flags: readonly string[] = []): void {
-        this.world.act(() => settle(this.find(name), role, this.cluster, config, flags));
+    addJoinedNode(name: string, role: SimRole, config: K0sConfig = {}, flags: readonly string[] = []): void {
+        this.world.runAtomically(() => startEstablishedNode(this.getHost(name), role, this.cluster, config, flags));
     }
 
     /** Starts a manual join through the controller `via`, with all the steps and delays of a real join. */
     startJoin(name: string, role: SimRole, via: string, config: K0sConfig = {}): void {
-        this.world.act(() => startJoin(this.find(name), role, this.find(via), config));
+        this.world.runAtomically(() => startJoin(this.getHost(name), role, this.getHost(via), config));
     }
 
     /** Sets `spec.leave` of an EtcdMember, as an API client would. */
     requestLeave(name: string): void {
-        this.world.act(() =>
+        this.world.runAtomically(() =>
             this.cluster.store.update(RESOURCES.etcdMembers, name, (object) => (object.spec = { leave: true })),
         );
     }
 
     /** Returns connection settings that use the bastion, which works for every address and operating system. */
     connectionArgs(name: string): SimConnection {
-        this.find(name);
+        this.getHost(name);
         return { user: this.user ?? "root", port: 22, privateKey: this.privateKey, proxy: this.bastion };
     }
 
     /** Returns connection settings for a dedicated loopback port of the host's sshd, without the bastion. */
     async directConnectionArgs(name: string): Promise<SimConnection & { readonly host: string }> {
-        const host = this.find(name);
+        const host = this.getHost(name);
         const server =
             this.directListeners.get(host) ?? createServer({ noDelay: true }, (socket) => this.acceptSsh(host, socket));
         if (!server.listening) {
@@ -252,35 +252,35 @@ export class Simulation {
     }
 
     /** Removes a member, as `k0s etcd leave --peer-address` on another controller does. */
-    removeMemberFromOutside(id: bigint): void {
-        this.world.act(() => this.cluster.etcd.remove(id));
+    removeEtcdMember(id: bigint): void {
+        this.world.runAtomically(() => this.cluster.etcd.remove(id));
     }
 
     /** Simulates a restore from a backup, which changes only the etcd cluster ID and the member IDs. */
     restoreBackup(): void {
-        this.world.act(() => restoreBackup(this.cluster));
+        this.world.runAtomically(() => restoreBackup(this.cluster));
     }
 
     /** Makes the controller's next leave fail: k0s is killed before it leaves, and clears the request when it restarts. */
-    revokeLeave(name: string): void {
-        this.find(name).revokesNextLeave = true;
+    interruptNextLeave(name: string): void {
+        this.getHost(name).revokesNextLeave = true;
     }
 
     addPod(nodeName: string, options: PodOptions): KubeObject {
-        return this.world.act(() => this.cluster.store.create(RESOURCES.pods, newPod(nodeName, options)));
+        return this.world.runAtomically(() => this.cluster.store.create(RESOURCES.pods, newPod(nodeName, options)));
     }
 
     /** Adds a load balancer in front of the named controllers. `ports` maps frontend ports to backend ports. */
-    balancer(address: string, names: readonly string[], ports: Readonly<Record<number, number>> = {}): void {
-        this.world.network.balance(
+    addLoadBalancer(address: string, names: readonly string[], ports: Readonly<Record<number, number>> = {}): void {
+        this.world.network.addLoadBalancer(
             address,
-            names.map((name) => this.find(name)),
+            names.map((name) => this.getHost(name)),
             ports,
         );
     }
 
     /** Adds a network load balancer without targets. The balancer checks the health of its targets on the join API's port. */
-    networkBalancer(address: string, hasHairpin = true): TargetGroup<SimHost> {
+    addNetworkLoadBalancer(address: string, hasHairpin = true): TargetGroup<SimHost> {
         const { network, clock } = this.world;
         const group = new TargetGroup<SimHost>(hasHairpin);
         const check = (): void => {
@@ -298,7 +298,7 @@ export class Simulation {
     }
 
     /** Advances the clock one second at a time, and lets pending promises run after each second. */
-    async pass(seconds: number): Promise<void> {
+    async runFor(seconds: number): Promise<void> {
         for (let second = 0; second < seconds; second += 1) {
             this.advance(1);
             await new Promise(setImmediate);
@@ -309,7 +309,7 @@ export class Simulation {
      * Waits until the condition holds, and throws after `withinSeconds` of simulated time. If the clock follows real
      * time, the wait lasts at least two real minutes, because the condition may depend on work on a busy machine.
      */
-    async until(description: string, condition: () => boolean, withinSeconds = 600): Promise<void> {
+    async waitUntil(description: string, condition: () => boolean, withinSeconds = 600): Promise<void> {
         const { clock } = this.world;
         const limit = Math.max(withinSeconds, MIN_REAL_TIMEOUT_SECONDS * clock.speed);
         const end = clock.now + limit;
@@ -322,7 +322,7 @@ export class Simulation {
 
     /** Throws on a lost quorum, a ghost member, a second cluster or an unknown script. `except` matches the expected violations. */
     assertInvariants(except?: RegExp): void {
-        const violations = brokenInvariants(this.world).filter((violation) => except?.test(violation) !== true);
+        const violations = invariantViolations(this.world).filter((violation) => except?.test(violation) !== true);
         if (violations.length > 0) throw new Error(`invariants were violated:\n${violations.join("\n")}`);
     }
 

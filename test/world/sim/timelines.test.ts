@@ -24,14 +24,14 @@ describe("the simulation matches the recorded timeline of k0s 1.36.3 when", () =
 
     beforeEach(async () => {
         sim = await startSimulation({ speed: 0 });
-        for (const index of [1, 2, 3, 4, 5]) sim.host(`c${index}`, { address: `10.77.0.1${index}` });
+        for (const index of [1, 2, 3, 4, 5]) sim.addHost(`c${index}`, { address: `10.77.0.1${index}` });
         sim.bootstrapController("c1");
     });
 
     afterEach(() => sim.close());
 
     function addControllers(...names: readonly string[]): void {
-        for (const name of names) sim.addSettled(name, "controller+worker");
+        for (const name of names) sim.addJoinedNode(name, "controller+worker");
         sim.advance(25);
     }
 
@@ -76,7 +76,7 @@ describe("the simulation matches the recorded timeline of k0s 1.36.3 when", () =
     it("a dead controller is asked to leave, and the leader removes it five minutes later", () => {
         addControllers("c2", "c3");
         const samples = recordAction(() => {
-            sim.find("c3").powerOff();
+            sim.getHost("c3").powerOff();
             sim.requestLeave("c3");
         }, 330);
         compare("leave-dead-host", samples, "c3", {
@@ -87,7 +87,7 @@ describe("the simulation matches the recorded timeline of k0s 1.36.3 when", () =
 
     it("a leave is revoked by a restart", () => {
         addControllers("c2", "c3");
-        sim.revokeLeave("c3");
+        sim.interruptNextLeave("c3");
         const samples = recordAction(() => sim.requestLeave("c3"), 40);
         compare("leave-revoked", samples, "c3", {});
         assert.equal(sim.members().length, 3);
@@ -96,7 +96,7 @@ describe("the simulation matches the recorded timeline of k0s 1.36.3 when", () =
     it("another client removes an etcd member", () => {
         addControllers("c2", "c3");
         const id = sim.members().find(({ name }) => name === "c3")?.id ?? 0n;
-        const samples = recordAction(() => sim.removeMemberFromOutside(id), 40);
+        const samples = recordAction(() => sim.removeEtcdMember(id), 40);
         compare("oob-leave", samples, "c3", { tolerance: { "No such member ID": RESYNC_SECONDS } });
     });
 
@@ -112,15 +112,15 @@ describe("the simulation matches the recorded timeline of k0s 1.36.3 when", () =
     it("a wiped controller fails to rejoin", () => {
         addControllers("c2", "c3");
         const samples = recordAction(() => {
-            sim.find("c3").wipe();
+            sim.getHost("c3").replaceWithBlankMachine();
             sim.startJoin("c3", "controller+worker", "c1");
         }, 60);
         compare("rejoin-wiped", samples, "c3", { tolerance: { NotReady: NOT_READY_TOLERANCE } });
-        const { installed } = sim.find("c3").units;
+        const { installed } = sim.getHost("c3").units;
         assert.deepEqual([installed?.active, installed?.restarts], ["active", 0]);
         assert.match(installed?.journal.at(-1) ?? "", /^Joining existing cluster via/);
-        assert.ok(sim.find("c3").files.isFile("/var/lib/k0s/pki/ca.crt"));
-        assert.deepEqual(sim.find("c3").files.list("/var/lib/k0s/etcd"), []);
+        assert.ok(sim.getHost("c3").files.isFile("/var/lib/k0s/pki/ca.crt"));
+        assert.deepEqual(sim.getHost("c3").files.list("/var/lib/k0s/etcd"), []);
     });
 
     function recordAction(action: () => void, seconds: number): RecordedSample[] {
@@ -130,9 +130,9 @@ describe("the simulation matches the recorded timeline of k0s 1.36.3 when", () =
     }
 
     function reset(name: string): void {
-        const host = sim.find(name);
+        const host = sim.getHost(name);
         host.stopService();
-        sim.world.act(() => {
+        sim.world.runAtomically(() => {
             host.units.remove("k0scontroller");
             host.files.removeTree("/var/lib/k0s");
             host.files.removeTree("/run/k0s");
@@ -142,7 +142,7 @@ describe("the simulation matches the recorded timeline of k0s 1.36.3 when", () =
     function compare(recording: string, samples: readonly RecordedSample[], name: string, expected: Expectation): void {
         const recorded = readRecording(recording);
         const start = recorded[0]?.at ?? 0;
-        const { address } = sim.find(name);
+        const { address } = sim.getHost(name);
         const recordedChanges = transitions(recorded, name, address).filter(
             ({ at }) => at - start < (expected.until ?? Infinity),
         );

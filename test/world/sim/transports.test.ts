@@ -26,7 +26,7 @@ for (const transport of ["memory", "wire"] as const) {
         beforeEach(async () => {
             useTransport(transport);
             sim = await startSimulation();
-            sim.host("c1", { address: ADDRESS });
+            sim.addHost("c1", { address: ADDRESS });
             sim.bootstrapController("c1");
         });
         afterEach(async () => {
@@ -66,7 +66,7 @@ for (const transport of ["memory", "wire"] as const) {
 
         it("distinguishes a closed port from forbidden forwarding", async () => {
             await assert.rejects(host().connect(ADDRESS, 1, deadline()), { refused: true });
-            sim.find("c1").forbidsForwarding = true;
+            sim.getHost("c1").forbidsForwarding = true;
             await assert.rejects(host().connect(ADDRESS, 6443, deadline()), /forbids port forwarding/);
         });
 
@@ -79,7 +79,7 @@ for (const transport of ["memory", "wire"] as const) {
 
         it("rejects certificates of another CA", async () => {
             const { ca, etcdCa, admin, etcdClient } = sim.cluster.pki;
-            const { files } = sim.find("c1");
+            const { files } = sim.getHost("c1");
             files.write(`${DATA}/pki/admin.conf`, kubeconfig("https://localhost:6443", etcdCa, admin));
             await assert.rejects((await kube()).nodes(), /certificate/);
             files.write(`${DATA}/pki/admin.conf`, kubeconfig("https://localhost:6443", ca, etcdClient));
@@ -90,14 +90,14 @@ for (const transport of ["memory", "wire"] as const) {
 
         it("returns etcd's errors, and times out if etcd hangs", async () => {
             assert.equal(await (await etcd()).removeMember(1n), "not-found");
-            sim.find("c1").hangEtcd();
+            sim.getHost("c1").hangEtcd();
             await assert.rejects((await etcd(100)).status(), /Deadline exceeded/);
         });
 
         it("closes established connections when the bastion is blocked", async () => {
             const [api, member] = [await kube(), await etcd()];
             await Promise.all([api.nodes(), member.status()]);
-            sim.cutOff(true);
+            sim.setBastionBlocked(true);
             await assert.rejects(api.nodes(), { name: "ConnectionError" });
             await assert.rejects(member.status(), { name: "ConnectionError" });
         });

@@ -107,22 +107,22 @@ function buildCluster(sim: Simulation, traits: ReturnType<typeof drawTraits>, su
     // A group of zero would have a second spelling.
     const ipv6Prefix = `fd00:${(subnet + 1).toString(16)}::`;
     const prefix = isIPv6 ? ipv6Prefix : ipv4Prefix(subnet);
-    const hostOf = (name: string): string => (usesDns ? `${name}.example.com` : sim.find(name).address);
+    const hostOf = (name: string): string => (usesDns ? `${name}.example.com` : sim.getHost(name).address);
     for (const [at, name] of [...controllers, ...workers].entries()) {
-        const { address } = sim.host(name, {
+        const { address } = sim.addHost(name, {
             address: `${prefix}${11 + at}`,
             ...(isDualStack && { addresses: [`${ipv6Prefix}${11 + at}`] }),
             ...(running.includes(name) && { k0s: traits.version }),
         });
-        if (usesDns) sim.world.network.names.set(hostOf(name), [address]);
+        if (usesDns) sim.world.network.dnsRecords.set(hostOf(name), [address]);
     }
-    if (isBalanced) sim.balancer(`${prefix}9`, controllers);
+    if (isBalanced) sim.addLoadBalancer(`${prefix}9`, controllers);
     const configOf = (name: string): RawObject => ({
         spec: {
             api: {
                 ...(traits.hasOwnPort && { port: 7443 }),
                 ...(isBalanced && { externalAddress: `${prefix}9` }),
-                ...(traits.bindsToAddress && { address: sim.find(name).address, onlyBindToAddress: true }),
+                ...(traits.bindsToAddress && { address: sim.getHost(name).address, onlyBindToAddress: true }),
             },
             ...(isIPv6 && { network: { podCIDR: "fd10::/108", serviceCIDR: "fd20::/108" } }),
             ...(isDualStack && {
@@ -136,10 +136,10 @@ function buildCluster(sim: Simulation, traits: ReturnType<typeof drawTraits>, su
         ...(isIPv6 ? ["--feature-gates=IPv6SingleStack=true"] : []),
     ];
     sim.bootstrapController("c1", configOf("c1"), { role, flags });
-    for (const name of members.slice(1)) sim.addSettled(name, role, configOf(name), flags);
-    for (const name of joinedWorkers) sim.addSettled(name, "worker", {}, flags);
+    for (const name of members.slice(1)) sim.addJoinedNode(name, role, configOf(name), flags);
+    for (const name of joinedWorkers) sim.addJoinedNode(name, "worker", {}, flags);
     if (traits.hasMke) {
-        const entries = members.map((name) => hostEntry(sim.find(name).address));
+        const entries = members.map((name) => hostEntry(sim.getHost(name).address));
         new SimMke(sim.cluster, [...entries, hostEntry(FOREIGN_HOST, "worker")]);
     }
     const controllerInputs = {

@@ -1,7 +1,7 @@
 /** The command line of `npm run soak`, which exits 1 on a violation. docs/development/reliability.md describes the options. */
 import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { hurryTime } from "../engine/virtual-time";
+import { useVirtualTime } from "../engine/virtual-time";
 import { inLanes, type Mode, type Report, type TrialOptions } from "./driver";
 import { minimize } from "./minimize";
 import { MODES } from "./modes";
@@ -41,7 +41,7 @@ async function main(): Promise<boolean> {
     const seed = values.seed === undefined ? undefined : wholeNumber("seed", values.seed, 0);
     const lanes = wholeNumber("lanes", values.lanes);
     captureProviderLog();
-    hurryTime();
+    useVirtualTime();
     if (values.planted) return runPlanted({ operations, seed, lanes, only }, print);
 
     const firstSeed = seed ?? Math.floor(Math.random() * 1e6);

@@ -2,17 +2,17 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { temporaryFolder } from "./program";
-import { whyNot } from "./real-parts";
+import { temporaryFolder } from "./server-process";
+import { describeMissing } from "./prerequisites";
 
 /**
  * Decrypts a file with the age CLI. If the CLI is missing, uses the age library and returns the reason as `skipped`.
  */
-export async function openWithAge(
+export async function decryptWithAge(
     path: string,
     passphrase: string,
 ): Promise<{ readonly decrypted: Buffer; readonly skipped?: string }> {
-    const skipped = whyNot("age", "script");
+    const skipped = describeMissing("age", "script");
     if (skipped === undefined) return { decrypted: decryptWithTool(path, passphrase) };
     const { Decrypter } = await import("age-encryption");
     const decrypter = new Decrypter();

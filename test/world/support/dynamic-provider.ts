@@ -126,7 +126,7 @@ export class DynamicProvider {
     }
 
     /** Waits until the process has exited. */
-    async ended(): Promise<void> {
+    async exited(): Promise<void> {
         if (this.child.exitCode === null && this.child.signalCode === null) await once(this.child, "close");
     }
 

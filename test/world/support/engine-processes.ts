@@ -9,11 +9,11 @@ export interface EngineProcess {
 }
 
 /** False on systems without /proc, where tests that kill processes are skipped. */
-export const seesProcesses = existsSync("/proc/self/environ");
+export const canListProcesses = existsSync("/proc/self/environ");
 
 /** Returns the processes whose environment contains `variable`, given as `NAME=value`. */
 export function processesWithVariable(variable: string): EngineProcess[] {
-    return (seesProcesses ? processIds() : []).flatMap((pid) => {
+    return (canListProcesses ? processIds() : []).flatMap((pid) => {
         if (!readProcEntries(pid, "environ").includes(variable)) return [];
         const command = readProcEntries(pid, "cmdline");
         return command.length === 0 ? [] : [{ pid: Number(pid), kind: kindOf(command) }];
@@ -21,7 +21,7 @@ export function processesWithVariable(variable: string): EngineProcess[] {
 }
 
 /** Sends SIGKILL. A process that has already exited is ignored. */
-export function endNow({ pid }: EngineProcess): void {
+export function killProcess({ pid }: EngineProcess): void {
     try {
         process.kill(pid, "SIGKILL");
     } catch {

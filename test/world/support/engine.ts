@@ -19,7 +19,7 @@ import { LocalWorkspace, PulumiCommand } from "@pulumi/pulumi/automation";
 import * as runtime from "@pulumi/pulumi/runtime";
 import { currentTransport } from "../sim/servers/in-memory";
 import { backendEnvironment, backendUrl, lastChanges, PROJECT, readStateFile } from "./engine-backend";
-import { endNow, type EngineProcess, processesWithVariable } from "./engine-processes";
+import { killProcess, type EngineProcess, processesWithVariable } from "./engine-processes";
 import { hostProviders } from "./fast-start/hosted-providers";
 import { keyService } from "./key-service";
 
@@ -108,7 +108,7 @@ export class Engine {
     }
 
     /** Runs `pulumi destroy --run-program`. */
-    async destroyWith(program: PulumiFn): Promise<void> {
+    async destroyWithProgram(program: PulumiFn): Promise<void> {
         await this.withProgram(program, () => this.stack.destroy({ ...this.runOptions(), runProgram: true }));
     }
 
@@ -172,7 +172,7 @@ export class Engine {
     }
 
     /** Runs `pulumi stack import`, which replaces the current state. */
-    async takeOver(state: Deployment): Promise<void> {
+    async importState(state: Deployment): Promise<void> {
         await this.stack.importStack(state);
     }
 
@@ -207,7 +207,7 @@ export class Engine {
 
     async close(): Promise<void> {
         // A provider that has not received a call does not monitor the engine, so it outlives a killed CLI.
-        this.processes().forEach(endNow);
+        this.processes().forEach(killProcess);
         // Retry, because a process that was just killed may still be writing to the folder.
         await rm(this.folder, { recursive: true, force: true, maxRetries: 10 });
     }

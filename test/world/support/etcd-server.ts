@@ -4,20 +4,20 @@ import { join } from "node:path";
 import { openEtcd } from "../../../provider/adapters/etcd/client";
 import type { EtcdWithMaintenance } from "../../../provider/adapters/etcd";
 import { loopbackHost } from "./loopback-host";
-import { type Leaf, TestCa } from "./pki";
-import { findProgram, freePorts, RunningProgram, temporaryFolder } from "./program";
+import { type KeyPair, TestCa } from "./pki";
+import { findBinary, freePorts, ServerProcess, temporaryFolder } from "./server-process";
 
 const START_TIMEOUT_MS = 30_000;
 /** An outgoing connection of another process can take a free port before etcd binds it, so the start is retried. */
 const ATTEMPTS = 3;
 
-const etcdBinary = findProgram("etcd");
+const etcdBinary = findBinary("etcd");
 
 export interface EtcdServer {
     readonly name: string;
     readonly clientPort: number;
     readonly peerPort: number;
-    readonly process: RunningProgram;
+    readonly process: ServerProcess;
 }
 
 /** An etcd cluster with TLS certificates like those that k0s issues. */
@@ -27,8 +27,8 @@ export class EtcdCluster {
 
     private constructor(
         readonly ca: TestCa,
-        readonly client: Leaf,
-        private readonly server: Leaf,
+        readonly client: KeyPair,
+        private readonly server: KeyPair,
         private readonly flags: readonly string[],
     ) {}
 
@@ -62,7 +62,7 @@ export class EtcdCluster {
         for (const member of this.members) {
             const etcd = await this.connect(member);
             const isReady = (): Promise<boolean> => etcd.members().then(({ members }) => members.length > 0);
-            await member.process.until(isReady, START_TIMEOUT_MS).finally(() => etcd.close());
+            await member.process.waitUntil(isReady, START_TIMEOUT_MS).finally(() => etcd.close());
         }
     }
 
@@ -91,7 +91,7 @@ export class EtcdCluster {
         const clientUrl = `https://127.0.0.1:${clientPort}`;
         const peerUrl = `https://127.0.0.1:${peerPort}`;
         const [cert, key, ca] = [this.file("server.crt"), this.file("server.key"), this.file("ca.crt")];
-        const process = new RunningProgram(etcdBinary ?? "etcd", [
+        const process = new ServerProcess(etcdBinary ?? "etcd", [
             `--name=${name}`,
             `--data-dir=${this.file(name)}`,
             `--listen-client-urls=${clientUrl}`,

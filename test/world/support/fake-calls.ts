@@ -11,7 +11,7 @@ export type Formatters<T> = {
 };
 
 /** Wraps each method of `defaults` so that it appends a line to `calls`, then runs its override or else the default. */
-export function recorded<T extends object>(
+export function recordCalls<T extends object>(
     name: string,
     calls: Calls,
     defaults: T,
@@ -41,6 +41,6 @@ function formatArgument(value: unknown): string {
 }
 
 /** Returns the calls that start with one of the prefixes. */
-export function only(calls: Calls, ...prefixes: readonly string[]): string[] {
+export function callsStartingWith(calls: Calls, ...prefixes: readonly string[]): string[] {
     return calls.filter((call) => prefixes.some((prefix) => call.startsWith(prefix)));
 }

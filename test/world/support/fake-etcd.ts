@@ -1,6 +1,6 @@
 /** An in-memory fake of the etcd client. */
 import type { Etcd, EtcdMembers, StoredEtcdValue } from "../../../provider/adapters/etcd";
-import { type Calls, recorded } from "./fake-calls";
+import { type Calls, recordCalls } from "./fake-calls";
 
 /** The state of the fake cluster. A test may change it at any time. */
 export interface EtcdState {
@@ -35,13 +35,13 @@ export function fakeEtcd(name: string, calls: Calls, state: EtcdState, overrides
         },
         close: () => undefined,
     };
-    return recorded(name, calls, defaults, overrides, { compareAndSwap: (key) => key });
+    return recordCalls(name, calls, defaults, overrides, { compareAndSwap: (key) => key });
 }
 
 type Member = EtcdMembers["members"][number];
 type MemberSpec = Pick<Member, "id" | "name" | "learner"> & { readonly peerHosts: readonly string[] };
 
 /** Builds an entry of etcd's member list. */
-export function listed({ id, name, peerHosts, learner }: MemberSpec, overrides: Partial<Member> = {}): Member {
+export function memberListEntry({ id, name, peerHosts, learner }: MemberSpec, overrides: Partial<Member> = {}): Member {
     return { id, name, peerUrls: peerHosts.map((host) => `https://${host}:2380`), learner, ...overrides };
 }

@@ -4,12 +4,12 @@ import { text } from "node:stream/consumers";
 import type { Host } from "../../../provider/adapters/host";
 import type { HostFacts } from "../../../provider/model/host";
 import { blankHost } from "../../decide/build";
-import { type Calls, recorded } from "./fake-calls";
-import { emptyMaterial, fakeAssets, type Material } from "./fake-material";
+import { type Calls, recordCalls } from "./fake-calls";
+import { emptyAssetState, fakeAssets, type AssetState } from "./fake-assets";
 
 export const JOIN_TOKEN = "H4sIAAAA-the-join-token";
 /** The size and modification time that `putFile` returns for every file. */
-export const WRITTEN = "7 1700000000";
+export const FILE_STAMP = "7 1700000000";
 export const HELPER_VERSION = "v1.36.3+k0s.2";
 
 /** File contents by path. */
@@ -25,7 +25,7 @@ export function fakeHost(
     options: {
         readonly facts?: HostFacts;
         readonly files?: Files;
-        readonly material?: Material;
+        readonly material?: AssetState;
         readonly answers?: Partial<Host>;
     } = {},
 ): Host {
@@ -37,7 +37,7 @@ export function fakeHost(
         isDisconnected: false,
         keepOpen: () => () => undefined,
         bindToMachine: () => host,
-        assets: fakeAssets(name, calls, files, options.material ?? emptyMaterial(), overrides.assets),
+        assets: fakeAssets(name, calls, files, options.material ?? emptyAssetState(), overrides.assets),
         hostKeyFingerprint: async () => "SHA256:key",
         forgetHostKey: () => undefined,
         probe: async () => facts,
@@ -51,7 +51,7 @@ export function fakeHost(
         openFile: async () => ({ size: 3, content: Readable.from(["k0s"]) }),
         putFile: async ({ path }, content) => {
             files.set(path, await text(content));
-            return WRITTEN;
+            return FILE_STAMP;
         },
         putExecutable: installBinary,
         downloadExecutable: (_url, path) => installBinary(path),
@@ -86,7 +86,7 @@ export function fakeHost(
         listeners: async () => [{ port: 10250, inode: "1" }],
         resolve: async () => new Map(),
     };
-    const host: Host = recorded(name, calls, defaults, overrides, {
+    const host: Host = recordCalls(name, calls, defaults, overrides, {
         probe: () => "",
         readFile: (path) => path,
         writeFile: (path, _content, mode) => `${path} ${mode.toString(8)}`,

@@ -2,7 +2,7 @@ import type { Annotations, Kube, LeaseObject, PodObject } from "../../../provide
 import { NODE_LEASE_NAMESPACE } from "../../../provider/cluster/cluster-view";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject } from "../../../provider/model/cluster";
 import { CLUSTER_ID, NOW } from "../../decide/build";
-import { type Calls, recorded } from "./fake-calls";
+import { type Calls, recordCalls } from "./fake-calls";
 import { fakeMke, type MkeObjects } from "./fake-mke";
 
 /** What the API server has; a test may change it at any time. */
@@ -107,7 +107,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
         deleteLease: async () => true,
         close: () => undefined,
     };
-    const kube = recorded("kube", calls, own, answers, {
+    const kube = recordCalls("kube", calls, own, answers, {
         evict: ({ namespace, name }, grace) => `${namespace}/${name} ${grace ?? "as it says"}`,
         deletePod: ({ namespace, name }) => `${namespace}/${name}`,
         setUnschedulable: (name, unschedulable) => `${name} ${unschedulable}`,

@@ -7,7 +7,7 @@ import type {
     AutopilotPlanObject,
     WorkloadObject,
 } from "../../../provider/model/mke";
-import { type Calls, recorded } from "./fake-calls";
+import { type Calls, recordCalls } from "./fake-calls";
 
 /** The MKE objects in the fake API server. A test may change them at any time. */
 export interface MkeObjects {
@@ -41,7 +41,7 @@ export function fakeMke(calls: Calls, objects: MkeObjects, overrides: Partial<Mk
         nodePlans: async () => [],
         dockerConfig: async (name) => objects.dockerConfigs?.[name],
     };
-    return recorded("mke", calls, defaults, overrides, {
+    return recordCalls("mke", calls, defaults, overrides, {
         patchConfig: (resourceVersion, operations) => `${resourceVersion} ${operations.map(formatPatch).join(", ")}`,
         restart: ({ namespace, name }) => `${namespace}/${name}`,
     });

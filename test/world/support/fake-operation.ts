@@ -11,13 +11,13 @@ import type { NodeInputs } from "../../../provider/model/inputs";
 import type { HeldLock } from "../../../provider/lock";
 import { type HostOperation, newProgress } from "../../../provider/stages/operation";
 import { address, blankHost, cluster, TOKEN } from "../../decide/build";
-import { type Calls, recorded } from "./fake-calls";
-import { type EtcdState, fakeEtcd, listed } from "./fake-etcd";
+import { type Calls, recordCalls } from "./fake-calls";
+import { type EtcdState, fakeEtcd, memberListEntry } from "./fake-etcd";
 import { fakeHost, type Files } from "./fake-host";
-import { emptyMaterial, type Material } from "./fake-material";
+import { emptyAssetState, type AssetState } from "./fake-assets";
 import { fakeKube, type KubeObjects } from "./fake-kube";
-import { checked } from "./node-bags";
-import type { Told } from "./outcome";
+import { checkedInputs } from "./node-builders";
+import type { LogEntry } from "./outcome";
 
 const LEASE: LeaseObject = {
     namespace: "kube-system",
@@ -40,7 +40,7 @@ export interface Scene {
     /** Lines of the log. */
     readonly lines: string[];
     /** The same with their levels. */
-    readonly told: Told[];
+    readonly told: LogEntry[];
     /** What the cluster's API server and etcd have now. */
     readonly kube: KubeObjects;
     readonly etcd: EtcdState;
@@ -49,8 +49,8 @@ export interface Scene {
     /** The helper's files. */
     readonly helperFiles: Files;
     /** Owners, users, labels and units of the two. */
-    readonly material: Material;
-    readonly helperMaterial: Material;
+    readonly material: AssetState;
+    readonly helperMaterial: AssetState;
     /** From now on the lock is somebody else's. */
     loseLock(): void;
 }
@@ -79,11 +79,11 @@ export function scene(options: SceneOptions = {}): Scene {
     const kind = name.startsWith("w") ? "worker" : "controller";
     const calls: Calls = [];
     const lines: string[] = [];
-    const told: Told[] = [];
+    const told: LogEntry[] = [];
     const files: Files = new Map();
     const helperFiles: Files = new Map();
-    const material = emptyMaterial();
-    const helperMaterial = emptyMaterial();
+    const material = emptyAssetState();
+    const helperMaterial = emptyAssetState();
     const kube: KubeObjects = {
         nodes: [...clusterFacts.nodes],
         etcdMembers: [...clusterFacts.etcdMembers],
@@ -96,7 +96,7 @@ export function scene(options: SceneOptions = {}): Scene {
         clusterId,
         memberId,
         leaderId: clusterFacts.leaderId,
-        members: clusterFacts.members.map((member) => listed(member)),
+        members: clusterFacts.members.map((member) => memberListEntry(member)),
     };
     let lost = false;
     const held: HeldLock = {
@@ -113,7 +113,7 @@ export function scene(options: SceneOptions = {}): Scene {
     const operation: HostOperation = {
         id: "operation-1",
         kind,
-        inputs: { ...(checked({ host: address(name) }, kind) as unknown as NodeInputs), ...options.inputs },
+        inputs: { ...(checkedInputs({ host: address(name) }, kind) as unknown as NodeInputs), ...options.inputs },
         log: textLog((text, from) => {
             lines.push(text);
             told.push({ text, from });
@@ -136,7 +136,7 @@ export function scene(options: SceneOptions = {}): Scene {
             close: () => undefined,
         },
         clusterFacts,
-        heldLock: recorded("lock", calls, held, options.lock ?? {}, { record: ({ kind: what }) => what }),
+        heldLock: recordCalls("lock", calls, held, options.lock ?? {}, { record: ({ kind: what }) => what }),
         nodeName: name,
         peerAddress: address(name),
         token: TOKEN,

@@ -2,11 +2,11 @@
 import type { HttpRequest, HttpResponse, Transport } from "../../../provider/adapters/kube/transport";
 
 /** Either a JSON body, which is sent with status 200, or the fields of a response. */
-export type Answer = { readonly json: unknown } | Partial<HttpResponse>;
+export type FakeResponse = { readonly json: unknown } | Partial<HttpResponse>;
 
 /** Creates a transport that passes each request to `respond` and records it in `requests`. */
 export function fakeTransport(
-    respond: (request: HttpRequest, url: URL) => Answer,
+    respond: (request: HttpRequest, url: URL) => FakeResponse,
 ): Transport & { readonly requests: HttpRequest[] } {
     const requests: HttpRequest[] = [];
     const url = "https://localhost:6443";

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
-import { isExecutable } from "./program";
+import { isExecutable } from "./server-process";
 
 /** Searches PATH, then `~/.pulumi`. */
 export function findPulumi(): string | undefined {

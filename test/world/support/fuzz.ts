@@ -9,10 +9,10 @@ const FUZZ_RUNS = Number(process.env["FUZZ_RUNS"] ?? 200);
 fc.configureGlobal({ seed: FUZZ_SEED, numRuns: FUZZ_RUNS });
 
 /** Options for slow properties, whose runs take several milliseconds each. */
-export const FEWER = { numRuns: Math.ceil(FUZZ_RUNS / 8) };
+export const FEWER_RUNS = { numRuns: Math.ceil(FUZZ_RUNS / 8) };
 
 /** The variables that reproduce this run, for use in test titles. */
-export const FUZZ = `FUZZ_SEED=${FUZZ_SEED} FUZZ_RUNS=${FUZZ_RUNS}`;
+export const FUZZ_SETTINGS = `FUZZ_SEED=${FUZZ_SEED} FUZZ_RUNS=${FUZZ_RUNS}`;
 
 /** Strings with a special meaning to some parser. */
 const SPECIAL_STRINGS = [
@@ -25,7 +25,7 @@ const SPECIAL_STRINGS = [
 /**
  * Generates copies of the text with up to three edits. Each edit deletes or truncates, and inserts a special string.
  */
-export function damaged(text: string): fc.Arbitrary<string> {
+export function corruptedText(text: string): fc.Arbitrary<string> {
     const damage = fc.record({
         at: fc.nat(text.length),
         deleted: fc.oneof(fc.nat(3), fc.nat(60), fc.constant(text.length)),
@@ -52,7 +52,7 @@ const SPECIAL_KEYS = ["__proto__", "toString", "x"];
  * Generates copies of the document with values replaced, removed or added. `extraValues` extends the replacement
  * values.
  */
-export function altered(document: unknown, extraValues: readonly unknown[] = []): fc.Arbitrary<unknown> {
+export function mutatedDocument(document: unknown, extraValues: readonly unknown[] = []): fc.Arbitrary<unknown> {
     const change = fc.record({
         path: fc.array(fc.nat(100), { maxLength: 7 }),
         replacement: fc.constantFrom(undefined, ...SPECIAL_VALUES, ...extraValues),

@@ -10,9 +10,9 @@ import { Run } from "../../../provider/run/run";
 import { RESOURCES, type SimEvent, type SimHost, Simulation, startSimulation } from "../sim";
 import { K0sDaemon } from "../sim/k0s/daemon";
 import type { KubeObject } from "../sim/model/store";
-import { checked, created } from "../sim/program-of";
-import { logAt } from "./log-level";
-import { LOOKING } from "./looking";
+import { checkedInputs, checkAndCreate } from "../sim/node-inputs";
+import { setLogLevel } from "./log-level";
+import { READ_ONLY_SCRIPTS } from "./read-only-scripts";
 import { controller, newRun, worker } from "./provider";
 
 /** Simulated seconds until new Nodes are stable, k0s has caught up with etcd, and dead Nodes are NotReady. */
@@ -24,7 +24,7 @@ const ADDRESSES: Readonly<Record<string, number>> = { c1: 11, c2: 12, c3: 13, w1
 let clusterCount = 0;
 
 /** A simulated cluster with the machines c1, c2, c3 and w1, and methods that call the provider as Pulumi does. */
-export class World {
+export class TestCluster {
     /** Set after a kill. Until then, all clusters of a test share one run. */
     private run: Run | undefined;
 
@@ -34,21 +34,21 @@ export class World {
      * Bootstraps c1 and joins the machines in `settled`; the other machines stay blank. `clockSkew` is how many seconds
      * the machines' clocks are ahead of this process. `k0s` is the version on all machines.
      */
-    static async start(settled: readonly string[], speed = 40, clockSkew = 0, k0s?: string): Promise<World> {
+    static async start(settled: readonly string[], speed = 40, clockSkew = 0, k0s?: string): Promise<TestCluster> {
         const number = (clusterCount += 1);
         const sim = await startSimulation({ speed, wobble: false, seed: number, clockSkew });
         for (const [name, last] of Object.entries(ADDRESSES)) {
-            sim.host(name, {
+            sim.addHost(name, {
                 address: `10.${78 + Math.floor(number / 250)}.${number % 250}.${last}`,
                 ...(k0s && { k0s }),
             });
         }
         sim.bootstrapController("c1");
-        for (const name of settled) sim.addSettled(name, name.startsWith("w") ? "worker" : "controller+worker");
-        return new World(sim);
+        for (const name of settled) sim.addJoinedNode(name, name.startsWith("w") ? "worker" : "controller+worker");
+        return new TestCluster(sim);
     }
 
-    static kindOf(name: string): NodeProvider {
+    static providerFor(name: string): NodeProvider {
         return name.startsWith("w") ? worker : controller;
     }
 
@@ -63,13 +63,13 @@ export class World {
     }
 
     private currentProvider(name: string): NodeProvider {
-        return this.run ? createNodeProvider(roleOf(name), this.run) : World.kindOf(name);
+        return this.run ? createNodeProvider(roleOf(name), this.run) : TestCluster.providerFor(name);
     }
 
     inputs(name: string, overrides: RawObject = {}): RawObject {
         const helpers = ["c1", "c2", "c3"].filter((item) => item !== name);
         return {
-            host: this.sim.find(name).address,
+            host: this.sim.getHost(name).address,
             connection: this.sim.connectionArgs(name),
             cluster: { controllers: helpers.map((item) => this.controllerEntry(item)) },
             owner: `organization/project/stack/${name}`,
@@ -79,12 +79,12 @@ export class World {
         };
     }
 
-    async checked(name: string, overrides: RawObject = {}): Promise<RawObject> {
-        return checked(this.currentProvider(name), this.inputs(name, overrides));
+    async checkedInputs(name: string, overrides: RawObject = {}): Promise<RawObject> {
+        return checkedInputs(this.currentProvider(name), this.inputs(name, overrides));
     }
 
     async create(name: string, overrides: RawObject = {}): Promise<{ id: string; outs: RawObject }> {
-        return created(this.currentProvider(name), this.inputs(name, overrides));
+        return checkAndCreate(this.currentProvider(name), this.inputs(name, overrides));
     }
 
     async refresh(name: string, { id, outs }: { id: string; outs: RawObject }): Promise<RawObject> {
@@ -94,7 +94,7 @@ export class World {
     }
 
     async update(name: string, id: string, outs: RawObject, overrides: RawObject = {}): Promise<RawObject> {
-        return (await this.currentProvider(name).update(id, outs, await this.checked(name, overrides))).outs;
+        return (await this.currentProvider(name).update(id, outs, await this.checkedInputs(name, overrides))).outs;
     }
 
     /** Closes the simulation. Closing the last one also resets the SSH pool and the shared run. */
@@ -109,14 +109,14 @@ export class World {
     /**
      * Waits at the simulation's speed until the cluster has settled, so that the provider's cached reads expire too.
      */
-    async rest(): Promise<void> {
+    async settle(): Promise<void> {
         const end = this.sim.now + SETTLE_SECONDS;
-        await this.sim.until("the cluster is at rest", () => this.sim.now > end, SETTLE_SECONDS * 2);
+        await this.sim.waitUntil("the cluster is at rest", () => this.sim.now > end, SETTLE_SECONDS * 2);
     }
 
     /** Skips ahead until the cluster has settled. Use it only after the last call to the provider. */
-    restAtOnce(): Promise<void> {
-        return this.sim.pass(SETTLE_SECONDS);
+    settleInstantly(): Promise<void> {
+        return this.sim.runFor(SETTLE_SECONDS);
     }
 
     /** Returns the state that must not depend on interruptions. IDs and subnets are normalised. */
@@ -150,7 +150,7 @@ export class World {
     }
 
     private controllerEntry(name: string): RawObject {
-        return { host: this.sim.find(name).address, connection: this.sim.connectionArgs(name) };
+        return { host: this.sim.getHost(name).address, connection: this.sim.connectionArgs(name) };
     }
 }
 
@@ -199,21 +199,21 @@ function filesIn(host: SimHost, directory: string): string[] {
 const VOLATILE_DIRECTORIES = ["/run/", "/var/lib/pulumi-mke/backups/"];
 
 /** A point at which an operation can be killed: the `nth` occurrence of the change `what`. */
-export interface Moment {
+export interface KillPoint {
     readonly what: string;
     readonly nth: number;
 }
 
 /** Records every change that an operation makes, and kills the operation at the given point. */
-export class Watch {
-    readonly moments: Moment[] = [];
+export class ChangeRecorder {
+    readonly killPoints: KillPoint[] = [];
     hasKilled = false;
     private readonly counts = new Map<string, number>();
     private readonly leases = new Map<string, string>();
 
     constructor(
         private readonly sim: Simulation,
-        private readonly killAt: Moment | undefined,
+        private readonly killAt: KillPoint | undefined,
         private readonly onKill: () => void = () => undefined,
     ) {
         sim.onEvent((event) => this.record(event));
@@ -224,12 +224,12 @@ export class Watch {
         const what = describeEvent(event);
         const nth = (this.counts.get(what) ?? 0) + 1;
         this.counts.set(what, nth);
-        this.moments.push({ what, nth });
+        this.killPoints.push({ what, nth });
         if (what !== this.killAt?.what || nth !== this.killAt.nth) return;
         this.hasKilled = true;
         this.sim.onEvent(undefined);
         // The current change takes effect, but the provider does not receive the response.
-        this.sim.cutOff(true);
+        this.sim.setBastionBlocked(true);
         // Use the simulated clock, because much simulated time can pass in one tick on a busy machine.
         this.sim.world.clock.after(0, this.onKill);
     }
@@ -252,7 +252,7 @@ const SUBNET = /\b10\.\d+\.\d+\.(?=\d)/g;
 const CHANGES: readonly SimEvent["kind"][] = ["stream", "api-write", "etcd-write", "etcd", "object", "node"];
 
 function isChange({ kind, what }: SimEvent): boolean {
-    return CHANGES.includes(kind) || (kind === "program" && !LOOKING.has(what));
+    return CHANGES.includes(kind) || (kind === "program" && !READ_ONLY_SCRIPTS.has(what));
 }
 
 /** Describes an event without the parts that differ between runs: IDs, temporary file names and the subnet. */
@@ -266,7 +266,7 @@ function describeEvent({ kind, host, what, values }: SimEvent): string {
 }
 
 /** Runs an action that will be killed, and returns its error. The lock stays held, as after a real kill. */
-export async function killed(cluster: World, action: () => Promise<unknown>): Promise<unknown> {
+export async function runUntilKilled(cluster: TestCluster, action: () => Promise<unknown>): Promise<unknown> {
     try {
         return await action().then(
             () => undefined,
@@ -274,20 +274,20 @@ export async function killed(cluster: World, action: () => Promise<unknown>): Pr
         );
     } finally {
         cluster.sim.onEvent(undefined);
-        cluster.sim.cutOff(false);
+        cluster.sim.setBastionBlocked(false);
         cluster.startNewRun();
     }
 }
 
 /** Shortens the lock's release timeout for a test file, so that killed operations do not keep retrying the release. */
-export function impatientLocks(): void {
+export function useShortLockRelease(): void {
     const { retryIntervalMs, releaseTimeoutMs } = DEFAULT_TIMING;
     before(() => void Object.assign(DEFAULT_TIMING, { retryIntervalMs: 10, releaseTimeoutMs: 0 }));
     after(() => void Object.assign(DEFAULT_TIMING, { retryIntervalMs, releaseTimeoutMs }));
 }
 
 /** Maps the items with at most `limit` concurrent actions, and returns the results in order. */
-export async function sideBySide<T, R>(
+export async function mapConcurrently<T, R>(
     items: readonly T[],
     limit: number,
     action: (item: T) => Promise<R>,
@@ -302,19 +302,19 @@ export async function sideBySide<T, R>(
 }
 
 /** Returns the names of the stages that an action runs, in order, including skipped stages. */
-export async function stagesOf(action: () => Promise<unknown>): Promise<string[]> {
-    const lines = await linesOf(action);
+export async function captureStages(action: () => Promise<unknown>): Promise<string[]> {
+    const lines = await captureLog(action);
     return lines.flatMap((line) => /^[^:]+: (?<stage>.+?) … .* after [\d.]+ s$/.exec(line)?.groups?.["stage"] ?? []);
 }
 
 /**
  * Runs an action at debug level and returns its log lines. It captures stdout, so nothing else may run concurrently.
  */
-export async function linesOf(action: () => Promise<unknown>): Promise<string[]> {
+export async function captureLog(action: () => Promise<unknown>): Promise<string[]> {
     const written: string[] = [];
     const { stdout } = process;
     const write = stdout.write.bind(stdout);
-    const restoreLevel = logAt();
+    const restoreLevel = setLogLevel();
     stdout.write = (text: string | Uint8Array): boolean => {
         written.push(String(text));
         return true;

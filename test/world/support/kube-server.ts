@@ -9,7 +9,7 @@ import { KubeTransport } from "../../../provider/adapters/kube/transport";
 import { EtcdCluster } from "./etcd-server";
 import { loopbackHost } from "./loopback-host";
 import { TestCa } from "./pki";
-import { findProgram, freePort, RunningProgram, temporaryFolder } from "./program";
+import { findBinary, freePort, ServerProcess, temporaryFolder } from "./server-process";
 import { fixture } from "./fixtures";
 
 const START_LIMIT = 90_000;
@@ -17,12 +17,12 @@ const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
 /** The binaries that `KubeServer` needs. */
 export const KUBE_SERVER_PARTS = ["etcd", "kube-apiserver"] as const;
-const kubeProgram = findProgram("kube-apiserver");
+const kubeProgram = findBinary("kube-apiserver");
 
 /** A real kube-apiserver on a real etcd, with the CRDs of k0s, and an admin's credentials. */
 export class KubeServer {
     private readonly folder = temporaryFolder("kube");
-    private process: RunningProgram | undefined;
+    private process: ServerProcess | undefined;
     private flags: readonly string[] = [];
 
     private constructor(
@@ -99,12 +99,12 @@ export class KubeServer {
         return { host: "127.0.0.1", port: this.port };
     }
 
-    private async startProcess(): Promise<RunningProgram> {
-        const process = new RunningProgram(kubeProgram ?? "kube-apiserver", this.flags);
+    private async startProcess(): Promise<ServerProcess> {
+        const process = new ServerProcess(kubeProgram ?? "kube-apiserver", this.flags);
         this.process = process;
         const kube = this.kube(2000);
         const ready = async (): Promise<boolean> => (await kube.isReady("/readyz")) && (await kube.clusterId()) !== "";
-        await process.until(ready, START_LIMIT).finally(() => kube.close());
+        await process.waitUntil(ready, START_LIMIT).finally(() => kube.close());
         return process;
     }
 
@@ -114,7 +114,7 @@ export class KubeServer {
         for (const name of ["crd-etcdmembers.json", "crd-controlnodes.json"]) {
             await this.request("POST", CRDS, fixture(name));
         }
-        await process.until(() => this.servesCrds(), START_LIMIT);
+        await process.waitUntil(() => this.servesCrds(), START_LIMIT);
     }
 
     private async servesCrds(): Promise<boolean> {

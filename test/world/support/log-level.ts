@@ -1,7 +1,7 @@
 import { LOG_VARIABLE } from "../../../provider/basics/log";
 
 /** Sets the level of the loggers that are created from now on. Returns a function that restores the previous level. */
-export function logAt(level = "debug"): () => void {
+export function setLogLevel(level = "debug"): () => void {
     const previous = process.env[LOG_VARIABLE];
     process.env[LOG_VARIABLE] = level;
     return () => {

@@ -1,7 +1,7 @@
 /** Helpers for testing the SDK with Pulumi's mock runtime. */
 import * as pulumi from "@pulumi/pulumi";
 
-export interface Registered {
+export interface RegisteredResource {
     readonly type: string;
     readonly name: string;
     readonly inputs: Record<string, unknown>;
@@ -10,8 +10,8 @@ export interface Registered {
 const { specialSecretSig, specialSigKey } = pulumi.runtime;
 
 /** Installs the mocks, and returns a list that collects the registered resources. */
-export function startMocks(preview = false): Registered[] {
-    const registered: Registered[] = [];
+export function startMocks(preview = false): RegisteredResource[] {
+    const registered: RegisteredResource[] = [];
     const mocks: pulumi.runtime.Mocks = {
         newResource: ({ type, name, inputs }) => {
             registered.push({ type, name, inputs: inputs as Record<string, unknown> });
@@ -25,7 +25,7 @@ export function startMocks(preview = false): Registered[] {
 }
 
 /** The resource options that the SDK sends to the engine. */
-export interface Told {
+export interface RegisteredOptions {
     /** The sorted names of the resource's dependencies, including those implied by its inputs. */
     readonly waitsFor: readonly string[];
     readonly deletedFirst: boolean;
@@ -43,8 +43,8 @@ interface Monitor {
 }
 
 /** Records the options of each resource that is registered from now on, by name. Call `startMocks` first. */
-export function listen(): Map<string, Told> {
-    const options = new Map<string, Told>();
+export function recordOptions(): Map<string, RegisteredOptions> {
+    const options = new Map<string, RegisteredOptions>();
     const monitor = pulumi.runtime.getMonitor() as unknown as Monitor;
     const register = monitor.registerResource.bind(monitor);
     monitor.registerResource = (request, ...rest) => {
@@ -58,7 +58,7 @@ export function listen(): Map<string, Told> {
     return options;
 }
 
-export function known<T>(output: pulumi.Output<T>): Promise<T> {
+export function resolveOutput<T>(output: pulumi.Output<T>): Promise<T> {
     return new Promise((resolve) => output.apply(resolve));
 }
 

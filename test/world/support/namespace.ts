@@ -10,10 +10,10 @@ import {
 } from "../../../provider/adapters/host/script-protocol";
 import { buildScriptBody } from "../../../provider/adapters/host/scripts";
 import { BUSYBOX_ONLY, ISOLATE_MOUNTS } from "./mount-isolation";
-import { skipWithout } from "./real-parts";
+import { skipWithout } from "./prerequisites";
 
 /** A `before` hook that skips the tests if mount namespaces are unavailable. */
-export function needNamespaces(this: Context): void {
+export function requireNamespaces(this: Context): void {
     skipWithout(this, "mount namespaces");
 }
 
@@ -21,9 +21,9 @@ export function needNamespaces(this: Context): void {
 let tools = { before: "", after: "" };
 
 /** Declares the tests twice: with this machine's tools, and with only busybox, as on Alpine. */
-export function describeHosts(title: string, tests: () => void): void {
+export function describeWithBothToolsets(title: string, tests: () => void): void {
     describe(title, () => {
-        before(needNamespaces);
+        before(requireNamespaces);
         tests();
     });
     describe(`${title}, with busybox alone @long`, () => {
@@ -39,7 +39,7 @@ export function describeHosts(title: string, tests: () => void): void {
 /** The result of one script. */
 export interface StepResult {
     readonly exitCode: number | undefined;
-    readonly said: string;
+    readonly stdout: string;
     readonly stderr: string;
 }
 
@@ -51,18 +51,22 @@ const STDERR_SEPARATOR = "\n===== stderr\n";
 /**
  * Runs the shell commands `prepare`, the host script, and the shell commands `inspect`, whose output lines are returned as `seen`.
  */
-export function inNamespace(
+export function runInNamespace(
     name: ScriptName,
     values: ScriptVariables,
     prepare: string,
     inspect: string,
 ): StepResult & { readonly seen: string[] } {
-    const [, result, inspected] = inTurn([prepare, [name, values], inspect]) as [StepResult, StepResult, StepResult];
-    return { ...result, seen: inspected.said.split("\n").filter((line) => line !== "") };
+    const [, result, inspected] = runStepsInNamespace([prepare, [name, values], inspect]) as [
+        StepResult,
+        StepResult,
+        StepResult,
+    ];
+    return { ...result, seen: inspected.stdout.split("\n").filter((line) => line !== "") };
 }
 
 /** Runs shell commands and host scripts in order in one namespace, and returns the result of each step. */
-export function inTurn(steps: readonly (string | readonly [ScriptName, ScriptVariables])[]): StepResult[] {
+export function runStepsInNamespace(steps: readonly (string | readonly [ScriptName, ScriptVariables])[]): StepResult[] {
     const script = steps.map((step) => {
         if (typeof step === "string") return `${step}\nprintf '${escapeNewlines(STEP_SEPARATOR)}'`;
         const [name, values] = step;
@@ -89,7 +93,7 @@ function parseStepOutput(text: string): StepResult {
     const [rawStdout = "", stderr = ""] = text.split(STDERR_SEPARATOR);
     const result = decodeResult(Buffer.from(rawStdout));
     const output = result?.stdout.toString() ?? rawStdout;
-    return { exitCode: result?.exitCode, said: output, stderr };
+    return { exitCode: result?.exitCode, stdout: output, stderr };
 }
 
 function escapeNewlines(text: string): string {

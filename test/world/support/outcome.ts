@@ -15,12 +15,12 @@ export function warningOf(outcome: Outcome): string {
 }
 
 /** Runs one stage, optionally with a timeout in seconds, and returns the outcome that it logged. */
-export async function endOf(
+export async function stageOutcome(
     { operation, told }: Pick<Scene, "operation" | "told">,
     run: (operation: HostOperation) => Promise<unknown>,
     seconds?: number,
 ): Promise<Outcome> {
-    await run(seconds === undefined ? operation : within(operation, seconds));
+    await run(seconds === undefined ? operation : withTimeouts(operation, seconds));
     const { text = "", from: logLevel = "normal" } = told.at(-1) ?? {};
     const message = / … (?<words>.*) after \d+\.\d s$/s.exec(text)?.groups?.["words"];
     assert.ok(message !== undefined, `the last line is not a stage's outcome: ${text}`);
@@ -29,7 +29,7 @@ export async function endOf(
 }
 
 /** Returns a copy of the operation in which every configurable timeout is `seconds`. */
-export function within(operation: HostOperation, seconds: number): HostOperation {
+export function withTimeouts(operation: HostOperation, seconds: number): HostOperation {
     const { timeouts, drain } = operation.inputs;
     const limits = Object.fromEntries(Object.keys(timeouts).map((name) => [name, seconds]));
     const inputs = {
@@ -41,7 +41,7 @@ export function within(operation: HostOperation, seconds: number): HostOperation
 }
 
 /** A log line, and the lowest log level at which it is printed. Undefined means the default level. */
-export interface Told {
+export interface LogEntry {
     readonly text: string;
     readonly from: LogLevel | undefined;
 }

@@ -7,7 +7,7 @@ const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
 const HOUR = 3_600_000;
 const YEAR = 365 * 24 * HOUR;
 
-export interface Leaf {
+export interface KeyPair {
     readonly cert: string;
     readonly key: string;
 }
@@ -53,7 +53,7 @@ export class TestCa {
     /**
      * Issues a certificate for both server and client use, as k0s does. Example subject: `O=system:masters, CN=admin`.
      */
-    async issue(subject: string, names: readonly string[] = [], dates: Partial<Validity> = {}): Promise<Leaf> {
+    async issue(subject: string, names: readonly string[] = [], dates: Partial<Validity> = {}): Promise<KeyPair> {
         const keys = await newKeys();
         this.serial += 1;
         const cert = await x509.X509CertificateGenerator.create({

@@ -6,12 +6,12 @@ import { createPrivateKey, sign, X509Certificate } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { stringify } from "yaml";
-import { type Leaf, TestCa } from "./pki";
-import { findProgram, freePort, RunningProgram, temporaryFolder } from "./program";
+import { type KeyPair, TestCa } from "./pki";
+import { findBinary, freePort, ServerProcess, temporaryFolder } from "./server-process";
 import type { PushedManifest } from "./registry-content";
 
 export const REPOSITORY = "mke/k0s";
-export const LOGIN = { username: "reader", password: "pass:with-colon" } as const;
+export const CREDENTIALS = { username: "reader", password: "pass:with-colon" } as const;
 /** The bcrypt hash of the password. */
 const HTPASSWD = "$2b$05$abcdefghijklmnopqrstuu.Dr4y/2CN3KiBWHqs3FcTCBIMqAG95i";
 const SERVICE = "test-registry";
@@ -31,7 +31,7 @@ export interface TestRegistry {
     close(): Promise<void>;
 }
 
-const registryBinary = findProgram("registry");
+const registryBinary = findBinary("registry");
 
 /** Starts a fake that implements the pull API. Like cloud registries, it redirects blob requests to another server. */
 export async function fakeRegistry(auth: RegistryAuth): Promise<TestRegistry> {
@@ -48,7 +48,7 @@ export async function fakeRegistry(auth: RegistryAuth): Promise<TestRegistry> {
     const registry = await serve(leaf, (request, response) => {
         const path = request.url ?? "";
         requests.push(`${path} ${authScheme(request)}`);
-        const expected = { none: undefined, basic: basicAuth(LOGIN), token: "Bearer the-token" }[auth];
+        const expected = { none: undefined, basic: basicAuth(CREDENTIALS), token: "Bearer the-token" }[auth];
         if (expected !== undefined && request.headers.authorization !== expected) {
             response.setHeader("www-authenticate", challenge(auth, tokens?.realm));
             return sendJson(response, 401, { errors: [{ code: "UNAUTHORIZED", message: "authentication required" }] });
@@ -99,7 +99,7 @@ export async function realRegistry(auth: RegistryAuth): Promise<TestRegistry> {
             tls: { certificate: write("tls.crt", leaf.cert), key: write("tls.key", leaf.key) },
         },
         ...(auth === "basic" && {
-            auth: { htpasswd: { realm: "test", path: write("htpasswd", `${LOGIN.username}:${HTPASSWD}\n`) } },
+            auth: { htpasswd: { realm: "test", path: write("htpasswd", `${CREDENTIALS.username}:${HTPASSWD}\n`) } },
         }),
         ...(tokens && {
             auth: {
@@ -113,11 +113,11 @@ export async function realRegistry(auth: RegistryAuth): Promise<TestRegistry> {
         }),
     };
     const configFile = write("config.yml", stringify(config));
-    const server = new RunningProgram(registryBinary ?? "registry", ["serve", configFile]);
+    const server = new ServerProcess(registryBinary ?? "registry", ["serve", configFile]);
     const name = `127.0.0.1:${port}`;
     const urlOf = (path: string): URL => new URL(path, `https://${name}`);
     const pushToken = signedToken(signer, `repository:${REPOSITORY}:pull,push`);
-    const authorization = { none: undefined, basic: basicAuth(LOGIN), token: `Bearer ${pushToken}` }[auth];
+    const authorization = { none: undefined, basic: basicAuth(CREDENTIALS), token: `Bearer ${pushToken}` }[auth];
     const send = async (method: string, url: string, type: string, body?: Buffer): Promise<string> => {
         const headers = { "content-type": type, ...(authorization !== undefined && { authorization }) };
         const { status, location } = await httpsRequest(urlOf(url), { method, headers, ca: ca.cert }, body);
@@ -141,7 +141,7 @@ export async function realRegistry(auth: RegistryAuth): Promise<TestRegistry> {
     try {
         const isReady = (): Promise<boolean> =>
             httpsRequest(urlOf("/v2/"), { method: "GET", headers: {}, ca: ca.cert }).then(() => true);
-        await server.until(isReady, START_TIMEOUT_MS);
+        await server.waitUntil(isReady, START_TIMEOUT_MS);
     } catch (error) {
         await close();
         throw error;
@@ -155,7 +155,7 @@ interface HttpsServer {
 }
 
 async function serve(
-    { cert, key }: Leaf,
+    { cert, key }: KeyPair,
     handle: (request: IncomingMessage, response: ServerResponse) => void,
 ): Promise<HttpsServer> {
     const server: Server = createServer({ cert, key }, handle);
@@ -171,12 +171,13 @@ async function serve(
 
 /** Starts a token server that accepts only `CREDENTIALS`. */
 async function tokenServer(
-    leaf: Leaf,
+    leaf: KeyPair,
     issue: (scope: string) => string,
 ): Promise<HttpsServer & { readonly realm: string }> {
     const server = await serve(leaf, (request, response) => {
         const query = new URL(request.url ?? "/", "https://localhost").searchParams;
-        const isAuthorized = request.headers.authorization === basicAuth(LOGIN) && query.get("service") === SERVICE;
+        const isAuthorized =
+            request.headers.authorization === basicAuth(CREDENTIALS) && query.get("service") === SERVICE;
         if (isAuthorized) sendJson(response, 200, { token: issue(query.get("scope") ?? "") });
         else sendJson(response, 401, { errors: [{ code: "UNAUTHORIZED", message: "incorrect username or password" }] });
     });
@@ -184,12 +185,12 @@ async function tokenServer(
 }
 
 /** Signs a token as the distribution project specifies: with ES256, and with the signer's certificate in the header. */
-function signedToken({ cert, key }: Leaf, scope: string): string {
+function signedToken({ cert, key }: KeyPair, scope: string): string {
     const [type = "", name = "", actions = ""] = scope.split(":");
     const now = Math.floor(Date.now() / 1000);
     const validity = { iat: now, nbf: now - 60, exp: now + 600 };
     const access = [{ type, name, actions: actions.split(",") }];
-    const claims = { iss: SERVICE, aud: SERVICE, sub: LOGIN.username, jti: String(now), ...validity, access };
+    const claims = { iss: SERVICE, aud: SERVICE, sub: CREDENTIALS.username, jti: String(now), ...validity, access };
     const header = { typ: "JWT", alg: "ES256", x5c: [new X509Certificate(cert).raw.toString("base64")] };
     const text = [header, claims].map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
     const signature = sign("sha256", Buffer.from(text), { key: createPrivateKey(key), dsaEncoding: "ieee-p1363" });

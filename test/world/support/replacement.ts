@@ -3,13 +3,13 @@ import { createNodeProvider } from "../../../provider/node-provider";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { Run } from "../../../provider/run/run";
 
-export interface Stored {
+export interface StoredResource {
     readonly id: string;
     readonly outs: RawObject;
 }
 
 /** Makes the calls of a create-before-delete replacement in a new run, in the same order as the engine. */
-export async function replaceNode(old: Stored, program: RawObject): Promise<Stored> {
+export async function replaceNode(old: StoredResource, program: RawObject): Promise<StoredResource> {
     const provider = createNodeProvider(old.outs["role"] === "worker" ? "worker" : "controller", new Run());
     await provider.diff(old.id, old.outs, (await provider.check(old.outs, program)).inputs);
     const successor = await provider.create((await provider.check({}, program)).inputs);

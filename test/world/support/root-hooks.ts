@@ -6,7 +6,7 @@ import { Simulation } from "../sim";
 import { useTransport } from "../sim/servers/in-memory";
 import { restoreServers } from "./fake-operation";
 import { newRun } from "./provider";
-import { isCi, missingInCi } from "./real-parts";
+import { isCi, missingInCi } from "./prerequisites";
 import { root } from "./root";
 
 /** Files that repeat operations on many simulated clusters. All others use real SSH, TLS and gRPC, and real provider processes. */

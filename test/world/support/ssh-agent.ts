@@ -1,7 +1,7 @@
 /** Runs a real ssh-agent for tests. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { join } from "node:path";
-import { temporaryFolder, type TemporaryFolder } from "./program";
+import { temporaryFolder, type TemporaryFolder } from "./server-process";
 
 /** An ssh-agent process with a private socket. */
 export class TestAgent {

@@ -1,7 +1,7 @@
 /** Writes OpenSSH client configurations for tests. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { temporaryFolder } from "./program";
+import { temporaryFolder } from "./server-process";
 
 const RELAY = `const socket = require("node:net").connect(Number(process.argv[3]), process.argv[2]);
 require("node:fs").writeFileSync(__filename + ".pid", String(process.pid));

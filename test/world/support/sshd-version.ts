@@ -1,11 +1,11 @@
 /** Locates sshd binaries and checks their versions. */
 import { spawnSync } from "node:child_process";
-import { findProgram } from "./program";
+import { findBinary } from "./server-process";
 
 /** sshd re-executes itself for each connection, so it must be started by its absolute path. */
-export const SSHD = findProgram("sshd") ?? "/usr/sbin/sshd";
+export const SSHD = findBinary("sshd") ?? "/usr/sbin/sshd";
 /** The newest available sshd. Its build may lack support for PAM and for this system's password hashes. */
-export const NEWEST_SSHD = findProgram("openssh/bin/sshd") ?? SSHD;
+export const NEWEST_SSHD = findBinary("openssh/bin/sshd") ?? SSHD;
 
 /** Returns whether the binary is OpenSSH of at least this version. */
 export function isOpenSshAtLeast(binary: string, major: number, minor: number): boolean {

@@ -5,14 +5,14 @@ import { connect, createServer, type AddressInfo, type Server, type Socket } fro
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Connection, DirectConnection } from "../../../provider/model/inputs";
-import { freePort } from "./program";
+import { freePort } from "./server-process";
 import { isOpenSshAtLeast, SSHD } from "./sshd-version";
 
 const START_TIMEOUT_MS = 60_000;
 
 /** The prerequisites of `TestSshd` and of `TestUser`. */
-export const SSHD_PARTS = ["sshd", "root"] as const;
-export const USER_PARTS = ["sudo", "useradd"] as const;
+export const SSHD_PREREQUISITES = ["sshd", "root"] as const;
+export const USER_PREREQUISITES = ["sudo", "useradd"] as const;
 
 export interface SshdOptions {
     /** Lines for sshd_config. They take precedence over the defaults. */
@@ -155,7 +155,7 @@ export class TestUser {
 }
 
 /** A TCP proxy to a loopback port. A test can drop its connections or discard the responses. */
-export class CuttableLink {
+export class FaultyProxy {
     private readonly sockets = new Set<Socket>();
     private readonly upstreams = new Set<Socket>();
 
@@ -166,14 +166,14 @@ export class CuttableLink {
     ) {}
 
     /** Sends new connections to another port. */
-    leadTo(target: number): void {
+    redirectTo(target: number): void {
         this.target = target;
     }
 
-    static async to(target: number): Promise<CuttableLink> {
+    static async to(target: number): Promise<FaultyProxy> {
         const server = createServer();
         await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-        const proxy = new CuttableLink(server, (server.address() as AddressInfo).port, target);
+        const proxy = new FaultyProxy(server, (server.address() as AddressInfo).port, target);
         server.on("connection", (client) => {
             const upstream = connect(proxy.target, "127.0.0.1");
             proxy.upstreams.add(upstream);
@@ -192,26 +192,26 @@ export class CuttableLink {
     }
 
     /** The total number of connections so far. */
-    get made(): number {
+    get totalConnections(): number {
         return this.upstreams.size;
     }
 
     /** The number of open connections. */
-    get open(): number {
+    get openConnections(): number {
         return this.sockets.size / 2;
     }
 
     /** Silently discards all further data from the server on the existing connections. */
-    loseAnswers(): void {
+    dropResponses(): void {
         for (const upstream of this.upstreams) upstream.unpipe().resume();
     }
 
-    cut(): void {
+    dropConnections(): void {
         for (const socket of this.sockets) socket.destroy();
     }
 
     close(): void {
-        this.cut();
+        this.dropConnections();
         this.server.close();
     }
 }

@@ -13,7 +13,7 @@ export function withoutSecretMarks(outs: RawObject): RawObject {
 }
 
 /** Asserts that the update fails with this message, and returns the outputs that Pulumi would store. */
-export async function storedAfter(update: Promise<unknown>, message: RegExp): Promise<RawObject> {
+export async function outputsAfterFailure(update: Promise<unknown>, message: RegExp): Promise<RawObject> {
     await assert.rejects(update, message);
     const { properties } = objectOrEmpty(await update.catch((error: unknown) => ({ ...(error as object) })));
     assert.ok(properties !== undefined, "the failure stores no outputs");

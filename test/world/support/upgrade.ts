@@ -1,5 +1,5 @@
 /** Set-up and invariant checks for tests of in-place k0s upgrades in the simulation. */
-import { k0sProgram, RESOURCES, type SimEvent, type SimHost, type Simulation } from "../sim";
+import { fakeK0sBinary, RESOURCES, type SimEvent, type SimHost, type Simulation } from "../sim";
 import { K0sDaemon } from "../sim/k0s/daemon";
 
 /** A patch release after the simulation's default version. */
@@ -13,12 +13,12 @@ export function upgradeTo(
     version: string,
 ): { upgrade: "in-place"; k0s: { version: string; downloadUrl: string } } {
     const downloadUrl = `https://downloads.example.com/k0s-${version}`;
-    sim.world.downloads.set(downloadUrl, k0sProgram(version));
+    sim.world.downloads.set(downloadUrl, fakeK0sBinary(version));
     return { upgrade: "in-place", k0s: { version, downloadUrl } };
 }
 
 export function runningVersion({ units: { daemon } }: SimHost): string | undefined {
-    return daemon instanceof K0sDaemon && daemon.statusAnswers ? daemon.config.version : undefined;
+    return daemon instanceof K0sDaemon && daemon.isStatusAvailable ? daemon.config.version : undefined;
 }
 
 export function isRestart({ kind, what, values }: SimEvent): boolean {
@@ -34,7 +34,7 @@ export function upgradeBackups(sim: Simulation): string[] {
 /** Returns the upgrade rules that a restart of this host would violate now. */
 export function restartViolations(sim: Simulation, name: string, target: string, maxUnavailable = 1): string[] {
     const { etcd, store } = sim.cluster;
-    const host = sim.find(name);
+    const host = sim.getHost(name);
     if (runningVersion(host) === undefined) return [];
     const controllers = sim.hosts.filter(({ address }) =>
         etcd.members.some(({ peerAddress }) => peerAddress === address),

@@ -5,8 +5,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "mocha";
-import { isExecutable } from "../support/program";
-import { skipWithout } from "../support/real-parts";
+import { isExecutable } from "../support/server-process";
+import { skipWithout } from "../support/prerequisites";
 import { root } from "../support/root";
 
 describe("build-pulumi.sh", () => {

@@ -5,7 +5,7 @@ import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, before, beforeEach, describe, it } from "mocha";
-import { skipWithout } from "../support/real-parts";
+import { skipWithout } from "../support/prerequisites";
 import { root } from "../support/root";
 
 /** `.ci/run` only checks that these tools are installed. */

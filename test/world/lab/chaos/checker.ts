@@ -1,8 +1,8 @@
 /** The invariant checker of the chaos lab. It queries etcd, the API server and the machines, but never the provider. */
 import assert from "node:assert/strict";
 import { errorViolations } from "../../soak/invariants/errors";
-import { assertSound, eventually } from "../checks";
-import { etcdMembersSeenFrom, etcdSeenFrom, namesOf, type SeenEtcd, tracesOn } from "../inspect";
+import { assertClusterQuietly, eventually } from "../checks";
+import { listEtcdMemberObjects, queryEtcd, listNames, type EtcdInfo, leftoversOn } from "../inspect";
 import type { Machine } from "../machines";
 
 /** The result of one Pulumi command. */
@@ -22,7 +22,7 @@ export interface Outcome {
     readonly gone: readonly Machine[];
 }
 
-interface MemberView extends SeenEtcd {
+interface MemberView extends EtcdInfo {
     readonly by: Machine;
 }
 
@@ -56,7 +56,7 @@ export class Checker {
         const etcds = await this.etcds([]);
         const [first] = etcds;
         if (first === undefined) return false;
-        const isLeaving = (await etcdMembersSeenFrom(first.by)).some(({ leave }) => leave);
+        const isLeaving = (await listEtcdMemberObjects(first.by)).some(({ leave }) => leave);
         const isMember = first.members.some(({ peer }) => peer === peerOf({ address }));
         const others = etcds.filter(({ by }) => by.address !== address);
         return !isMember || (!isLeaving && others.length > first.members.length / 2);
@@ -75,7 +75,7 @@ export class Checker {
             .filter(({ name }) => !faulty.includes(name))
             .map(async (by) => {
                 try {
-                    return [{ ...(await etcdSeenFrom(by)), by }];
+                    return [{ ...(await queryEtcd(by)), by }];
                 } catch {
                     return [];
                 }
@@ -87,10 +87,10 @@ export class Checker {
         const [first, ...others] = controllers;
         if (isUndisturbed && first !== undefined) {
             const blank = this.machines.filter((machine) => ![...controllers, ...workers].includes(machine));
-            await assertSound({ controllers: [first, ...others], workers, blank });
+            await assertClusterQuietly({ controllers: [first, ...others], workers, blank });
             return;
         }
-        const { members } = await etcdSeenFrom(seenFrom);
+        const { members } = await queryEtcd(seenFrom);
         assert.deepEqual(members.map(({ peer }) => peer).sort(), controllers.map(peerOf).sort());
     }
 
@@ -105,13 +105,13 @@ export class Checker {
 
 async function assertGone(seenFrom: Machine, { gone, faulty }: Outcome): Promise<void> {
     if (gone.length === 0) return;
-    const { members } = await etcdSeenFrom(seenFrom);
+    const { members } = await queryEtcd(seenFrom);
     const peers = members.map(({ peer }) => peer);
-    const nodes = await namesOf(seenFrom, "nodes");
+    const nodes = await listNames(seenFrom, "nodes");
     for (const machine of gone) {
         assert.ok(!peers.includes(peerOf(machine)), `${machine.name} is a member`);
         assert.ok(!nodes.includes(machine.name), `${machine.name} has a Node`);
-        if (!faulty.includes(machine.name)) assert.deepEqual(await tracesOn(machine), [], machine.name);
+        if (!faulty.includes(machine.name)) assert.deepEqual(await leftoversOn(machine), [], machine.name);
     }
 }
 

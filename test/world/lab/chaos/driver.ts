@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { allEnded } from "../../../scenes/e2e/ends";
-import { endNow } from "../../support/engine-processes";
+import { killProcess } from "../../support/engine-processes";
 import { eventually } from "../checks";
 import type { Lab } from "../lab";
 import { bootMachine, CONTROLLER_FLAGS, destroyMachine, type Machine, WORKER_FLAGS } from "../machines";
@@ -104,7 +104,7 @@ export class ChaosDriver {
         const began = performance.now();
         const limit = setTimeout(() => {
             this.checker.violations.push("a command did not finish");
-            this.lab.engine.processes().forEach(endNow);
+            this.lab.engine.processes().forEach(killProcess);
         }, COMMAND_LIMIT_MS);
         try {
             await run();

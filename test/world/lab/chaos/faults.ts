@@ -1,7 +1,7 @@
 /** Injects faults into lab machines and Pulumi's processes, and repairs them. */
 import type { Engine } from "../../support/engine";
-import { endNow, type EngineProcess } from "../../support/engine-processes";
-import { bootMachine, cutOff, killMachine, type Machine, on, reconnect } from "../machines";
+import { killProcess, type EngineProcess } from "../../support/engine-processes";
+import { bootMachine, partition, powerOff, type Machine, runOn, reconnect } from "../machines";
 import type { Clock } from "./clock";
 import type { Fault } from "./plan";
 
@@ -21,11 +21,11 @@ const INJECTIONS: Readonly<Record<Fault["what"], Injection>> = {
     "the clock is an hour ahead": setClock(3600),
     "the clock is an hour behind": setClock(-3600),
     "loses its power": async (machine) => {
-        await killMachine(machine);
+        await powerOff(machine);
         return () => bootMachine(machine);
     },
     "has its k0s killed": async (machine) => {
-        await on(machine, "systemctl kill -s KILL 'k0s*.service'; true");
+        await runOn(machine, "systemctl kill -s KILL 'k0s*.service'; true");
         return undefined;
     },
     "loses its network": cut(),
@@ -62,7 +62,7 @@ export class FaultInjector {
 
 function kill(matches: (process: EngineProcess) => boolean): Injection {
     return async (_machine, { engine }) => {
-        engine.processes().filter(matches).forEach(endNow);
+        engine.processes().filter(matches).forEach(killProcess);
         return undefined;
     };
 }
@@ -76,7 +76,7 @@ function setClock(offset: number): Injection {
 
 function cut(port?: number): Injection {
     return async (machine) => {
-        await cutOff(machine, port);
+        await partition(machine, port);
         return () => reconnect(machine);
     };
 }

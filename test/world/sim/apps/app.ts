@@ -29,7 +29,7 @@ const KINDS = {
 export class App {
     pods: AppPod[] = [];
     /** The lowest value of `serving` so far. A test may reset it. */
-    fewest = Infinity;
+    minServing = Infinity;
     /** While true, the controller of a StatefulSet or custom resource is stopped and creates no pods. */
     isStuck = false;
     readonly claims: Claims;
@@ -76,7 +76,7 @@ export class App {
 
     /** The number of pods that could respond to a request, regardless of what the API reports. */
     get serving(): number {
-        return this.pods.filter(({ serves }) => serves).length;
+        return this.pods.filter(({ isServing: serves }) => serves).length;
     }
 
     /** The sorted Node names of the pods, with "Pending" for an unscheduled pod. */
@@ -162,7 +162,7 @@ export class App {
             pod.sync(options, startSeconds);
         }
         if (options.hasStandby === true) this.electLeader(startSeconds);
-        this.fewest = Math.min(this.fewest, this.serving);
+        this.minServing = Math.min(this.minServing, this.serving);
         const current = this.object;
         if (current !== undefined) this.publishStatus(current);
     }
@@ -212,9 +212,9 @@ export class App {
     }
 
     private electLeader(startSeconds: number): void {
-        if (this.pods.some(({ isStandby, runs }) => !isStandby && runs)) return;
+        if (this.pods.some(({ isStandby, isRunning: runs }) => !isStandby && runs)) return;
         for (const pod of this.pods) pod.isStandby = true;
-        const leader = this.active.find(({ runs }) => runs);
+        const leader = this.active.find(({ isRunning: runs }) => runs);
         leader?.promote(startSeconds);
         leader?.sync(this.options, startSeconds);
     }
@@ -248,8 +248,8 @@ export class App {
         const missing = new Set(
             nodes.filter((node) => hasLabels(node, this.options.nodeSelector)).map(({ metadata }) => metadata.name),
         );
-        for (const pod of this.pods) if (!missing.delete(pod.daemonOf ?? "")) pod.terminate();
-        for (const name of missing) this.createPod(owner).daemonOf = name;
+        for (const pod of this.pods) if (!missing.delete(pod.daemonSetNode ?? "")) pod.terminate();
+        for (const name of missing) this.createPod(owner).daemonSetNode = name;
     }
 
     private claimNameOf(podName: string): string {
@@ -280,14 +280,14 @@ export class App {
         const { options, cluster } = this;
         // A DaemonSet's pod ignores cordons and taints, but still needs free CPU.
         const daemonNodes = nodes
-            .filter(({ metadata }) => metadata.name === pod.daemonOf)
+            .filter(({ metadata }) => metadata.name === pod.daemonSetNode)
             .map((node) => ({ ...node, spec: {} }));
         const kind = volumeKindOf(options);
         const node =
             nodes.find(({ metadata }) => metadata.name === pinned) ??
             schedule({
                 options,
-                nodes: pod.daemonOf === undefined ? nodes : daemonNodes,
+                nodes: pod.daemonSetNode === undefined ? nodes : daemonNodes,
                 siblings: this.pods.map(({ object }) => object),
                 volumeAffinity: this.volumes.get(pod.claimName),
                 topologyKey: kind?.key,

@@ -21,10 +21,10 @@ describe("a simulated application", () => {
 
     beforeEach(async () => {
         sim = await startSimulation({ speed: 0 });
-        ["c1", "w1", "w2"].forEach((name, index) => sim.host(name, { address: `10.77.0.${11 + index}` }));
+        ["c1", "w1", "w2"].forEach((name, index) => sim.addHost(name, { address: `10.77.0.${11 + index}` }));
         sim.bootstrapController("c1", {}, { role: "controller" });
         for (const name of ["w1", "w2"]) {
-            sim.addSettled(name, "worker");
+            sim.addJoinedNode(name, "worker");
             sim.cluster.apps.label(name, { [ZONE]: name });
         }
     });
@@ -84,7 +84,7 @@ describe("a simulated application", () => {
 
     it("moves off a dead node after five minutes, or as a StatefulSet only after the Node is deleted", () => {
         const [web, db] = [add({}), add({ name: "db", kind: "StatefulSet" })];
-        sim.find("w1").powerOff();
+        sim.getHost("w1").powerOff();
         sim.advance(300);
         assert.deepEqual([web.serving, db.serving], [1, 1]);
         sim.advance(100);
@@ -99,7 +99,10 @@ describe("a simulated application", () => {
         const before = [...app.pods];
         app.rollOut();
         sim.advance(60);
-        assert.deepEqual([app.fewest, app.pods.length, app.pods.some((pod) => before.includes(pod))], [2, 2, false]);
+        assert.deepEqual(
+            [app.minServing, app.pods.length, app.pods.some((pod) => before.includes(pod))],
+            [2, 2, false],
+        );
         app.scale(1);
         sim.advance(20);
         assert.equal(app.serving, 1);

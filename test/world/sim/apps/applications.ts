@@ -33,7 +33,7 @@ export class Applications {
 
     /** Creates an application. Its first pods are Ready immediately if they can run. */
     add(options: AppOptions): App {
-        return this.cluster.world.act(() => {
+        return this.cluster.world.runAtomically(() => {
             this.start();
             this.nodeMetadata.installDriver(options);
             const app = new App(this.cluster, options);
@@ -103,13 +103,13 @@ export class Applications {
     private reconcile(): void {
         const { store, etcd } = this.cluster;
         this.isQueued = false;
-        if (!etcd.works) return;
+        if (!etcd.isAvailable) return;
         this.nodeMetadata.sync();
         const nodes = store.list(RESOURCES.nodes);
         this.wakeOnChanged(nodes);
         for (const app of this.all) {
             if (this.settled.has(app)) {
-                app.fewest = Math.min(app.fewest, app.pods.length);
+                app.minServing = Math.min(app.minServing, app.pods.length);
                 continue;
             }
             const revision = store.currentRevision;
@@ -130,7 +130,14 @@ export class Applications {
     /** Returns a fingerprint of all Node and host state that a running pod depends on. */
     private stateOf({ metadata }: KubeObject): string {
         const { running, host } = this.cluster.kubelets.get(metadata.name) ?? {};
-        return [metadata.resourceVersion, running, host?.name, host?.powered, host?.boots, host?.kubeletName].join();
+        return [
+            metadata.resourceVersion,
+            running,
+            host?.name,
+            host?.powered,
+            host?.bootCount,
+            host?.kubeletName,
+        ].join();
     }
 
     private ownersOf({ labels }: ObjectMeta): readonly App[] {

@@ -20,7 +20,7 @@ const CNI_PODS = ["kube-router", "calico-node"];
 
 export class AppPod {
     /** The Node that a DaemonSet has created this pod for. */
-    daemonOf: string | undefined;
+    daemonSetNode: string | undefined;
     /** A standby pod runs, but is not Ready until it becomes the leader. */
     isStandby = false;
     private times: PodTimes = {};
@@ -39,7 +39,7 @@ export class AppPod {
         return isActive(this.object) && isReady(this.object.status);
     }
 
-    get serves(): boolean {
+    get isServing(): boolean {
         return isActive(this.object) && this.hasStarted;
     }
 
@@ -51,18 +51,25 @@ export class AppPod {
     get isSettled(): boolean {
         const kubelet = this.cluster.kubelets.get(nodeOf(this.object) ?? "");
         return (
-            this.serves && this.isHealthy && this.conditionStarts.size === 0 && kubelet?.host === this.container?.host
+            this.isServing &&
+            this.isHealthy &&
+            this.conditionStarts.size === 0 &&
+            kubelet?.host === this.container?.host
         );
     }
 
     /** A container outlives a restart of k0s, but not a reboot or a reset. */
-    get runs(): boolean {
+    get isRunning(): boolean {
         const { host, boots } = this.container ?? {};
-        return !this.hasFinished && host?.powered === true && host.boots === boots && host.kubeletName !== undefined;
+        return (
+            !this.hasFinished && host?.powered === true && host.bootCount === boots && host.kubeletName !== undefined
+        );
     }
 
     private get hasStarted(): boolean {
-        return this.runs && !this.isStandby && this.cluster.world.clock.now >= (this.container?.readyAt ?? Infinity);
+        return (
+            this.isRunning && !this.isStandby && this.cluster.world.clock.now >= (this.container?.readyAt ?? Infinity)
+        );
     }
 
     sync({ name, kind, shutdownSeconds, runSeconds = Infinity }: AppOptions, startSeconds: number): void {
@@ -80,12 +87,12 @@ export class AppPod {
         const { deletionGracePeriodSeconds = Infinity } = this.object.metadata;
         const shutdown = Math.min(deletionGracePeriodSeconds, shutdownSeconds ?? graceOf(this.object));
         if (this.hasLasted("terminating", !isActive(this.object), shutdown)) return this.delete();
-        if (this.runs && world.clock.now >= (this.container?.readyAt ?? Infinity) + runSeconds)
+        if (this.isRunning && world.clock.now >= (this.container?.readyAt ?? Infinity) + runSeconds)
             return this.setStatus(succeededStatus());
         const { host } = kubelet;
-        const waiting = this.runs ? undefined : startFailure(host, name);
-        if (!this.runs && waiting === undefined) {
-            this.container = { host, boots: host.boots, readyAt: world.clock.now + startSeconds };
+        const waiting = this.isRunning ? undefined : startFailure(host, name);
+        if (!this.isRunning && waiting === undefined) {
+            this.container = { host, boots: host.bootCount, readyAt: world.clock.now + startSeconds };
             this.times = { ...this.times, startedAt: this.cluster.now() };
             apps.reconcileAfter(startSeconds);
         }

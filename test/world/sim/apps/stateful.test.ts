@@ -24,9 +24,9 @@ describe("a simulated stateful application", () => {
 
     beforeEach(async () => {
         sim = await startSimulation({ speed: 0 });
-        ["c1", "w1", "w2", "w3"].forEach((name, index) => sim.host(name, { address: `10.77.0.${11 + index}` }));
+        ["c1", "w1", "w2", "w3"].forEach((name, index) => sim.addHost(name, { address: `10.77.0.${11 + index}` }));
         sim.bootstrapController("c1", {}, { role: "controller" });
-        for (const name of ["w1", "w2", "w3"]) sim.addSettled(name, "worker");
+        for (const name of ["w1", "w2", "w3"]) sim.addJoinedNode(name, "worker");
     });
     afterEach(() => sim.close());
 
@@ -105,22 +105,22 @@ describe("a simulated stateful application", () => {
 
     it("removes a deleted pod only after its kubelet has restarted", () => {
         sim.addPod("w1", { name: "probe" });
-        sim.find("w1").powerOff();
+        sim.getHost("w1").powerOff();
         request("DELETE", `${CORE}/pods/probe`);
         sim.advance(60);
         assert.ok(request("GET", `${CORE}/pods/probe`).metadata.deletionTimestamp);
-        sim.find("w1").powerOn();
+        sim.getHost("w1").powerOn();
         sim.advance(60);
         assert.throws(() => request("GET", `${CORE}/pods/probe`), { status: 404 });
     });
 
     it("recreates no pod of an ordered set while a lower ordinal is unready", () => {
         const app = add({ ordered: true, volume: "local" });
-        sim.find("w1").missingImages.add("db");
+        sim.getHost("w1").missingImages.add("db");
         for (const name of namesOf(app)) evict(name);
         sim.advance(60);
         assert.deepEqual(namesOf(app), ["db-0"]);
-        sim.find("w1").missingImages.clear();
+        sim.getHost("w1").missingImages.clear();
         sim.advance(60);
         assert.equal(app.serving, 2);
     });

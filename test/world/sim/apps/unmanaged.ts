@@ -7,8 +7,8 @@ import { nodeOf } from "./manifests";
 /** Creates a machine whose Node registers immediately and becomes Ready after `readyAfterSeconds`. */
 export function launchUnmanaged(sim: Simulation, name: string, readyAfterSeconds = 40): void {
     const { cluster, hosts, world } = sim;
-    const host = sim.host(name, { address: `10.200.${Math.floor(hosts.length / 250)}.${1 + (hosts.length % 250)}` });
-    sim.addSettled(name, "worker");
+    const host = sim.addHost(name, { address: `10.200.${Math.floor(hosts.length / 250)}.${1 + (hosts.length % 250)}` });
+    sim.addJoinedNode(name, "worker");
     const setReady = (ready: boolean): void => {
         const conditions = [readyCondition(ready, cluster.now())];
         if (host.powered)
@@ -25,6 +25,6 @@ export function terminateUnmanaged(sim: Simulation, name: string, deleteAfterSec
     store.update(RESOURCES.nodes, name, (node) => (node.spec = { ...node.spec, taints }));
     for (const { object } of apps.all.flatMap(({ pods, options }) => (options.kind === "DaemonSet" ? [] : pods)))
         if (nodeOf(object) === name) store.delete(RESOURCES.pods, object.metadata.name, object.metadata.namespace);
-    sim.find(name).powerOff();
+    sim.getHost(name).powerOff();
     sim.world.clock.after(deleteAfterSeconds, () => store.delete(RESOURCES.nodes, name));
 }

@@ -7,7 +7,7 @@ import { EtcdCluster, type EtcdMember } from "../model/etcd";
 import type { SimHost } from "../model/host";
 import type { ClusterPki } from "../model/pki";
 import { type KubeObject, ObjectStore, type Resource, RESOURCES, type StoreChange } from "../model/store";
-import type { World } from "../model/world";
+import type { SimWorld } from "../model/world";
 import type { ControllerDaemon } from "./controller";
 import type { Kubelet } from "./kubelet";
 import { K0sLeader } from "./leader";
@@ -49,13 +49,13 @@ export class SimCluster {
     /** The kubelet of each Node, by Node name. */
     readonly kubelets = new Map<string, Kubelet>();
     /** Called first for every API request. If the hook throws, the API responds with that error. */
-    gate: ((method: string) => void) | undefined;
+    beforeRequest: ((method: string) => void) | undefined;
     /** If set, lists are served from this store, as from a lagging watch cache. Single objects are still read from etcd. */
-    past: ObjectStore | undefined;
+    staleCache: ObjectStore | undefined;
     /** Called for every API write before the write is stored. If the hook throws, the API responds with that error. */
     admission: ((resource: Resource, before: KubeObject, after: KubeObject) => void) | undefined;
     /** Called before an API write reads the object, so that a test can inject a concurrent write. */
-    interloper: ((resource: Resource) => void) | undefined;
+    beforeWrite: ((resource: Resource) => void) | undefined;
     /** Additional controllers, which are notified of every object change. */
     readonly watchers: ((resource: Resource, object: KubeObject, change: StoreChange) => void)[] = [];
     /** The controller Leases, by name. */
@@ -63,7 +63,7 @@ export class SimCluster {
 
     /** If `backup` is given, the cluster is restored from those objects and becomes the simulation's primary cluster. */
     constructor(
-        readonly world: World,
+        readonly world: SimWorld,
         readonly pki: ClusterPki,
         readonly backup?: ObjectStore,
     ) {
@@ -94,14 +94,14 @@ export class SimCluster {
 
     /** Returns the simulated time as a Kubernetes timestamp: RFC 3339 in whole seconds. */
     now(): string {
-        return new Date(this.world.clock.wallOf(this.world.clock.now)).toISOString().replace(/\.\d+Z$/, "Z");
+        return new Date(this.world.clock.toEpochMs(this.world.clock.now)).toISOString().replace(/\.\d+Z$/, "Z");
     }
 
-    daemonOf(memberId: bigint): ControllerDaemon | undefined {
+    daemonOfMember(memberId: bigint): ControllerDaemon | undefined {
         return [...this.daemons].find((daemon) => daemon.member?.id === memberId);
     }
 
-    daemonAt(host: SimHost): ControllerDaemon | undefined {
+    daemonOnHost(host: SimHost): ControllerDaemon | undefined {
         return [...this.daemons].find((daemon) => daemon.host === host);
     }
 
@@ -109,7 +109,7 @@ export class SimCluster {
     createToken(role: TokenRole, server: { host: string; port: number }, expirySeconds: number): string {
         const { random, clock } = this.world;
         const token: JoinToken = { role, ...server, ca: this.pki.ca, id: random.word(6), secret: random.word(16) };
-        const expiration = new Date(clock.wallOf(clock.now + expirySeconds)).toISOString();
+        const expiration = new Date(clock.toEpochMs(clock.now + expirySeconds)).toISOString();
         this.store.create(RESOURCES.secrets, {
             metadata: { name: `bootstrap-token-${token.id}`, namespace: "kube-system" },
             type: "bootstrap.kubernetes.io/token",
@@ -126,11 +126,12 @@ export class SimCluster {
         const data = this.store.get(RESOURCES.secrets, `bootstrap-token-${id}`, "kube-system")?.["data"] as
             Record<string, string> | undefined;
         const { clock } = this.world;
-        const expired = data?.["expiration"] !== undefined && Date.parse(data["expiration"]) < clock.wallOf(clock.now);
+        const expired =
+            data?.["expiration"] !== undefined && Date.parse(data["expiration"]) < clock.toEpochMs(clock.now);
         return data?.["token-secret"] === secret && data["role"] === role && !expired;
     }
 
-    takeLease(holder: ControllerDaemon): void {
+    acquireLease(holder: ControllerDaemon): void {
         const name = `k0s-ctrl-${holder.config.nodeName}`;
         this.leases.set(name, { name, holder, since: this.world.clock.now });
         const spec = { holderIdentity: holder.invocationId, leaseDurationSeconds: TIMING.leaseValid };

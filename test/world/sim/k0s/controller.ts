@@ -31,7 +31,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     cluster: SimCluster | undefined;
     member: EtcdMember | undefined;
     /** Whether the controller's API server runs. The server also needs etcd in order to respond. */
-    apiRuns = false;
+    isApiRunning = false;
     /** Whether the controller's etcd process runs. */
     isEtcdRunning = false;
     private kubelet: Kubelet | undefined;
@@ -44,7 +44,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
 
     /** Only a voting member with a running API server can become the k0s leader. */
     get canLead(): boolean {
-        return this.apiRuns && this.isEtcdRunning && !this.leaving && this.member?.learner === false;
+        return this.isApiRunning && this.isEtcdRunning && !this.leaving && this.member?.learner === false;
     }
 
     reaches(other: EtcdProcess): boolean {
@@ -61,11 +61,11 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
             canonicalAddress(boundTo) !== canonicalAddress(to)
         )
             return undefined;
-        if (port === apiPort && this.apiRuns) return (stream) => servers.api(this.host, stream);
+        if (port === apiPort && this.isApiRunning) return (stream) => servers.api(this.host, stream);
         if (port === 2379 && fromItself && this.isEtcdRunning) return (stream) => servers.etcd(this.host, stream);
         if (port === 2380 && this.isEtcdRunning) return (stream) => this.discardInput(stream);
-        if (port === joinPort && this.apiRuns) return (stream) => this.discardInput(stream);
-        if (port === 8132 && this.apiRuns) return (stream) => this.discardInput(stream);
+        if (port === joinPort && this.isApiRunning) return (stream) => this.discardInput(stream);
+        if (port === 8132 && this.isApiRunning) return (stream) => this.discardInput(stream);
         if (port === 10250 && this.kubelet?.running === true) return (stream) => this.discardInput(stream);
         return undefined;
     }
@@ -76,7 +76,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         const { id } = existing === undefined ? this.bootstrapEtcd(cluster) : this.addVoter(cluster);
         this.startEtcd(cluster, id);
         this.startApi();
-        this.statusAnswers = true;
+        this.isStatusAvailable = true;
         publishEtcdMember(this);
         publishStatus(this);
         publishControlNode(this);
@@ -103,7 +103,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
 
     protected stopped(how: "clean" | "killed"): void {
         this.kubelet?.stop();
-        this.apiRuns = false;
+        this.isApiRunning = false;
         this.stopEtcd();
         this.cluster?.endLease(this, how === "clean");
         this.cluster?.daemons.delete(this);
@@ -151,7 +151,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         if (!this.joining || member.learner) return;
         this.joining = false;
         this.schedule(TIMING.apiAfterPromotion, () => this.startApi());
-        this.schedule(TIMING.statusAfterPromotion, () => (this.statusAnswers = true));
+        this.schedule(TIMING.statusAfterPromotion, () => (this.isStatusAvailable = true));
         this.schedule(this.randomDelay(TIMING.etcdMemberAfterPromotion), () => this.publish());
     }
 
@@ -163,8 +163,8 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         if (this.host.revokesNextLeave) return;
         this.schedule(TIMING.leaveStops, () => {
             this.kubelet?.stop();
-            this.apiRuns = false;
-            this.statusAnswers = false;
+            this.isApiRunning = false;
+            this.isStatusAvailable = false;
             this.cluster?.endLease(this, true);
         });
     }
@@ -227,7 +227,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
 
     private finishRestart(): void {
         this.schedule(TIMING.restartApi, () => this.startApi());
-        this.schedule(TIMING.restartStatus, () => (this.statusAnswers = true));
+        this.schedule(TIMING.restartStatus, () => (this.isStatusAvailable = true));
         this.schedule(TIMING.restartEtcdMember, () => this.publish());
     }
 
@@ -244,7 +244,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         this.schedule(TIMING.bootstrapEtcd, () => this.startEtcd(cluster, this.bootstrapEtcd(cluster).id));
         this.schedule(TIMING.bootstrapApi, () => {
             this.startApi();
-            this.statusAnswers = true;
+            this.isStatusAvailable = true;
         });
         this.schedule(TIMING.bootstrapEtcdMember, () =>
             this.publish(TIMING.bootstrapNode - TIMING.bootstrapEtcdMember),
@@ -282,8 +282,8 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
 
     private startApi(): void {
         if (!this.isEtcdRunning) return;
-        this.apiRuns = true;
-        this.cluster?.takeLease(this);
+        this.isApiRunning = true;
+        this.cluster?.acquireLease(this);
     }
 
     private publish(nodeAfter: number = this.randomDelay(TIMING.nodeAfterEtcdMember)): void {

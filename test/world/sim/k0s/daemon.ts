@@ -4,7 +4,7 @@ import type { SimTimer } from "../model/clock";
 import type { SimHost } from "../model/host";
 import type { Range } from "../model/random";
 import type { Daemon, Unit } from "../model/units";
-import type { World } from "../model/world";
+import type { SimWorld } from "../model/world";
 import { type NodeConfig, nodeConfigOf, runtimeConfig } from "./node-config";
 import { unknownEtcdFlag } from "./releases";
 
@@ -12,7 +12,7 @@ import { unknownEtcdFlag } from "./releases";
 export abstract class K0sDaemon implements Daemon {
     readonly invocationId: string;
     readonly config: NodeConfig;
-    statusAnswers = false;
+    isStatusAvailable = false;
     protected ended = false;
     private readonly timers = new Set<SimTimer>();
 
@@ -25,7 +25,7 @@ export abstract class K0sDaemon implements Daemon {
         return this.unit.host;
     }
 
-    get world(): World {
+    get world(): SimWorld {
         return this.host.world;
     }
 
@@ -70,7 +70,7 @@ export abstract class K0sDaemon implements Daemon {
     end(how: "clean" | "killed"): void {
         if (this.ended) return;
         this.ended = true;
-        this.statusAnswers = false;
+        this.isStatusAvailable = false;
         for (const timer of this.timers) timer.cancel();
         this.stopped(how);
         if (how === "clean") this.host.files.remove("/run/k0s/k0s.yaml");

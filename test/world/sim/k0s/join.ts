@@ -48,7 +48,7 @@ function requestMembership(joiner: ControllerDaemon, token: JoinToken, attempt: 
 function connectToJoinApi(joiner: ControllerDaemon, token: JoinToken): SimCluster | string {
     const route = joiner.world.network.route(joiner.host, token.host, token.port);
     if (route.verdict !== "open") return route.verdict === "blocked" ? "i/o timeout" : "connection refused";
-    const cluster = joiner.world.clusters.find((candidate) => candidate.daemonAt(route.host) !== undefined);
-    if (cluster === undefined || !cluster.etcd.works || !cluster.acceptsToken(token)) return "go away";
+    const cluster = joiner.world.clusters.find((candidate) => candidate.daemonOnHost(route.host) !== undefined);
+    if (cluster === undefined || !cluster.etcd.isAvailable || !cluster.acceptsToken(token)) return "go away";
     return cluster;
 }

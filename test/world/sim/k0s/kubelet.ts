@@ -54,7 +54,7 @@ export class Kubelet {
     /** Registers the Node, which becomes Ready after `readyAfter` seconds. */
     start(readyAfter: number): void {
         this.alive = true;
-        if (!this.cluster.etcd.works) return this.schedule(RETRY_SECONDS, () => this.start(readyAfter));
+        if (!this.cluster.etcd.isAvailable) return this.schedule(RETRY_SECONDS, () => this.start(readyAfter));
         if (!this.mayRegister()) return;
         const isNewNode = this.register();
         this.schedule(readyAfter, () => this.setReady(true));
@@ -84,7 +84,7 @@ export class Kubelet {
         this.host.world.clock.after(after, () => {
             // If two machines have the same name, the kubelet that registered last determines the status.
             if (this.cluster.kubelets.get(this.traits.name)?.running === true) return;
-            if (this.cluster.etcd.works) this.setReady("unknown");
+            if (this.cluster.etcd.isAvailable) this.setReady("unknown");
             else this.scheduleNotReady(TIMING.resync);
         });
     }

@@ -14,7 +14,7 @@ const RECONCILE_DELAY = 0.05;
 export class K0sLeader {
     holder: ControllerDaemon | undefined;
     /** While true, the leader keeps its leadership but reconciles nothing. */
-    hangs = false;
+    isHung = false;
     private readonly ineligibleUntil = new Map<ControllerDaemon, number>();
     private reconcileTimer: SimTimer | undefined;
     private electionTimer: SimTimer | undefined;
@@ -63,7 +63,7 @@ export class K0sLeader {
     private reconcileAll(): void {
         const { holder, cluster } = this;
         this.scheduleReconcile(TIMING.resync);
-        if (this.hangs) return;
+        if (this.isHung) return;
         const leaderMember = holder?.member;
         if (holder === undefined || leaderMember === undefined || !cluster.etcd.hasQuorum(leaderMember.id)) return;
         for (const object of cluster.store.list(RESOURCES.etcdMembers)) {

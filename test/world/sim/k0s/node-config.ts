@@ -4,7 +4,7 @@ import { parseAllDocuments, stringify } from "yaml";
 import { httpsUrl } from "../model/address";
 import type { SimHost } from "../model/host";
 import type { Unit } from "../model/units";
-import { versionOfProgram } from "../model/k0s-program";
+import { versionOfBinary } from "../model/k0s-binary";
 
 /** The parsed k0s.yaml. Any section may be null. */
 export interface RawConfig {
@@ -78,7 +78,7 @@ export function nodeConfigOf(unit: Unit): NodeConfig {
     const { port: apiPort = 6443, onlyBindToAddress } = raw.spec?.api ?? {};
     const kubelet = value("kubelet-extra-args") ?? "";
     return {
-        version: versionOfProgram(host.files.read(args[0] ?? "")) ?? "v0.0.0",
+        version: versionOfBinary(host.files.read(args[0] ?? "")) ?? "v0.0.0",
         dataDir,
         kubeletRootDir: value("kubelet-root-dir") ?? `${dataDir}/kubelet`,
         configPath,

@@ -13,7 +13,7 @@ export function signApproved({ pki, store, world }: SimCluster, { metadata, spec
     if (certificate !== undefined || !conditions.some(({ type }) => type === "Approved")) return;
     const request = Buffer.from(String(spec["request"]), "base64").toString("utf8");
     void pki.sign(request, Number(spec["expirationSeconds"])).then((cert) =>
-        world.act(() =>
+        world.runAtomically(() =>
             store.update(RESOURCES.certificateRequests, metadata.name, (object) => {
                 object.status = { ...object.status, certificate: Buffer.from(cert).toString("base64") };
             }),

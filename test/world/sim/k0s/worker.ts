@@ -37,7 +37,7 @@ export class WorkerDaemon extends K0sDaemon {
         this.writeFiles(cluster, httpsUrl(host, port));
         this.newKubelet(cluster).startEstablished();
         this.watchBalancer(httpsUrl(host, port));
-        this.statusAnswers = true;
+        this.isStatusAvailable = true;
         return cluster;
     }
 
@@ -75,7 +75,7 @@ export class WorkerDaemon extends K0sDaemon {
         this.writeFiles(cluster, server);
         this.startKubelet(cluster);
         this.watchBalancer(server);
-        this.schedule(TIMING.workerReady + TIMING.workerStatus, () => (this.statusAnswers = true));
+        this.schedule(TIMING.workerReady + TIMING.workerStatus, () => (this.isStatusAvailable = true));
     }
 
     /** A kubelet that reaches no API server through a network load balancer stops renewing its Lease. */
@@ -119,7 +119,9 @@ export class WorkerDaemon extends K0sDaemon {
         const { host, port } = serverOf(server);
         const route = this.world.network.route(this.host, host, port);
         if (route.verdict !== "open") return undefined;
-        return this.world.clusters.find((cluster) => cluster.daemonAt(route.host) !== undefined && cluster.etcd.works);
+        return this.world.clusters.find(
+            (cluster) => cluster.daemonOnHost(route.host) !== undefined && cluster.etcd.isAvailable,
+        );
     }
 
     /** With node-local load balancing, k0s also tries the API servers in its cached worker profile (`loadProfile` in its source). */

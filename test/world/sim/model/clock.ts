@@ -31,13 +31,13 @@ export class SimClock {
     }
 
     /** Converts a simulated time to milliseconds since 1970, as the simulated servers store it. */
-    wallOf(seconds: number): number {
+    toEpochMs(seconds: number): number {
         return this.epoch + seconds * 1000;
     }
 
     /** The milliseconds by which real time is ahead of simulated time. Adding this offset to a timestamp preserves its age. */
     get drift(): number {
-        return Date.now() - this.wallOf(this.now);
+        return Date.now() - this.toEpochMs(this.now);
     }
 
     after(seconds: number, action: () => void): SimTimer {

@@ -40,7 +40,7 @@ export class EtcdCluster {
     term = 2;
     leaderId: bigint | undefined;
     /** The simulated duration of each request. */
-    slowness = 0;
+    latencySeconds = 0;
     dbSize = 3_000_000;
     alarms: { readonly memberId: bigint; readonly alarm: "NOSPACE" | "CORRUPT" }[] = [];
     private readonly membersById = new Map<bigint, EtcdMember>();
@@ -88,13 +88,13 @@ export class EtcdCluster {
     }
 
     /** True if at least one member has a quorum. */
-    get works(): boolean {
+    get isAvailable(): boolean {
         return this.members.some(({ id }) => this.hasQuorum(id));
     }
 
     /** Resolves when a request to the member `from` is committed. Without a quorum, rejects after etcd's request timeout. */
-    async committed(from: bigint): Promise<void> {
-        if (this.slowness > 0) await this.clock.wait(this.slowness);
+    async waitForCommit(from: bigint): Promise<void> {
+        if (this.latencySeconds > 0) await this.clock.wait(this.latencySeconds);
         if (this.clock.now < this.writesBlockedUntil) return this.waitForNewLeader(from);
         if (this.hasQuorum(from) && this.leaderId !== undefined) return;
         await this.clock.wait(TIMING.etcdRequest);
@@ -202,7 +202,7 @@ export class EtcdCluster {
 
     /** Logs an event when the cluster loses its quorum, for any reason. */
     private recordQuorumLoss(): void {
-        const lost = this.membersById.size > 0 && !this.works;
+        const lost = this.membersById.size > 0 && !this.isAvailable;
         if (lost && !this.wasQuorumLost) this.events.add("leader", "etcd has no quorum");
         this.wasQuorumLost = lost;
     }
@@ -230,7 +230,7 @@ export class EtcdCluster {
         this.hasFailedWrite = true;
         await this.clock.wait(this.writesBlockedUntil - this.clock.now);
         if (first) throw new EtcdError(GRPC.unavailable, "leader changed");
-        await this.committed(from);
+        await this.waitForCommit(from);
     }
 
     private onMemberChanged(member: EtcdMember): void {

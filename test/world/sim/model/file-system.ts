@@ -37,13 +37,13 @@ export class FileSystem {
     }
 
     /** Returns the file's size and modification time, separated by a space. */
-    written(path: string): string {
+    sizeAndMtime(path: string): string {
         const { content, mtime } = this.files.get(path) ?? { content: "", mtime: 0 };
         return `${content.length} ${mtime}`;
     }
 
     /** Applies `chown` and `chmod`. */
-    own(path: string, owner: Owner): void {
+    setOwner(path: string, owner: Owner): void {
         this.owners.set(path, owner);
         const file = this.files.get(path);
         if (file !== undefined) this.files.set(path, { ...file, mode: owner.mode });

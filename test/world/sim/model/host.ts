@@ -1,9 +1,9 @@
 /** A simulated machine with files, services, power state, a firewall and injectable faults. */
 import type { Duplex } from "node:stream";
 import { FileSystem } from "./file-system";
-import { k0sProgram } from "./k0s-program";
+import { fakeK0sBinary } from "./k0s-binary";
 import { ServiceManager } from "./units";
-import type { World } from "./world";
+import type { SimWorld } from "./world";
 import { newSshKey } from "../../support/ssh-key";
 
 export interface HostOptions {
@@ -53,7 +53,7 @@ export class SimHost {
     units: ServiceManager;
     powered = true;
     /** The number of reboots, from which the boot ID is derived. */
-    boots = 0;
+    bootCount = 0;
     /** The downtime during a reboot. */
     bootSeconds = 45;
     /** The command lines of all SSH commands, as a process list would show them. */
@@ -73,7 +73,7 @@ export class SimHost {
     /** If true, etcd does not respond, as after SIGSTOP. */
     etcdHung = false;
     /** Maps the name of each script that must fail to its stderr output. */
-    readonly failing = new Map<string, string>();
+    readonly failingScripts = new Map<string, string>();
     /** The pods whose image is missing and cannot be pulled: `nllb`, or the name of a DaemonSet or application. */
     readonly missingImages = new Set<string>();
     /** If set, the CNI plugin fails with this message. */
@@ -102,7 +102,7 @@ export class SimHost {
     private acceptSsh: ConnectionHandler | undefined;
 
     constructor(
-        readonly world: World,
+        readonly world: SimWorld,
         readonly name: string,
         readonly options: HostOptions,
     ) {
@@ -146,8 +146,8 @@ export class SimHost {
     }
 
     /** Silently drops all packets that match the rule. */
-    firewall(rule: FirewallRule): void {
-        this.world.act(() => {
+    addFirewallRule(rule: FirewallRule): void {
+        this.world.runAtomically(() => {
             this.rules.push(rule);
             this.recordEvent(`firewall ${JSON.stringify(rule)}`);
             this.world.connectivityChanged();
@@ -155,7 +155,7 @@ export class SimHost {
     }
 
     clearFirewall(): void {
-        this.world.act(() => {
+        this.world.runAtomically(() => {
             this.rules.length = 0;
             this.recordEvent("firewall off");
             this.world.connectivityChanged();
@@ -164,7 +164,7 @@ export class SimHost {
 
     /** Cuts the power, so that the host stops responding. */
     powerOff(): void {
-        this.world.act(() => {
+        this.world.runAtomically(() => {
             this.powered = false;
             this.rejectedPorts = [];
             this.gateways = [];
@@ -176,9 +176,9 @@ export class SimHost {
     }
 
     powerOn(): void {
-        this.world.act(() => {
+        this.world.runAtomically(() => {
             this.powered = true;
-            this.boots += 1;
+            this.bootCount += 1;
             this.recordEvent("power on");
             this.files.removeTree("/run/k0s");
             this.units.powerOn();
@@ -187,14 +187,14 @@ export class SimHost {
 
     /** Stops the k0s service as an administrator would. */
     stopService(): void {
-        this.world.act(() => {
+        this.world.runAtomically(() => {
             this.recordEvent("service stopped by hand");
             this.units.installed?.stop();
         });
     }
 
     startService(): void {
-        this.world.act(() => {
+        this.world.runAtomically(() => {
             this.recordEvent("service started by hand");
             this.units.installed?.start();
         });
@@ -202,14 +202,14 @@ export class SimHost {
 
     /** Kills the k0s process with SIGKILL. systemd restarts the process after 10 s. */
     killK0s(): void {
-        this.world.act(() => {
+        this.world.runAtomically(() => {
             this.recordEvent("k0s killed");
             this.units.installed?.crash("killed");
         });
     }
 
     hangEtcd(hung = true): void {
-        this.world.act(() => {
+        this.world.runAtomically(() => {
             this.etcdHung = hung;
             this.recordEvent(hung ? "etcd hangs" : "etcd goes on");
             this.world.connectivityChanged();
@@ -217,8 +217,8 @@ export class SimHost {
     }
 
     /** Replaces the machine. The address and name stay the same; the machine ID and host key change, and the disk is empty. */
-    wipe(): void {
-        this.world.act(() => {
+    replaceWithBlankMachine(): void {
+        this.world.runAtomically(() => {
             this.recordEvent("replaced by a blank machine");
             this.units.powerOff();
             this.world.disconnect(this);
@@ -242,6 +242,7 @@ export class SimHost {
         this.files.write("/etc/os-release", this.options.osRelease ?? DEBIAN);
         for (const directory of ["/usr/local/bin", "/var/lib", "/var/log", "/run", "/tmp"]) this.files.mkdir(directory);
         for (const mount of this.mounts) this.files.mkdir(mount);
-        if (this.options.k0s !== undefined) this.files.write("/usr/local/bin/k0s", k0sProgram(this.options.k0s), 0o755);
+        if (this.options.k0s !== undefined)
+            this.files.write("/usr/local/bin/k0s", fakeK0sBinary(this.options.k0s), 0o755);
     }
 }

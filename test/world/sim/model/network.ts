@@ -24,7 +24,7 @@ export class Network {
     /** Network load balancers by address. */
     readonly targetGroups = new Map<string, TargetGroup<SimHost>>();
     /** The DNS records other than the machines' host names. */
-    readonly names = new Map<string, readonly string[]>();
+    readonly dnsRecords = new Map<string, readonly string[]>();
     /** The current machine of each floating address that was reassigned. */
     private readonly movedAddresses = new Map<string, SimHost>();
 
@@ -40,7 +40,7 @@ export class Network {
     }
 
     /** Adds a load balancer that forwards each connection to the next host on which the port is open. */
-    balance(
+    addLoadBalancer(
         address: string,
         hosts: readonly SimHost[],
         ports: Readonly<Record<number, number>> = {},
@@ -50,31 +50,31 @@ export class Network {
     }
 
     /** Swaps the addresses of two machines for external clients. Traffic between machines is unaffected. */
-    swap(first: SimHost, second: SimHost): void {
+    swapPublicAddresses(first: SimHost, second: SimHost): void {
         for (const address of this.addressAndNamesOf(first)) this.movedAddresses.set(address, second);
         for (const address of this.addressAndNamesOf(second)) this.movedAddresses.set(address, first);
     }
 
     private addressAndNamesOf({ address }: SimHost): string[] {
-        const names = [...this.names].filter(([, addresses]) => addresses.includes(address)).map(([name]) => name);
+        const names = [...this.dnsRecords].filter(([, addresses]) => addresses.includes(address)).map(([name]) => name);
         return [canonicalAddress(address), ...names];
     }
 
-    moveBack(): void {
+    restorePublicAddresses(): void {
         this.movedAddresses.clear();
     }
 
     /** Returns true if the host's address leads to another machine. */
-    isMoved({ address }: SimHost): boolean {
+    isAddressMoved({ address }: SimHost): boolean {
         return this.movedAddresses.has(canonicalAddress(address));
     }
 
-    get areMoved(): boolean {
+    get hasMovedAddresses(): boolean {
         return this.movedAddresses.size > 0;
     }
 
     addressesOf(name: string): readonly string[] {
-        return this.names.get(name) ?? this.findByHostName(name)?.addresses ?? [];
+        return this.dnsRecords.get(name) ?? this.findByHostName(name)?.addresses ?? [];
     }
 
     /** Routes a connection. `from` is undefined for an external client, which connects through the bastion. */
@@ -82,7 +82,7 @@ export class Network {
         const address = canonicalAddress(destination);
         if (from !== undefined && !from.powered) return { verdict: "blocked", host: undefined };
         if (from !== undefined && isLoopback(address)) return this.connectTo(from, port, true, address);
-        const zones = this.names
+        const zones = this.dnsRecords
             .get(address)
             ?.filter((zone) => this.targetGroups.has(zone) || this.balancers.has(zone));
         if (zones !== undefined && zones.length > 0) return this.firstOpen(from, zones, port);
@@ -136,7 +136,7 @@ export class Network {
     }
 
     private resolve(name: string): SimHost | undefined {
-        const [address = name] = this.names.get(name) ?? [];
+        const [address = name] = this.dnsRecords.get(name) ?? [];
         return this.machines.get(canonicalAddress(address)) ?? this.findByHostName(name);
     }
 

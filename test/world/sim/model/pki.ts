@@ -1,6 +1,6 @@
 /** Creates the certificates and kubeconfigs of simulated clusters. */
 import { stringify } from "yaml";
-import { type Leaf, TestCa } from "../../support/pki";
+import { type KeyPair, TestCa } from "../../support/pki";
 
 /** The certificate authorities and certificates of one k0s cluster. */
 export interface ClusterPki {
@@ -9,13 +9,13 @@ export interface ClusterPki {
     readonly sign: (request: string, seconds: number) => Promise<string>;
     readonly etcdCa: string;
     /** A client certificate in the group `system:masters`, as in `admin.conf`. */
-    readonly admin: Leaf;
-    readonly kubelet: Leaf;
-    readonly apiServer: Leaf;
+    readonly admin: KeyPair;
+    readonly kubelet: KeyPair;
+    readonly apiServer: KeyPair;
     /** Serving certificates for the other controllers, because each controller has its own. */
-    readonly otherApiServers: readonly Leaf[];
-    readonly etcdServer: Leaf;
-    readonly etcdClient: Leaf;
+    readonly otherApiServers: readonly KeyPair[];
+    readonly etcdServer: KeyPair;
+    readonly etcdClient: KeyPair;
 }
 
 const SERVER_NAMES = ["localhost", "127.0.0.1", "kubernetes", "kubernetes.default.svc"];
@@ -65,7 +65,7 @@ export class PkiPool {
 }
 
 /** Returns a kubeconfig in the format in which k0s writes `admin.conf` and `kubelet.conf`. */
-export function kubeconfig(server: string, ca: string, { cert, key }: Leaf): string {
+export function kubeconfig(server: string, ca: string, { cert, key }: KeyPair): string {
     return stringify(
         {
             apiVersion: "v1",

@@ -11,7 +11,7 @@ export type UnitName = "k0scontroller" | "k0sworker";
 export interface Daemon {
     readonly invocationId: string;
     /** Whether the status socket responds. */
-    readonly statusAnswers: boolean;
+    readonly isStatusAvailable: boolean;
     listener(port: number, fromItself: boolean, to: string): ((stream: Duplex) => void) | undefined;
     /** Writes the files that k0s creates at every start. */
     prepare(): void;
@@ -46,7 +46,7 @@ export class Unit {
     }
 
     /** Simulates `systemctl daemon-reload`. */
-    reread(): void {
+    reload(): void {
         this.loadedArgs = splitCommandLine(this.command);
     }
 
@@ -54,7 +54,7 @@ export class Unit {
         return `/etc/systemd/system/${this.name}.service`;
     }
 
-    get sub(): string {
+    get subState(): string {
         return { active: "running", inactive: "dead", activating: "auto-restart", failed: "failed" }[this.active];
     }
 

@@ -9,7 +9,7 @@ import type { Random } from "./random";
 import type { Daemon, Unit } from "./units";
 import type { Duplex } from "node:stream";
 
-export interface World {
+export interface SimWorld {
     readonly clock: SimClock;
     readonly random: Random;
     readonly events: EventLog;
@@ -28,7 +28,7 @@ export interface World {
         etcd(host: SimHost, stream: Duplex): void;
     };
     newDaemon(unit: Unit): Daemon;
-    act<T>(action: () => T): T;
+    runAtomically<T>(action: () => T): T;
     /** Re-evaluates etcd's quorum after a change of power, firewall or process state. */
     connectivityChanged(): void;
     /** Closes all open connections of the machine. */

@@ -25,7 +25,7 @@ export function serveObjects(cluster: SimCluster, target: ApiTarget, request: Ap
         if (request.method === "POST") return create(cluster, target, request.body as KubeObject);
         throw notAllowed(request);
     }
-    if (request.method !== "GET") cluster.interloper?.(resource);
+    if (request.method !== "GET") cluster.beforeWrite?.(resource);
     const object = cluster.store.get(resource, name, namespace);
     if (object === undefined) throw notFound(target);
     if (subresource === "eviction" && request.method === "POST") return evict(cluster, object, request);
@@ -91,7 +91,7 @@ export function takeNodeListings(cluster: SimCluster): number {
 }
 
 function listed(
-    { store: current, past: store = current }: SimCluster,
+    { store: current, staleCache: store = current }: SimCluster,
     { resource, namespace }: Pick<ApiTarget, "resource" | "namespace">,
     query: URLSearchParams,
 ): Leftover {

@@ -4,7 +4,7 @@ import { ControllerDaemon } from "../k0s/controller";
 import type { SimCluster } from "../k0s/cluster";
 import { EtcdError } from "../model/etcd";
 import type { SimHost } from "../model/host";
-import type { World } from "../model/world";
+import type { SimWorld } from "../model/world";
 import { discover } from "./api-discovery";
 import { serveObjects } from "./api-objects";
 import { BOOKMARK_SECONDS, historyOf } from "./api-watch";
@@ -23,7 +23,7 @@ export class ApiServers {
     onResponse: ((request: HttpRequest, body: string) => void) | undefined;
     private readonly servers = new Map<SimHost, { readonly daemon: ControllerDaemon; readonly server: HttpsServer }>();
 
-    constructor(private readonly world: () => World) {}
+    constructor(private readonly world: () => SimWorld) {}
 
     accept(host: SimHost, stream: Duplex): void {
         const { daemon } = host.units;
@@ -59,7 +59,7 @@ export class ApiServers {
         try {
             const request = parseRequest(incoming);
             const { status, content } = await this.respond(host, daemon, incoming, request);
-            if (!daemon.apiRuns || host.units.daemon !== daemon) return undefined;
+            if (!daemon.isApiRunning || host.units.daemon !== daemon) return undefined;
             const isText = typeof content === "string";
             const body = isText ? content : this.render(content);
             const headers = {
@@ -92,10 +92,10 @@ export class ApiServers {
         }
         if (request.path === "/version") return { status: 200, content: versionOf(daemon) };
         try {
-            cluster.gate?.(request.method);
+            cluster.beforeRequest?.(request.method);
             await this.etcdAnswers(daemon);
             if (request.query.has("watch")) await this.world().clock.wait(BOOKMARK_SECONDS);
-            return this.world().act(() => this.serve(host, cluster, request));
+            return this.world().runAtomically(() => this.serve(host, cluster, request));
         } catch (error) {
             if (error instanceof StatusError) return error.response;
             if (error instanceof EtcdError) return new StatusError(500, "InternalError", error.message).response;
@@ -120,7 +120,7 @@ export class ApiServers {
         }
         const response = serveObjects(cluster, target, request);
         const { clock } = this.world();
-        return withRenewals(cluster, target, response, (second) => this.wall(clock.wallOf(second) + clock.drift));
+        return withRenewals(cluster, target, response, (second) => this.wall(clock.toEpochMs(second) + clock.drift));
     }
 
     /** `/readyz/etcd` with a hung etcd: 500 after 2.0 s (observed.md 6). */
@@ -135,7 +135,7 @@ export class ApiServers {
     }
 
     private async etcdAnswers({ alive, cluster, member }: ControllerDaemon): Promise<void> {
-        if (alive && cluster !== undefined && member !== undefined) return cluster.etcd.committed(member.id);
+        if (alive && cluster !== undefined && member !== undefined) return cluster.etcd.waitForCommit(member.id);
         await this.world().clock.wait(TIMING.etcdRequest);
         throw new EtcdError(14, "request timed out");
     }

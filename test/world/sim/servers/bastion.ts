@@ -2,7 +2,7 @@
 import { createServer, type AddressInfo, type Server as NetServer, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { ParsedKey } from "ssh2";
-import type { World } from "../model/world";
+import type { SimWorld } from "../model/world";
 import { forwardFrom } from "./forwarding";
 import { MemorySocket } from "./in-memory/channel";
 import { Link } from "./in-memory/link";
@@ -25,7 +25,7 @@ export class Bastion {
     /** While true, the bastion rejects every login. */
     private isBlocked = false;
 
-    private constructor(world: World, hostKey: string, userKey: ParsedKey) {
+    private constructor(world: SimWorld, hostKey: string, userKey: ParsedKey) {
         this.sshd = {
             hostKey: parseKey(hostKey),
             userKey,
@@ -36,7 +36,7 @@ export class Bastion {
         this.listener = createServer({ noDelay: true }, (socket) => this.accept(socket, tcpConnection(socket)));
     }
 
-    static async start(world: World, hostKey: string, userKey: ParsedKey): Promise<Bastion> {
+    static async start(world: SimWorld, hostKey: string, userKey: ParsedKey): Promise<Bastion> {
         const bastion = new Bastion(world, hostKey, userKey);
         await new Promise<void>((resolve) => bastion.listener.listen(0, "127.0.0.1", resolve));
         Bastion.byPort.set(bastion.port, bastion);
@@ -54,14 +54,14 @@ export class Bastion {
     }
 
     /** Pauses all current connections, as if the client process were suspended or killed. Returns a function that resumes them. */
-    hold(): () => void {
+    pauseConnections(): () => void {
         const paused = [...this.connections];
         for (const { hold } of paused) hold();
         return () => paused.forEach(({ release }) => release());
     }
 
     /** Blocking closes all connections and rejects new ones until the bastion is unblocked. */
-    shut(isBlocked: boolean): void {
+    setBlocked(isBlocked: boolean): void {
         this.isBlocked = isBlocked;
         if (isBlocked) for (const { destroy } of this.connections) destroy();
     }

@@ -9,7 +9,7 @@ import { ControllerDaemon } from "../k0s/controller";
 import type { SimCluster } from "../k0s/cluster";
 import { EtcdError, type EtcdMember, GRPC, peerUrl } from "../model/etcd";
 import type { SimHost } from "../model/host";
-import type { World } from "../model/world";
+import type { SimWorld } from "../model/world";
 import { embeddedEtcdVersion } from "../k0s/releases";
 import { type Call, type Result, serveCalls } from "./in-memory/etcd";
 import { peek } from "./peek";
@@ -40,7 +40,7 @@ export class EtcdServers {
     >();
     private readonly running: Server[] = [];
 
-    constructor(private readonly world: () => World) {}
+    constructor(private readonly world: () => SimWorld) {}
 
     accept(host: SimHost, stream: Duplex): void {
         const { daemon } = host.units;
@@ -243,13 +243,13 @@ const SERVICES: Readonly<Record<string, Readonly<Record<string, Handler>>>> = {
 
 async function requireCommit({ cluster, member }: RequestContext): Promise<void> {
     if (member.learner) throw new EtcdError(GRPC.failedPrecondition, "rpc not supported for learner");
-    await cluster.etcd.committed(member.id);
+    await cluster.etcd.waitForCommit(member.id);
 }
 
 async function commitWrite(context: RequestContext, description: string, action: () => Message): Promise<Message> {
     await requireCommit(context);
     const { world } = context.cluster;
-    return world.act(() => {
+    return world.runAtomically(() => {
         world.events.add("etcd-write", description, { host: context.host.name });
         return { ...action(), header: header(context) };
     });

@@ -1,10 +1,10 @@
 /** The SSH server of a simulated host, which runs the provider's commands and forwards ports. */
 import type { Duplex } from "node:stream";
 import { type ParsedKey, utils } from "ssh2";
-import { type DecodedCommand, decodeCommand, decodeProgram, encodeResult } from "./wire";
+import { type DecodedCommand, decodeCommand, decodeScript, encodeResult } from "./command-decoder";
 import type { SimHost } from "../model/host";
-import { runScript } from "../programs";
-import { isUnguarded } from "../programs/guard";
+import { runScript } from "../scripts";
+import { isUnguarded } from "../scripts/guard";
 import { forwardFrom } from "./forwarding";
 import { type Channel, serveSsh, type Sshd } from "./sshd";
 
@@ -86,7 +86,7 @@ export class SshServer {
                 exit(channel, 1);
                 return;
             }
-            const script = decodeProgram(text);
+            const script = decodeScript(text);
             if (isUnguarded(script))
                 host.world.events.add("problem", `${script.name} has no machine identity check`, { host: host.name });
             const { exitCode, stdout, stderr } = await runScript(host, script);
@@ -100,7 +100,9 @@ export class SshServer {
             const content = await input.rest();
             const exists = host.files.isFile(task.path);
             if (exists) {
-                host.world.act(() => host.files.write(task.path, content, host.files.mode(task.path) ?? 0o644));
+                host.world.runAtomically(() =>
+                    host.files.write(task.path, content, host.files.mode(task.path) ?? 0o644),
+                );
             }
             exit(channel, exists ? 0 : 1);
             return;

@@ -3,7 +3,7 @@ import type { RawObject } from "../../../../provider/model/raw-object";
 import { connectionVia } from "../../engine/setup";
 import type { Program, Stack } from "../../engine/stack";
 import type { Simulation } from "../../sim";
-import { programOf } from "../../sim/program-of";
+import { nodeInputsFor } from "../../sim/node-inputs";
 import type { Cluster } from "../cluster";
 import type { TrialRandom } from "../random";
 
@@ -103,7 +103,7 @@ export class NodePrograms {
         const all = new Set([...this.nodes.keys(), ...running.map(({ name }) => name)]);
         const controllers = [...all].filter((name) => name.startsWith("c"));
         const argsOf = (name: string, own: RawObject): RawObject => ({
-            ...programOf(sim, name),
+            ...nodeInputsFor(sim, name),
             ...baseInputs(sim, stack, name, controllers.map(hostOf)),
             host: hostOf(name),
             preflight: { os: false, minDiskMiB: false },

@@ -6,7 +6,7 @@ import { edit, type Kind, machinesOf, type ProgramSpec, replaceHosts, withInputs
 export interface EditContext {
     readonly sim: Simulation;
     /** Returns a listed machine that no other edit has chosen, after powering it off or wiping it if requested. */
-    readonly choose: (kind: Kind, damage?: "powerOff" | "wipe") => string;
+    readonly choose: (kind: Kind, damage?: "powerOff" | "replaceWithBlankMachine") => string;
     readonly spare: (kind: Kind) => string;
 }
 
@@ -41,7 +41,11 @@ function add(kind: Kind): ValidEdit["apply"] {
 export const VALID_EDITS: readonly ValidEdit[] = [
     { title: "replace a dead controller", costsVoter: true, apply: replaceDead("plane") },
     { title: "drop a dead controller", costsVoter: true, apply: drop("plane", "powerOff") },
-    { title: "rebuild a wiped controller", costsVoter: true, apply: (_, { choose }) => void choose("plane", "wipe") },
+    {
+        title: "rebuild a wiped controller",
+        costsVoter: true,
+        apply: (_, { choose }) => void choose("plane", "replaceWithBlankMachine"),
+    },
     { title: "drop a controller", apply: drop("plane") },
     {
         title: "replace all controllers",

@@ -66,7 +66,7 @@ export class FaultLog {
 
     /** Changes the simulation, and attributes the immediate consequences to a fault instead of the provider. */
     inject(action: () => void): void {
-        this.sim.world.act(() => {
+        this.sim.world.runAtomically(() => {
             this.injected += 1;
             this.injectedAt = this.sim.now;
             action();
@@ -89,6 +89,6 @@ export function runsController(host: SimHost): boolean {
 export function canLose({ address }: SimHost, { cluster }: Simulation): boolean {
     const { voters } = cluster.etcd;
     const others = voters.filter(({ peerAddress }) => peerAddress !== address);
-    const intact = others.filter(({ id }) => cluster.daemonOf(id) !== undefined);
+    const intact = others.filter(({ id }) => cluster.daemonOfMember(id) !== undefined);
     return others.length === voters.length || intact.length > voters.length / 2;
 }

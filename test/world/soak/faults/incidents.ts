@@ -33,9 +33,9 @@ export async function upWithIncident(
         // The provider does not learn that a machine has failed. It sees only that a node of that kind has not joined.
         containment.spared = old.filter(({ kind }) => victim.kind === "plane" || kind === "pool");
     } else if (incident === "a join fails") {
-        repair = failInstall(sim.find((victim ?? random.pick(entries)).machine));
+        repair = failInstall(sim.getHost((victim ?? random.pick(entries)).machine));
     } else if (incident === "a drain fails") {
-        repair = blockDrain(sim.find(random.pick(machinesOf(before, "pool"))), sim);
+        repair = blockDrain(sim.getHost(random.pick(machinesOf(before, "pool"))), sim);
     } else if (incident === "Ctrl-C") {
         const cancel = (): void => {
             stack.cancel();

@@ -25,13 +25,13 @@ export const MACHINE_FAULTS: readonly Fault[] = [
     {
         title: "loses SSH",
         appliesTo: runsK0s,
-        inject: (host) => host.firewall({ port: 22, from: "outside" }),
+        inject: (host) => host.addFirewallRule({ port: 22, from: "outside" }),
     },
     {
         title: "is cut off from etcd's port",
         stopsMember: true,
         appliesTo: runsController,
-        inject: (host) => host.firewall({ port: 2380 }),
+        inject: (host) => host.addFirewallRule({ port: 2380 }),
     },
     { title: "becomes reachable again", appliesTo: () => true, inject: (host) => host.clearFirewall() },
     {
@@ -80,13 +80,13 @@ export const MACHINE_FAULTS: readonly Fault[] = [
         title: "is replaced by a foreign node of this cluster",
         needsRunbook: true,
         appliesTo: (host, sim, isManaged) =>
-            isManaged && canLose(host, sim) && sim.members().length > 1 && sim.cluster.etcd.works,
+            isManaged && canLose(host, sim) && sim.members().length > 1 && sim.cluster.etcd.isAvailable,
         inject: (host, sim, log) => log.foreign.set(host, replaceWithForeignNode(host, sim)),
     },
     {
         title: "is replaced by a stopped foreign node after an unfinished join",
         needsRunbook: true,
-        appliesTo: (host, sim) => host.name.startsWith("w") && hasUnfinishedJoin(host) && sim.cluster.etcd.works,
+        appliesTo: (host, sim) => host.name.startsWith("w") && hasUnfinishedJoin(host) && sim.cluster.etcd.isAvailable,
         inject: (host, sim, log) => {
             log.foreign.set(host, replaceWithForeignNode(host, sim));
             host.stopService();
@@ -114,18 +114,20 @@ export const MACHINE_FAULTS: readonly Fault[] = [
         title: "swaps its address with another node, as seen from outside the cluster",
         needsRunbook: true,
         appliesTo: (host, { hosts, world }) =>
-            !world.network.areMoved && runsK0s(host) && hosts.some((other) => other !== host && runsK0s(other)),
+            !world.network.hasMovedAddresses &&
+            runsK0s(host) &&
+            hosts.some((other) => other !== host && runsK0s(other)),
         inject: (host, { hosts, world }, log) => {
             const other = hosts.find((one) => one !== host && runsK0s(one));
             if (other === undefined) return;
-            world.network.swap(host, other);
+            world.network.swapPublicAddresses(host, other);
             log.swapped = new Map([host, other].map((one) => [one, ownerToken(one)]));
             for (const one of [host, other]) world.disconnect(one);
         },
     },
     {
         title: "gets its own address back",
-        appliesTo: (_host, { world }) => world.network.areMoved,
+        appliesTo: (_host, { world }) => world.network.hasMovedAddresses,
         inject: (_host, sim, log) => undoSwap(sim, log),
     },
 ];
@@ -134,7 +136,8 @@ export const MACHINE_FAULTS: readonly Fault[] = [
 export function repairMachines(sim: Simulation, log: FaultLog): void {
     undoSwap(sim, log);
     for (const host of log.foreign.keys()) replaceWithBlank(host, sim, log);
-    for (const host of [...log.standalone, ...log.lostData]) if (!hasLiveMember(host, sim)) host.wipe();
+    for (const host of [...log.standalone, ...log.lostData])
+        if (!hasLiveMember(host, sim)) host.replaceWithBlankMachine();
     log.standalone.clear();
     log.lostData.clear();
     for (const host of sim.hosts) {
@@ -149,7 +152,7 @@ export function repairMachines(sim: Simulation, log: FaultLog): void {
 /** The swap stays if a node was created in the meantime, because that node's state has the swapped address. */
 function undoSwap({ world }: Simulation, { swapped }: FaultLog): void {
     const wasRecreated = [...swapped].some(([host, token]) => ![token, undefined].includes(ownerToken(host)));
-    if (!wasRecreated) world.network.moveBack();
+    if (!wasRecreated) world.network.restorePublicAddresses();
 }
 
 function ownerToken(host: SimHost): string | undefined {
@@ -158,7 +161,7 @@ function ownerToken(host: SimHost): string | undefined {
 
 function replaceWithBlank(host: SimHost, sim: Simulation, { foreign }: FaultLog): void {
     if (foreign.get(host)?.isInCluster === true) removeNode(host, sim);
-    host.wipe();
+    host.replaceWithBlankMachine();
     foreign.delete(host);
 }
 

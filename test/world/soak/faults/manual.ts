@@ -80,7 +80,7 @@ export const MANUAL_FAULTS: readonly Fault[] = [
         title: "is joined manually",
         needsRunbook: true,
         appliesTo: ({ powered, units }, sim, isManaged) =>
-            !isManaged && powered && units.installed === undefined && sim.cluster.etcd.works,
+            !isManaged && powered && units.installed === undefined && sim.cluster.etcd.isAvailable,
         inject: (host, sim, log) => log.foreign.set(host, joinManually(host, sim)),
     },
     {

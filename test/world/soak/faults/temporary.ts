@@ -9,7 +9,7 @@ export function cutPower(host: SimHost): Repair {
 }
 
 /** The join fails after files were copied to the host. */
-export function failInstall({ failing }: SimHost): Repair {
+export function failInstall({ failingScripts: failing }: SimHost): Repair {
     failing.set("install-service", "no space left on device");
     return () => failing.clear();
 }
@@ -22,5 +22,5 @@ export function failImagePull({ missingImages }: SimHost, image: string): Repair
 /** Adds a pod whose disruption budget allows no eviction. */
 export function blockDrain(host: SimHost, sim: Simulation): Repair {
     const { metadata } = sim.addPod(host.kubeletName ?? host.name, { name: `db-${host.name}`, blocked: true });
-    return () => sim.world.act(() => sim.cluster.store.delete(RESOURCES.pods, metadata.name, "default"));
+    return () => sim.world.runAtomically(() => sim.cluster.store.delete(RESOURCES.pods, metadata.name, "default"));
 }

@@ -32,9 +32,9 @@ export const TRANSIENT_FAULTS: readonly Fault[] = [
         appliesTo: runsController,
         inject: (_host, { cluster, world }) => {
             const past = cluster.store.copy();
-            cluster.past = past;
+            cluster.staleCache = past;
             world.clock.after(STALE_SECONDS, () => {
-                if (cluster.past === past) cluster.past = undefined;
+                if (cluster.staleCache === past) cluster.staleCache = undefined;
             });
         },
     },
@@ -52,8 +52,8 @@ export const TRANSIENT_FAULTS: readonly Fault[] = [
         title: "slows etcd down",
         appliesTo: runsController,
         inject: (_host, { cluster: { etcd }, world }) => {
-            etcd.slowness = LATENCY_SECONDS;
-            world.clock.after(SLOW_SECONDS, () => (etcd.slowness = 0));
+            etcd.latencySeconds = LATENCY_SECONDS;
+            world.clock.after(SLOW_SECONDS, () => (etcd.latencySeconds = 0));
         },
     },
     {
@@ -73,8 +73,8 @@ export const TRANSIENT_FAULTS: readonly Fault[] = [
         title: "has a full disk",
         appliesTo: ({ powered }) => powered,
         inject: (host, { world }) => {
-            for (const script of WRITING) host.failing.set(script, "No space left on device");
-            world.clock.after(NO_SPACE_SECONDS, () => host.failing.clear());
+            for (const script of WRITING) host.failingScripts.set(script, "No space left on device");
+            world.clock.after(NO_SPACE_SECONDS, () => host.failingScripts.clear());
         },
     },
     {
@@ -82,9 +82,9 @@ export const TRANSIENT_FAULTS: readonly Fault[] = [
         appliesTo: runsK0s,
         inject: ({ units }, { world }) => {
             const { daemon } = units;
-            if (!(daemon instanceof K0sDaemon) || !daemon.statusAnswers) return;
-            daemon.statusAnswers = false;
-            world.clock.after(STALE_SECONDS, () => (daemon.statusAnswers = units.daemon === daemon));
+            if (!(daemon instanceof K0sDaemon) || !daemon.isStatusAvailable) return;
+            daemon.isStatusAvailable = false;
+            world.clock.after(STALE_SECONDS, () => (daemon.isStatusAvailable = units.daemon === daemon));
         },
     },
     {
@@ -109,11 +109,11 @@ export const TRANSIENT_FAULTS: readonly Fault[] = [
 
 /** Ends the transient faults early. */
 export function endTransientFaults({ cluster, hosts }: Simulation): void {
-    cluster.gate = undefined;
-    cluster.past = undefined;
-    cluster.etcd.slowness = 0;
+    cluster.beforeRequest = undefined;
+    cluster.staleCache = undefined;
+    cluster.etcd.latencySeconds = 0;
     cluster.etcd.alarms = [];
-    for (const { failing } of hosts) failing.clear();
+    for (const { failingScripts: failing } of hosts) failing.clear();
 }
 
 function isWrite(method: string): boolean {
@@ -138,9 +138,9 @@ function rejectRequests(
     const gate = (method: string): void => {
         if (matches(method)) throw error;
     };
-    cluster.gate = gate;
+    cluster.beforeRequest = gate;
     world.clock.after(seconds, () => {
-        if (cluster.gate === gate) cluster.gate = undefined;
+        if (cluster.beforeRequest === gate) cluster.beforeRequest = undefined;
     });
 }
 

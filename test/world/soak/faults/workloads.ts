@@ -23,7 +23,7 @@ export const WORKLOAD_FAULTS: readonly WorkloadFault[] = [
         targets: "new nodes",
         disables: true,
         mayBeLate: true,
-        inject: ({ sim }, name) => cutPower(sim.find(name)),
+        inject: ({ sim }, name) => cutPower(sim.getHost(name)),
     },
     {
         title: "the CNI's pod fails",
@@ -31,7 +31,7 @@ export const WORKLOAD_FAULTS: readonly WorkloadFault[] = [
         disables: true,
         mayBeLate: true,
         inject(scene, name) {
-            const host = scene.sim.find(name);
+            const host = scene.sim.getHost(name);
             const set = (isBroken: boolean): void => {
                 if (scene.node(name)) DAMAGES["a DaemonSet in another namespace fails"].set(host, isBroken, scene.sim);
                 else host.missingImages[isBroken ? "add" : "delete"]("calico-node");
@@ -58,15 +58,15 @@ export const WORKLOAD_FAULTS: readonly WorkloadFault[] = [
     {
         title: "an application's image cannot be pulled",
         targets: "new workers",
-        inject: ({ sim }, name) => failImagePull(sim.find(name), "web"),
+        inject: ({ sim }, name) => failImagePull(sim.getHost(name), "web"),
     },
     {
         title: "a DaemonSet's image cannot be pulled",
         targets: "new workers",
         inject(scene, name) {
-            const repair = failImagePull(scene.sim.find(name), "agent");
+            const repair = failImagePull(scene.sim.getHost(name), "agent");
             const { pods } = ensureApplication(scene, { name: "agent", kind: "DaemonSet" });
-            pods.find(({ daemonOf }) => daemonOf === name)?.terminate();
+            pods.find(({ daemonSetNode: daemonOf }) => daemonOf === name)?.terminate();
             return repair;
         },
     },
@@ -106,7 +106,7 @@ export const WORKLOAD_FAULTS: readonly WorkloadFault[] = [
         inject(scene, name) {
             if (scene.apps.all.some(({ options }) => options.name === "ordered")) return () => undefined;
             const on = [name, ...firstWorkers(scene).filter((other) => other !== name)];
-            const repair = failImagePull(scene.sim.find(name), "ordered");
+            const repair = failImagePull(scene.sim.getHost(name), "ordered");
             ensureApplication(scene, { name: "ordered", kind: "StatefulSet", ordered: true, on });
             return repair;
         },
@@ -131,7 +131,7 @@ export const WORKLOAD_FAULTS: readonly WorkloadFault[] = [
         title: "hooks fail",
         targets: "old nodes",
         inject({ sim }, name) {
-            const failing = sim.find(name).failing.set("run-command", "sh: cannot fork");
+            const failing = sim.getHost(name).failingScripts.set("run-command", "sh: cannot fork");
             return () => void failing.delete("run-command");
         },
     },

@@ -38,7 +38,7 @@ export class Containment implements Invariant {
 
     private hasBegun(entry: Entry): boolean {
         const { store } = this.checker.sim.cluster;
-        const host = this.checker.sim.find(entry.machine);
+        const host = this.checker.sim.getHost(entry.machine);
         const hasTurn = store
             .list(RESOURCES.leases)
             .filter(({ metadata }) => TURN_LEASE.test(metadata.name))

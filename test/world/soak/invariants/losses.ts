@@ -93,7 +93,7 @@ export class LossInvariants implements Invariant {
         const { scene, intent } = this;
         const app = scene.apps.all.find((one) => one.podNamed(podName));
         const pod = app?.podNamed(podName);
-        if (app === undefined || pod?.serves !== true || app.evictionRefusal(pod) !== undefined) return;
+        if (app === undefined || pod?.isServing !== true || app.evictionRefusal(pod) !== undefined) return;
         const name = nodeOf(pod.object) ?? "";
         this.expected.set(app, Math.max(this.expectedOf(app), Math.min(app.serving, this.baseline.get(app) ?? 0)));
         this.unrecovered.set(name, (this.unrecovered.get(name) ?? new Set<App>()).add(app));
@@ -125,7 +125,7 @@ export class LossInvariants implements Invariant {
         const node = scene.node(name);
         if (node === undefined || this.erased.has(name)) return;
         this.erased.add(name);
-        const isProtected = isReady(node.status) && scene.sim.find(name).powered && !intent.isAccepted(name);
+        const isProtected = isReady(node.status) && scene.sim.getHost(name).powered && !intent.isAccepted(name);
         if (isProtected) this.checkShutdowns(name, "erased");
         for (const app of scene.apps.all) {
             const isUnrecovered = this.unrecovered.get(name)?.has(app) === true;
@@ -146,8 +146,11 @@ export class LossInvariants implements Invariant {
         const workers = workersOf(this.intent.program);
         // An override that names a new node accepts its failing pods.
         const fails = (worker: string): boolean =>
-            this.scene.sim.find(worker).missingImages.has(app.options.name) && !this.intent.isAccepted(worker);
-        if (app.pods.some(({ daemonOf, serves }) => daemonOf === name && serves) && workers.every(fails))
+            this.scene.sim.getHost(worker).missingImages.has(app.options.name) && !this.intent.isAccepted(worker);
+        if (
+            app.pods.some(({ daemonSetNode: daemonOf, isServing: serves }) => daemonOf === name && serves) &&
+            workers.every(fails)
+        )
             this.checker.report(`daemon: ${name} was erased although ${app.title} fails on ${workers.join(" ")}`);
     }
 
@@ -198,13 +201,15 @@ export class LossInvariants implements Invariant {
     }
 
     private lowerExpectation(app: App, erased?: string): void {
-        const remaining = app.pods.filter(({ serves, object }) => serves && nodeOf(object) !== erased);
+        const remaining = app.pods.filter(({ isServing: serves, object }) => serves && nodeOf(object) !== erased);
         this.expected.set(app, Math.min(this.expectedOf(app), remaining.length));
     }
 }
 
 function runningOn({ pods, options }: App, name: string): AppPod[] {
-    return options.kind === "DaemonSet" ? [] : pods.filter(({ object, runs }) => runs && nodeOf(object) === name);
+    return options.kind === "DaemonSet"
+        ? []
+        : pods.filter(({ object, isRunning: runs }) => runs && nodeOf(object) === name);
 }
 
 function isPendingFor({ pods }: App, reason: string): boolean {

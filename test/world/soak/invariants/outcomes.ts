@@ -19,7 +19,7 @@ export function successesAreComplete(checker: Checker): Invariant {
         afterCommand(outcomes, isUndisturbed) {
             for (const outcome of outcomes) {
                 const { node, what, error, isStoredOnly = false } = outcome;
-                const host = sim.find(node);
+                const host = sim.getHost(node);
                 successes.delete(node);
                 if (error !== undefined || what === "read") continue;
                 if (what !== "delete" && faults.foreign.get(host)?.mayBeAdopted === true) faults.foreign.delete(host);
@@ -37,13 +37,13 @@ export function successesAreComplete(checker: Checker): Invariant {
 
 function checkSuccess({ node: name, what }: Outcome, when: string, checker: Checker): void {
     const { sim, faults } = checker;
-    const host = sim.find(name);
+    const host = sim.getHost(name);
     const exists = what !== "delete";
     if (exists && faults.renamed.has(host)) return;
     const { installed } = host.units;
     const isOwned = !faults.foreign.has(host);
     // If the machine is unreachable, a delete removes only the cluster's side of the node.
-    const isAbandoned = !exists && sim.world.network.isMoved(host);
+    const isAbandoned = !exists && sim.world.network.isAddressMoved(host);
     const kinds = isOwned ? [RESOURCES.etcdMembers, RESOURCES.controlNodes] : [];
     const found = {
         k0s: isOwned && installed?.active === "active" && !isAbandoned,
@@ -64,7 +64,7 @@ export function failuresAreJustified(checker: Checker, hasOtherStacks: boolean):
         const message = error?.message ?? "";
         if (hasOtherStacks && (/#(quorum|lock-held)$/.test(message) || RESTORE_RESOURCE.test(message))) return true;
         // `allowStrandedWorkers` permits the removal of the controller that a worker uses.
-        const server = sim.hosts.find(({ address }) => address === serverOf(sim.find(node)));
+        const server = sim.hosts.find(({ address }) => address === serverOf(sim.getHost(node)));
         return node.startsWith("w") && server !== undefined && server.units.daemon === undefined;
     };
     return {

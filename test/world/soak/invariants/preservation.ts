@@ -58,7 +58,7 @@ export function backupsStay(checker: Checker): Invariant {
     return {
         onEvent({ kind, what, host: name = "", values }) {
             if (kind !== "program" || what !== "backup") return;
-            const host = checker.sim.find(name);
+            const host = checker.sim.getHost(name);
             const seen = disks.get(host.files)?.seen ?? new Set();
             disks.set(host.files, { host, directory: values?.["DIRECTORY"] ?? "", seen });
             check();

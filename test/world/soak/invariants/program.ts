@@ -41,7 +41,7 @@ export class ProgramInvariants implements Invariant {
     afterSettling(): void {
         this.noteJoins();
         const { isDeleted, onDestroy } = this.editor.program;
-        if (!this.checker.sim.cluster.etcd.works && !(isDeleted === true && onDestroy === "reset"))
+        if (!this.checker.sim.cluster.etcd.isAvailable && !(isDeleted === true && onDestroy === "reset"))
             this.checker.report("the cluster was destroyed, although the program did not ask for it");
         if (this.checker.sim.world.clusters.length > 1) this.checker.report("a second cluster was created");
         for (const kind of KINDS) this.checkSuccessors(kind);
@@ -112,7 +112,7 @@ export class ProgramInvariants implements Invariant {
 
     private isHealthy(machine: string): boolean {
         const { sim } = this.checker;
-        const host = sim.find(machine);
+        const host = sim.getHost(machine);
         if (hasLiveMember(host, sim) && memberAt(host, sim)?.learner === false) return true;
         const node = sim.cluster.store.get(RESOURCES.nodes, host.kubeletName ?? "");
         return host.units.daemon !== undefined && isReady(node?.status);

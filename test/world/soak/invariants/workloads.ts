@@ -1,6 +1,6 @@
 /** The invariants of `--mode operator` on applications, successors and the load balancer. */
 import type { App, SimEvent } from "../../sim";
-import { brokenInvariants } from "../../sim/invariants";
+import { invariantViolations } from "../../sim/invariants";
 import { isReset, type Scene } from "../../engine/scene";
 import { hostsOf, namesIn, workersOf } from "../../engine/scene-program";
 import { wantedPods } from "../workloads/applications";
@@ -88,7 +88,7 @@ export class WorkloadInvariants implements Invariant {
             const isSpared = budget !== undefined || (antiAffinity === true && this.intent.concurrency === 1);
             // Without a budget, the permission to lose one volume extends to the next.
             if (isSpared && (budget !== undefined || app.volumes.size === 0 || !this.losses.harmed.has(app)))
-                this.checker.require(app.fewest > 0, `outage: all pods of ${app.title} were down at once`);
+                this.checker.require(app.minServing > 0, `outage: all pods of ${app.title} were down at once`);
         }
     }
 
@@ -99,7 +99,7 @@ export class WorkloadInvariants implements Invariant {
                 hostsOf(this.intent.program).includes(name) || !this.scene.node(name),
                 `leftover: Node ${name} still exists`,
             );
-        this.checker.report(...brokenInvariants(this.scene.sim.world));
+        this.checker.report(...invariantViolations(this.scene.sim.world));
     }
 
     private get isNoticeable(): boolean {

@@ -19,9 +19,9 @@ export const bootstrapMode: Mode = (options) =>
         checker.add({ afterCommand: () => checker.require(site.clustersCreated <= 1, "a second cluster was created") });
         for (let round = 0; round < ROUNDS && checker.isClean; round += 1) {
             if (trial.maybe(0.3, "bootstrap: state lost")) stack.state.clear();
-            const off = trial.maybe(0.25, "bootstrap: power cut") ? sim.find(random.pick(HOSTS)) : undefined;
+            const off = trial.maybe(0.25, "bootstrap: power cut") ? sim.getHost(random.pick(HOSTS)) : undefined;
             // Until c1 has begun, another order would only choose another first controller.
-            const hasBegun = sim.find("c1").units.installed !== undefined;
+            const hasBegun = sim.getHost("c1").units.installed !== undefined;
             const hosts = trial.maybe(hasBegun ? 0.3 : 0, "bootstrap: hosts reordered") ? HOSTS.toReversed() : HOSTS;
             const killAt = trial.maybe(0.85, "bootstrap: killed") ? 1 + random.below(CHANGES) : Infinity;
             const restorePower = off && cutPower(off);

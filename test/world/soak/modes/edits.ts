@@ -45,12 +45,12 @@ async function outage(editor: Editor): Promise<void> {
         ...sample(editor, "pool", random.pick(controllers.length === 0 ? [1, 2] : [0, 1, 2])),
     ];
     for (const name of dead) {
-        checker.faults.inject(() => sim.find(name).powerOff());
+        checker.faults.inject(() => sim.getHost(name).powerOff());
         remove(editor, name, "dead", random.chance(0.7));
     }
     // A simulated kubelet notices the loss of its API server only when k0s restarts.
-    const servers = controllers.map((name) => urlHost(sim.find(name).address));
-    for (const host of machinesOf(editor.program, "pool").map((name) => sim.find(name))) {
+    const servers = controllers.map((name) => urlHost(sim.getHost(name).address));
+    for (const host of machinesOf(editor.program, "pool").map((name) => sim.getHost(name))) {
         if (!servers.includes(serverOf(host))) continue;
         checker.faults.inject(() => host.killK0s());
         trial.cover("a worker loses its only controller", `: ${host.name}`);
@@ -76,7 +76,7 @@ async function plannedChange(editor: Editor): Promise<void> {
     const controllers = replacesAll ? replaceable : sample(editor, "plane", 1);
     for (const name of [...controllers, ...sample(editor, "pool", random.pick([0, 1]))]) {
         remove(editor, name, "healthy", replacesAll);
-        const host = sim.find(name);
+        const host = sim.getHost(name);
         if (nodeOf(host, sim) === undefined) continue;
         // The volume is a hostPath inside the data directory, and its pod outlasts the drain.
         blockDrain(host, sim);

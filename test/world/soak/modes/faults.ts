@@ -85,7 +85,7 @@ class FaultScenario {
         for (let runs = 0, refusals = 0; runs < MAX_RECOVERY_RUNS && refusals < RETRIES + MAX_SECTIONS; runs += 1) {
             await trial.settle(SETTLE_SECONDS);
             // If the faults have destroyed a majority of etcd's disks, only a backup can help.
-            if (!sim.cluster.etcd.works) return;
+            if (!sim.cluster.etcd.isAvailable) return;
             for (const stack of stacks) await this.refresh(stack);
             // The runbook advises this flag after a refusal, because a pending delete may unblock the refused step.
             last = await this.up(stacks, { continueOnError: refusals > 0 });
@@ -113,7 +113,7 @@ class FaultScenario {
         for (const { stack, program } of runs) {
             for (const name of program.keys()) {
                 // A program may adopt a foreign node of this cluster if it newly declares the host, or repeats a join.
-                const foreign = checker.faults.foreign.get(sim.find(name));
+                const foreign = checker.faults.foreign.get(sim.getHost(name));
                 const isNew = (stack.state.get(name)?.outs["status"] ?? "joining") === "joining";
                 if (isNew && foreign?.isInCluster === true) foreign.mayBeAdopted = true;
             }
@@ -148,7 +148,7 @@ function runPodsOnEveryNode({ sim, running }: Cluster): void {
         sim.addPod(node, { name: `app-${node}`, terminationSeconds: random.chance(0.3) ? 60 : 1 + random.below(20) });
         if (!exists(`agent-${node}`)) sim.addPod(node, { name: `agent-${node}`, ownerKind: "DaemonSet" });
     };
-    for (const name of running) addPods(sim.find(name).hostName);
+    for (const name of running) addPods(sim.getHost(name).hostName);
     subscribe(sim, ({ kind, what }) => {
         const node = kind === "node" ? /^(\S+) Ready$/.exec(what)?.[1] : undefined;
         if (node !== undefined) sim.world.clock.after(0, () => addPods(node));

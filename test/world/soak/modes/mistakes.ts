@@ -79,7 +79,7 @@ async function play(editor: Editor, { program, fault, incident, correction, isDe
     } else if (incident !== undefined) {
         await upWithIncident(editor, original, incident, runs[0]);
     } else {
-        const repair = fault?.inject(sim.find(fault.machine));
+        const repair = fault?.inject(sim.getHost(fault.machine));
         for (const continueOnError of runs) if (checker.isClean) await editor.up("mistaken", { continueOnError });
         repair?.();
     }

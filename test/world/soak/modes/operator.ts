@@ -238,9 +238,9 @@ class Operator {
         const { scene } = this;
         const givenUp = this.env["PULUMI_MKE_REMOVE_UNREACHABLE"]?.split(",") ?? [];
         for (const [name, repair] of this.repairs) {
-            const host = scene.sim.find(name);
+            const host = scene.sim.getHost(name);
             // A machine that was declared dead and removed must not return with its disk.
-            if (givenUp.includes(host.address) && !scene.node(name)) host.wipe();
+            if (givenUp.includes(host.address) && !scene.node(name)) host.replaceWithBlankMachine();
             else repair();
         }
         this.trial.note("every cause is removed");

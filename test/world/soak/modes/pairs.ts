@@ -31,7 +31,7 @@ export const pairsMode: Mode = (options) => {
 async function combine(editor: Editor, edits: readonly ValidEdit[]): Promise<void> {
     const { trial, cluster } = editor;
     const { sim, stack, checker } = trial;
-    const running = cluster.running.map((name) => sim.find(name));
+    const running = cluster.running.map((name) => sim.getHost(name));
     const context = contextOf(editor);
     const apply = (edit: ValidEdit): void => {
         trial.cover(edit.title);
@@ -55,7 +55,7 @@ async function combine(editor: Editor, edits: readonly ValidEdit[]): Promise<voi
         checker.require(machines.includes(name) || !powered || units.installed === undefined, `${name} was not reset`);
     for (const { title, isDone } of edits)
         for (const name of machines)
-            checker.require(isDone?.(sim.find(name), editor.program) ?? true, `"${title}" has not reached ${name}`);
+            checker.require(isDone?.(sim.getHost(name), editor.program) ?? true, `"${title}" has not reached ${name}`);
 }
 
 function contextOf({ trial: { sim, random, checker }, program, unused }: Editor): EditContext {
@@ -66,7 +66,7 @@ function contextOf({ trial: { sim, random, checker }, program, unused }: Editor)
         spare: (kind) => take(unused[kind]),
         choose: (kind, damage) => {
             const name = take(untouched[kind]);
-            if (damage !== undefined) checker.faults.inject(() => sim.find(name)[damage]());
+            if (damage !== undefined) checker.faults.inject(() => sim.getHost(name)[damage]());
             return name;
         },
     };

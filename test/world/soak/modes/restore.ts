@@ -13,8 +13,8 @@ import { connectionVia } from "../../engine/setup";
 import { Site } from "../../engine/site";
 import type { Outcome } from "../../engine/stack";
 import { K0S_VERSION } from "../../sim";
-import { twinsIn } from "../../sim/invariants";
-import { temporaryFolder } from "../../support/program";
+import { splitBrainViolations } from "../../sim/invariants";
+import { temporaryFolder } from "../../support/server-process";
 import { type Mode, runTrial, type Trial } from "../driver";
 
 const OLD = ["c1", "c2", "c3"];
@@ -41,31 +41,31 @@ async function play(trial: Trial, from: string): Promise<void> {
     const { sim, stack, random, checker } = trial;
     const site = new Site(sim, stack);
     checker.requireSuccess(await trial.command("up", () => site.run(OLD, PROGRAM)));
-    const { files } = sim.find("c1");
+    const { files } = sim.getHost("c1");
     writeFileSync(from, files.read(`${BACKUP_DIRECTORY}/${files.list(BACKUP_DIRECTORY).at(-1)}`) ?? "");
-    for (const name of PROGRAM.workers) sim.find(name).files.write(VOLUME, name);
+    for (const name of PROGRAM.workers) sim.getHost(name).files.write(VOLUME, name);
 
     const isStopped = trial.maybe(0.2, "restore: all controllers stopped");
     const survivors = isStopped ? OLD : trial.maybe(0.5, "restore: one survivor") ? [random.pick(OLD)] : [];
     const dead = OLD.filter((name) => !survivors.includes(name));
     const isReused = trial.maybe(0.4, "restore: addresses reused");
-    for (const name of dead) sim.find(name)[isReused ? "wipe" : "powerOff"]();
-    if (isStopped) for (const name of OLD) sim.find(name).stopService();
+    for (const name of dead) sim.getHost(name)[isReused ? "replaceWithBlankMachine" : "powerOff"]();
+    if (isStopped) for (const name of OLD) sim.getHost(name).stopService();
     await site.wait();
 
-    checker.add({ onEvent: () => checker.report(...twinsIn(sim.world)) });
+    checker.add({ onEvent: () => checker.report(...splitBrainViolations(sim.world)) });
     const hosts = OLD.map((name, index) => (isReused || survivors.includes(name) ? name : (NEW[index] ?? "")));
     const request = { from, hosts, gone: isReused ? [] : dead };
     let target = random.pick(hosts);
     for (let round = 0; round < ROUNDS && trial.maybe(0.8, "restore: killed"); round += 1) {
         await restore(trial, request, target, 1 + random.below(CHANGES));
-        if (trial.maybe(0.3, "restore: survivors rebooted")) survivors.forEach((name) => sim.find(name).powerOn());
+        if (trial.maybe(0.3, "restore: survivors rebooted")) survivors.forEach((name) => sim.getHost(name).powerOn());
         if (random.step(0.5)) await site.wait();
         if (trial.maybe(0.25, "restore: another target")) target = random.pick(hosts);
         // The command must refuse a cluster that serves again, and the user then stops that cluster.
         const [plan] = await restore(trial, request, target, 0);
         if (/has quorum|may (regain|have) quorum/.test(plan?.error?.message ?? ""))
-            hosts.forEach((name) => sim.find(name).stopService());
+            hosts.forEach((name) => sim.getHost(name).stopService());
     }
     checker.requireSuccess(await restore(trial, request, target, Infinity));
     await site.wait();
@@ -73,9 +73,9 @@ async function play(trial: Trial, from: string): Promise<void> {
     checker.requireSuccess(await trial.command(`up of ${hosts.join(" ")}`, () => site.run(hosts, PROGRAM)));
     checker.report(...differences(sim, [...hosts, ...PROGRAM.workers]));
     for (const name of PROGRAM.workers)
-        checker.require(sim.find(name).files.text(VOLUME) === name, `the volume on ${name} was lost`);
+        checker.require(sim.getHost(name).files.text(VOLUME) === name, `the volume on ${name} was lost`);
     for (const name of survivors) {
-        const paths = sim.find(name).files.inventory().join("\n");
+        const paths = sim.getHost(name).files.inventory().join("\n");
         checker.require(/preserved\/.*\/member\/snap\/db/.test(paths), `the etcd data of ${name} was not preserved`);
     }
     sim.assertInvariants(/had no quorum/);
@@ -89,8 +89,8 @@ async function restore(
     killAt: number,
 ): Promise<readonly Outcome[]> {
     const { sim } = trial;
-    const addressOf = (name: string): string => sim.find(name).address;
-    const bastion = await sim.anotherBastion();
+    const addressOf = (name: string): string => sim.getHost(name).address;
+    const bastion = await sim.addBastion();
     const shared = {
         connection: connectionVia(sim, bastion),
         k0s: { version: K0S_VERSION },
@@ -113,7 +113,7 @@ async function restore(
                 };
                 const cancelKill = trial.at(killAt, isChange, () => {
                     process.suspend();
-                    bastion.shut(true);
+                    bastion.setBlocked(true);
                     finish(new Error("killed"));
                 });
                 process

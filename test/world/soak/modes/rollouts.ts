@@ -50,7 +50,7 @@ export const rolloutsMode: Mode = (options) =>
         }
         if (!checker.isClean) return;
         sim.onEvent(undefined);
-        damage.set(sim.find(harmed.join()), false, sim);
+        damage.set(sim.getHost(harmed.join()), false, sim);
         await fleet.wait();
         await fleet.up(program);
         await assertRolledOut(fleet, program);

@@ -55,7 +55,7 @@ async function play(trial: Trial): Promise<void> {
     trial.at(fault === "none" ? Infinity : faultAt, isStep, ({ what, host = "" }) => {
         trial.cover(`upgrade: ${fault}`, ` at ${what} on ${host}`);
         if (fault !== "machine dies") return void trial.kill();
-        checker.faults.inject(() => sim.world.clock.after(0, () => sim.find(host).powerOff()));
+        checker.faults.inject(() => sim.world.clock.after(0, () => sim.getHost(host).powerOff()));
         program.machines.set(host, `${host.charAt(0)}9`);
     });
     const outcomes = await up(trial, program, to);
@@ -70,7 +70,8 @@ async function play(trial: Trial): Promise<void> {
     await trial.wait(LOCK_EXPIRY_SECONDS);
     await stack.refresh();
     const machines = [...program.machines.values()];
-    for (const name of machines) checker.require(runningVersion(sim.find(name)) === to, `${name} does not run ${to}`);
+    for (const name of machines)
+        checker.require(runningVersion(sim.getHost(name)) === to, `${name} does not run ${to}`);
     checker.report(...differences(sim, machines), ...upgradeLeftovers(sim).map((what) => `${what} is left over`));
     checker.requireNoWork(await up(trial, program, to));
 }
@@ -85,13 +86,13 @@ function createCluster(trial: Trial, version: string, needsThreeControllers: boo
     const names = [...controllers, ...workers];
     const prefix = ipv4Prefix(trial.options.subnet);
     for (const [at, name] of [...names, "c9", "w9"].entries())
-        sim.host(name, { address: `${prefix}${11 + at}`, ...(names.includes(name) && { k0s: version }) });
-    sim.balancer(`${prefix}9`, [...controllers, "c9"]);
+        sim.addHost(name, { address: `${prefix}${11 + at}`, ...(names.includes(name) && { k0s: version }) });
+    sim.addLoadBalancer(`${prefix}9`, [...controllers, "c9"]);
     const config = { spec: { api: { externalAddress: `${prefix}9` } } };
     sim.bootstrapController("c1", config, { role });
-    for (const name of controllers.slice(1)) sim.addSettled(name, role, config);
+    for (const name of controllers.slice(1)) sim.addJoinedNode(name, role, config);
     for (const name of workers) {
-        sim.addSettled(name, "worker");
+        sim.addJoinedNode(name, "worker");
         sim.addPod(name, { name: `app-${name}`, terminationSeconds: 10 });
     }
     // The resources have either the dependencies that the components set, or no dependencies and the workers first.
@@ -110,7 +111,7 @@ function createCluster(trial: Trial, version: string, needsThreeControllers: boo
 function up(trial: Trial, program: UpgradeProgram, version: string): Promise<readonly Outcome[]> {
     const { sim, stack } = trial;
     const { machines, dependencies, role, maxUnavailable } = program;
-    const addressOf = (machine: string): string => sim.find(machine).address;
+    const addressOf = (machine: string): string => sim.getHost(machine).address;
     const controllers = [...machines.values()].filter((name) => name.startsWith("c")).map(addressOf);
     const worker = { role: "worker", ...(maxUnavailable !== undefined && { pool: { name: "pool", maxUnavailable } }) };
     const inputsOf = (name: string, machine: string): RawObject => ({

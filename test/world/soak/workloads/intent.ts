@@ -36,7 +36,7 @@ export class Intent {
     }
 
     isAccepted(name: string): boolean {
-        return this.accepted.includes(name) || this.accepted.includes(this.scene.sim.find(name).address);
+        return this.accepted.includes(name) || this.accepted.includes(this.scene.sim.getHost(name).address);
     }
 
     /** The program removes the host's Node, even if the host then joins again. */

@@ -7,7 +7,7 @@ const MIN_LINE_LENGTH = 16;
 const OPENSSH_KEY_PREFIX = "b3BlbnNzaC1rZXktdjEAAAAABG5vbmU";
 
 /** Searches text for the secrets that a test planted, in any common encoding. */
-export class Planted {
+export class SecretScanner {
     private readonly encodings: { readonly name: string; readonly encoded: string }[] = [];
 
     constructor(secrets: Readonly<Record<string, string>> = {}) {
@@ -19,7 +19,7 @@ export class Planted {
     }
 
     /** Returns the names of the secrets that occur in the text. */
-    in(text: string): string[] {
+    findIn(text: string): string[] {
         return [...new Set(this.encodings.filter(({ encoded }) => text.includes(encoded)).map(({ name }) => name))];
     }
 }
@@ -48,20 +48,20 @@ function innerBase64(piece: string, offset: number): string {
 }
 
 /** Polls the command lines and environments of all readable processes for secrets. */
-export class ProcessWatch {
+export class ProcessScanner {
     private readonly found = new Set<string>();
     private readonly seen = new Set<string>();
     private readonly timer: NodeJS.Timeout;
 
     constructor(
-        private readonly scanner: Planted,
+        private readonly scanner: SecretScanner,
         intervalMs = 100,
     ) {
         this.timer = setInterval(() => this.poll(), intervalMs);
     }
 
     /** Stops polling. Returns the number of distinct command lines, and each leak as `<secret> in <file>`. */
-    end(): { readonly commandLines: number; readonly found: readonly string[] } {
+    stop(): { readonly commandLines: number; readonly found: readonly string[] } {
         clearInterval(this.timer);
         return { commandLines: this.seen.size, found: [...this.found] };
     }
@@ -77,6 +77,6 @@ export class ProcessWatch {
     }
 
     private scan(file: string, text: string): void {
-        for (const name of this.scanner.in(text)) this.found.add(`${name} in ${file}`);
+        for (const name of this.scanner.findIn(text)) this.found.add(`${name} in ${file}`);
     }
 }

@@ -1,8 +1,8 @@
 /** Simulates the machine identity check that precedes each mutating script. */
 import { isReadOnlyScript, type ScriptName } from "../../../../provider/adapters/host/script-protocol";
 import type { SimHost } from "../model/host";
-import type { DecodedScript } from "../servers/wire";
-import type { ScriptOutput } from "./program";
+import type { DecodedScript } from "../servers/command-decoder";
+import type { ScriptOutput } from "./handler";
 
 /** The variables of `on_machine` in `provider/adapters/host/scripts/prelude.sh`. */
 const GUARD_VARIABLES = ["ON_MARKER", "ON_MACHINE", "ON_TOKENS"] as const;

@@ -8,10 +8,10 @@ export interface ScriptOutput {
 }
 
 /** Simulates one script of `provider/adapters/host/scripts`, and returns the script's standard output. */
-export type Program = (host: SimHost, values: Values) => string | Buffer | Promise<string | Buffer>;
+export type ScriptHandler = (host: SimHost, values: ScriptArguments) => string | Buffer | Promise<string | Buffer>;
 
 /** The variables passed to a script. Reading a missing variable throws, because that is a bug in the simulation or the adapter. */
-export class Values {
+export class ScriptArguments {
     constructor(
         private readonly scriptName: string,
         readonly all: Readonly<Record<string, string>>,

@@ -1,5 +1,5 @@
 /** Extracts the lines under "Diagnostics" from the output of the Pulumi CLI. */
-export function messagesIn(output: string): string {
+export function diagnosticsIn(output: string): string {
     const blocks = [...output.matchAll(/^ {2}\S+ \(.+\):\n((?: {4}.*\n)+)/gm)];
     return blocks.map(([, lines = ""]) => lines.replace(/^ {4}/gm, "")).join("");
 }

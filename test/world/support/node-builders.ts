@@ -6,26 +6,26 @@ import type { RawObject } from "../../../provider/model/raw-object";
 import { encodeOutputs, type ObservedOutputs, buildNodeOutputs } from "../../../provider/state/outputs";
 
 /** The inputs that every node requires. */
-export const PROGRAM: RawObject = {
+export const MINIMAL_INPUTS: RawObject = {
     host: "10.0.0.12",
     cluster: { controllers: [{ host: "10.0.0.11" }] },
     owner: "organization/mke/test/n",
 };
 
 /** Merges `overrides` into the minimal inputs, asserts that they are valid, and returns the checked inputs. */
-export function checked(overrides: RawObject = {}, kind: NodeKind = "controller"): RawObject {
-    const { inputs, failures } = check(kind, { ...PROGRAM, ...overrides });
+export function checkedInputs(overrides: RawObject = {}, kind: NodeKind = "controller"): RawObject {
+    const { inputs, failures } = check(kind, { ...MINIMAL_INPUTS, ...overrides });
     assert.deepEqual(failures, []);
     return inputs;
 }
 
 /** Merges `overrides` into the minimal inputs, and returns the validation failures by property path. */
-export function failuresOf(overrides: RawObject, kind: NodeKind = "controller"): Record<string, string> {
-    const { failures } = check(kind, { ...PROGRAM, ...overrides });
+export function checkFailures(overrides: RawObject, kind: NodeKind = "controller"): Record<string, string> {
+    const { failures } = check(kind, { ...MINIMAL_INPUTS, ...overrides });
     return Object.fromEntries(failures.map(({ property, reason }) => [property, reason]));
 }
 
-export const FOUND: ObservedOutputs = {
+export const OBSERVED_OUTPUTS: ObservedOutputs = {
     nodeName: "c2",
     status: "ready",
     state: "controller c2 is a voting member and Ready",
@@ -42,6 +42,6 @@ export const FOUND: ObservedOutputs = {
 };
 
 /** Returns the outputs that Pulumi stores for a node that was created with these inputs. */
-export function stored(inputs: RawObject = checked(), observed: Partial<ObservedOutputs> = {}): RawObject {
-    return encodeOutputs(buildNodeOutputs(inputs as unknown as NodeInputs, { ...FOUND, ...observed }));
+export function storedOutputs(inputs: RawObject = checkedInputs(), observed: Partial<ObservedOutputs> = {}): RawObject {
+    return encodeOutputs(buildNodeOutputs(inputs as unknown as NodeInputs, { ...OBSERVED_OUTPUTS, ...observed }));
 }

@@ -5,7 +5,7 @@ import { nodeConfigOf, tokenServer } from "./k0s/node-config";
 import { writeEtcdData } from "./k0s/pki-files";
 import { WorkerDaemon } from "./k0s/worker";
 import type { SimHost } from "./model/host";
-import { k0sProgram } from "./model/k0s-program";
+import { fakeK0sBinary } from "./model/k0s-binary";
 import type { Unit } from "./model/units";
 
 export type SimRole = "controller+worker" | "controller" | "worker";
@@ -24,7 +24,7 @@ export type K0sConfig = Readonly<Record<string, unknown>> | string;
  * Starts k0s on the host as an established member of `existing`, or of a new cluster, and returns the cluster. `flags`
  * are additional flags for `k0s install`. `configPath` is the path of k0s.yaml, or "none" for no file.
  */
-export function settle(
+export function startEstablishedNode(
     host: SimHost,
     role: SimRole,
     existing: SimCluster | undefined,
@@ -75,7 +75,7 @@ function install(
     extraFlags: readonly string[] = [],
     configPath: string = CONFIG_PATH,
 ): Unit {
-    if (!host.files.isFile(K0S_PATH)) host.files.write(K0S_PATH, k0sProgram(K0S_VERSION), 0o755);
+    if (!host.files.isFile(K0S_PATH)) host.files.write(K0S_PATH, fakeK0sBinary(K0S_VERSION), 0o755);
     const token = joins ? [`--token-file=${TOKEN_PATH}`] : [];
     if (role === "worker") return host.units.install("k0sworker", [K0S_PATH, "worker", ...token, ...extraFlags]);
     const hasConfig = configPath !== "none";

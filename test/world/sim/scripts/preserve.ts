@@ -1,9 +1,9 @@
 /** Simulates `lib-preserve.sh`, which saves files before a reset, on a file system without links or mounts. */
 import type { SimHost } from "../model/host";
-import type { Program, Values } from "./program";
+import type { ScriptHandler, ScriptArguments } from "./handler";
 
 /** Returns the paths to save: the encryption keys, and all unknown entries of the data and kubelet directories. */
-function pathsToPreserve({ files }: SimHost, values: Values): string[] {
+function pathsToPreserve({ files }: SimHost, values: ScriptArguments): string[] {
     const data = values.get("DATA_DIR");
     const kubelet = values.get("KUBELET_ROOT_DIR") || `${data}/kubelet`;
     const disposable = values.lines("DISPOSABLE");
@@ -25,7 +25,7 @@ function reportOf(paths: readonly string[]): string {
     return paths.map((path) => `preserved\t${path}\n`).join("");
 }
 
-export const checkReset: Program = (host, values) => {
+export const checkReset: ScriptHandler = (host, values) => {
     const paths = pathsToPreserve(host, values);
     const store = values.get("PRESERVE_DIR");
     const isBlocked = paths.length > 0 && host.files.isFile(store);
@@ -33,7 +33,7 @@ export const checkReset: Program = (host, values) => {
 };
 
 /** Saves the files and returns the report lines. */
-export function preserveFiles(host: SimHost, values: Values): string {
+export function preserveFiles(host: SimHost, values: ScriptArguments): string {
     const { files } = host;
     const paths = pathsToPreserve(host, values);
     if (paths.length === 0) return "";

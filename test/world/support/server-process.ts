@@ -9,7 +9,7 @@ const MAX_OUTPUT_LENGTH = 20_000;
 const STOP_TIMEOUT_MS = 5000;
 
 /** Searches LAB_BIN, then PATH, for an executable. */
-export function findProgram(name: string): string | undefined {
+export function findBinary(name: string): string | undefined {
     const folders = [process.env["LAB_BIN"] ?? "", ...(process.env["PATH"] ?? "").split(delimiter)];
     return folders
         .filter((folder) => folder !== "")
@@ -28,7 +28,7 @@ export function isExecutable(path: string): boolean {
 }
 
 /** A server process that a test started. */
-export class RunningProgram {
+export class ServerProcess {
     private output = "";
     private readonly child: ChildProcess;
     private readonly exited: Promise<void>;
@@ -51,7 +51,7 @@ export class RunningProgram {
     }
 
     /** Polls `ready` until it returns true. Throws with the process's output if it exits or the timeout expires. */
-    async until(ready: () => Promise<boolean>, timeoutMs: number): Promise<void> {
+    async waitUntil(ready: () => Promise<boolean>, timeoutMs: number): Promise<void> {
         const deadline = performance.now() + timeoutMs;
         while (!(await ready().catch(() => false))) {
             if (this.child.exitCode !== null || performance.now() > deadline) {

@@ -5,9 +5,9 @@ import { K0sDaemon } from "../k0s/daemon";
 import { ROUTER_CONFIG } from "../k0s/pod-network";
 import { NLLB_KUBECONFIG } from "../k0s/worker";
 import type { SimHost } from "../model/host";
-import { versionOfProgram } from "../model/k0s-program";
+import { versionOfBinary } from "../model/k0s-binary";
 import { parse } from "yaml";
-import type { Program, Values } from "./program";
+import type { ScriptHandler, ScriptArguments } from "./handler";
 
 const MACHINES = { amd64: "x86_64", arm64: "aarch64", arm: "armv7l" } as const;
 const LOCK_FILES = ["/run/lock/k0sctl", "/tmp/k0sctl.lock"];
@@ -15,7 +15,7 @@ const LOCK_FILES = ["/run/lock/k0sctl", "/tmp/k0sctl.lock"];
 type Line = readonly [key: string, value: string | number];
 
 /** What `probe.sh` prints. */
-export const probe: Program = (host, values) => {
+export const probe: ScriptHandler = (host, values) => {
     const lines: Line[] = [
         ["format", 1],
         ...machine(host, values),
@@ -66,7 +66,7 @@ function programFiles({ files }: SimHost, marker: string): Line[] {
         const content = files.read(path);
         if (content === undefined) return [];
         const [sum = "", size] = line.split(" ");
-        const isAsNoted = line === `${sum} ${files.written(path)}`;
+        const isAsNoted = line === `${sum} ${files.sizeAndMtime(path)}`;
         const found = isAsNoted ? sum : createHash("sha256").update(content).digest("hex");
         const { mode, user, group } = files.owner(path);
         const access = `${mode.toString(8)} ${user} 7 ${group} 7`;
@@ -74,12 +74,12 @@ function programFiles({ files }: SimHost, marker: string): Line[] {
     });
 }
 
-function machine(host: SimHost, values: Values): Line[] {
+function machine(host: SimHost, values: ScriptArguments): Line[] {
     const { arch = "amd64", cpus = 4, memoryMiB = 8192, diskFreeMiB = 100_000 } = host.options;
     const { cgroup = 2, selinux = "disabled", init = "systemd", clockSkew = 0 } = host.options;
     return [
         ["machine-id", host.machineId],
-        ["boot-id", `${host.machineId}-${host.boots}`],
+        ["boot-id", `${host.machineId}-${host.bootCount}`],
         ["host-name", host.hostName],
         ...host.addresses.map((address): Line => ["address", address]),
         ...file(host, "os-release-b64", "/etc/os-release"),
@@ -98,7 +98,7 @@ function machine(host: SimHost, values: Values): Line[] {
 function unit(host: SimHost, role: "controller" | "worker"): Line[] {
     const found = host.units.get(`k0s${role}`);
     if (found === undefined) return [];
-    const { enabled, active, sub, restarts, command } = found;
+    const { enabled, active, subState: sub, restarts, command } = found;
     return [
         [`unit-${role}`, `${enabled ? "yes" : "no"} ${active} ${sub} ${restarts}`],
         [`unit-${role}-command-b64`, base64(command)],
@@ -107,7 +107,7 @@ function unit(host: SimHost, role: "controller" | "worker"): Line[] {
 
 function status(host: SimHost): Line[] {
     const { daemon } = host.units;
-    if (!(daemon instanceof K0sDaemon) || !daemon.statusAnswers) {
+    if (!(daemon instanceof K0sDaemon) || !daemon.isStatusAvailable) {
         return [["status-silent", "no socket /run/k0s/status.sock"]];
     }
     const { config } = daemon;
@@ -122,17 +122,17 @@ function status(host: SimHost): Line[] {
     ];
 }
 
-function binary(host: SimHost, values: Values): Line[] {
+function binary(host: SimHost, values: ScriptArguments): Line[] {
     const ofService = host.units.installed?.args[0];
     const path = [values.get("K0S"), ofService].find((one) => one !== undefined && host.files.isExecutable(one));
     if (path === undefined) return [];
     const { daemon } = host.units;
-    const told = daemon instanceof K0sDaemon && daemon.statusAnswers && path === ofService;
-    const version = versionOfProgram(host.files.read(path)) ?? "";
+    const told = daemon instanceof K0sDaemon && daemon.isStatusAvailable && path === ofService;
+    const version = versionOfBinary(host.files.read(path)) ?? "";
     return [["binary-path", path], ...(told ? [] : [["binary-version", version] as const])];
 }
 
-function authorities(host: SimHost, values: Values): Line[] {
+function authorities(host: SimHost, values: ScriptArguments): Line[] {
     const dataDir = values.get("DATA_DIR");
     const inKubeconfig = kubeconfigCluster(host, dataDir)?.["certificate-authority-data"];
     return [
@@ -145,7 +145,7 @@ function authorities(host: SimHost, values: Values): Line[] {
     ];
 }
 
-function data(host: SimHost, values: Values): Line[] {
+function data(host: SimHost, values: ScriptArguments): Line[] {
     const { files } = host;
     const dataDir = values.get("DATA_DIR");
     const yesNo = (key: string, yes: boolean): Line => [key, yes ? "yes" : "no"];

@@ -13,7 +13,7 @@ import { writeEtcdData } from "../k0s/pki-files";
 import { sha256Hex } from "../model/checksum";
 import type { FileSystem } from "../model/file-system";
 import { RESOURCES } from "../model/store";
-import { type Program, ScriptFailure, type Values } from "./program";
+import { type ScriptHandler, ScriptFailure, type ScriptArguments } from "./handler";
 import { requireK0sBinary } from "./service";
 
 const MKE_CRD = "mkeconfigs.mke.mirantis.com";
@@ -21,7 +21,7 @@ const MKE_CRD = "mkeconfigs.mke.mirantis.com";
 const REFERENCE = "manifests/simulation";
 
 /** Creates a backup archive with the same layout as a real one. */
-export function createArchive({ host, cluster, config, unit }: ControllerDaemon, values: Values): Buffer {
+export function createArchive({ host, cluster, config, unit }: ControllerDaemon, values: ScriptArguments): Buffer {
     if (cluster === undefined) throw new ScriptFailure("Error: failed to get k0s status");
     const { files } = host;
     const entry = (path: string, content: string | Buffer | undefined, source = ""): TarEntry => {
@@ -64,7 +64,7 @@ export function createArchive({ host, cluster, config, unit }: ControllerDaemon,
 }
 
 /** As in k0s, the restored cluster's only member gets its peer address from the k0s.yaml in the archive. */
-export const restore: Program = async (host, values) => {
+export const restore: ScriptHandler = async (host, values) => {
     const { files, world } = host;
     const dataDir = values.get("DATA_DIR");
     requireK0sBinary(host, values.get("K0S"));
@@ -75,7 +75,7 @@ export const restore: Program = async (host, values) => {
     const origin = world.clusters.find(({ etcd }) => String(etcd.id) === etcdId);
     if (origin === undefined) throw new Error("the archive does not belong to a simulated cluster");
     const { spec } = parse(textOf("k0s.yaml")) as { spec: { storage: { etcd: { peerAddress: string } } } };
-    world.act(() => {
+    world.runAtomically(() => {
         const cluster = new SimCluster(world, origin.pki, origin.backups[Number(index)]);
         for (const node of cluster.store.list(RESOURCES.nodes))
             node.status = { ...node.status, conditions: [readyCondition("unknown", cluster.now())] };
@@ -88,7 +88,7 @@ export const restore: Program = async (host, values) => {
     return "";
 };
 
-export const fence: Program = ({ files, units }, values) => {
+export const fence: ScriptHandler = ({ files, units }, values) => {
     if (units.daemon !== undefined) throw new ScriptFailure("k0s is still running");
     units.remove("k0scontroller");
     const member = `${values.get("DATA_DIR")}/etcd/member`;

@@ -1,5 +1,5 @@
 /** The host scripts that only read. Any other script may change the host. */
-export const LOOKING: ReadonlySet<string> = new Set([
+export const READ_ONLY_SCRIPTS: ReadonlySet<string> = new Set([
     "probe",
     "read-files",
     "exists",

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import type { FileFacts, HostAssets } from "../../../provider/adapters/host/host-assets";
 import type { SelinuxRule } from "../../../provider/model/host";
-import { type Calls, recorded } from "./fake-calls";
+import { type Calls, recordCalls } from "./fake-calls";
 import type { Files } from "./fake-host";
 
 const SYSTEM_DIRECTORIES = ["/etc", "/var", "/var/lib", "/var/log", "/usr", "/usr/local", "/usr/local/bin"];
@@ -10,22 +10,22 @@ const SYSTEM_DIRECTORIES = ["/etc", "/var", "/var/lib", "/var/log", "/usr", "/us
 /**
  * The state of a fake host, apart from file contents. A file without an entry in `owners` is root's, with mode 0644.
  */
-export interface Material {
+export interface AssetState {
     readonly owners: Map<string, Partial<Pick<FileFacts, "kind" | "mode" | "user" | "group">>>;
-    readonly names: Set<string>;
+    readonly accounts: Set<string>;
     readonly rules: SelinuxRule[];
     readonly units: Map<string, "up" | "down">;
 }
 
-export function emptyMaterial(): Material {
-    return { owners: new Map(), names: new Set(["root"]), rules: [], units: new Map() };
+export function emptyAssetState(): AssetState {
+    return { owners: new Map(), accounts: new Set(["root"]), rules: [], units: new Map() };
 }
 
 export function fakeAssets(
     name: string,
     calls: Calls,
     files: Files,
-    state: Material,
+    state: AssetState,
     overrides: Partial<HostAssets> = {},
 ): HostAssets {
     const statFile = (path: string): FileFacts => {
@@ -51,8 +51,8 @@ export function fakeAssets(
         setOwnerAndMode: async (paths) =>
             paths.forEach(({ path, ...owner }) => state.owners.set(path, { ...state.owners.get(path), ...owner })),
         findUnknownAccounts: async ({ users, groups }) => ({
-            users: users.filter((user) => !state.names.has(user)),
-            groups: groups.filter((group) => !state.names.has(group)),
+            users: users.filter((user) => !state.accounts.has(user)),
+            groups: groups.filter((group) => !state.accounts.has(group)),
         }),
         findFlagError: async () => undefined,
         remove: async (removed) => {
@@ -71,7 +71,7 @@ export function fakeAssets(
             else state.units.set(unit, action);
         },
     };
-    return recorded(`${name} material`, calls, defaults, overrides, {
+    return recordCalls(`${name} material`, calls, defaults, overrides, {
         statFiles: (paths) => paths.join(" "),
         listFiles: (directory) => directory,
         listImages: (_k0s, paths) => paths.join(" "),

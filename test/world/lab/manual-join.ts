@@ -1,26 +1,26 @@
 /** Joins a node without pulumi-mke, for tests of adoption. */
-import { CONTROLLER_FLAGS, type Machine, on, send, WORKER_FLAGS } from "./machines";
+import { CONTROLLER_FLAGS, type Machine, runOn, upload, WORKER_FLAGS } from "./machines";
 
 /**
  * Joins a blank machine as an administrator would, and waits until its Node is Ready. `k0s` is the binary's local path.
  */
-export async function joinByHand(
+export async function joinManually(
     machine: Machine,
     first: Machine,
     { k0s, isWorker = false }: { readonly k0s: string; readonly isWorker?: boolean },
 ): Promise<void> {
-    await send(machine, k0s, "/usr/local/bin/k0s");
+    await upload(machine, k0s, "/usr/local/bin/k0s");
     const role = isWorker ? "worker" : "controller";
     const files = {
-        "/etc/k0s/token": await on(first, `k0s token create --role=${role}`),
-        "/etc/k0s/k0s.yaml": (await on(first, "cat /etc/k0s/k0s.yaml")).replaceAll(first.address, machine.address),
+        "/etc/k0s/token": await runOn(first, `k0s token create --role=${role}`),
+        "/etc/k0s/k0s.yaml": (await runOn(first, "cat /etc/k0s/k0s.yaml")).replaceAll(first.address, machine.address),
     };
     const writes = Object.entries(files).map(([path, text]) => {
         return `echo ${Buffer.from(text).toString("base64")} | base64 -d > ${path}`;
     });
     const roleFlags = isWorker ? WORKER_FLAGS : ["--config=/etc/k0s/k0s.yaml", "--enable-worker", ...CONTROLLER_FLAGS];
     const install = `k0s install ${role} --token-file=/etc/k0s/token ${roleFlags.join(" ")} && k0s start`;
-    await on(machine, ["mkdir -p /etc/k0s", "chmod 755 /usr/local/bin/k0s", ...writes, install].join(" && "));
+    await runOn(machine, ["mkdir -p /etc/k0s", "chmod 755 /usr/local/bin/k0s", ...writes, install].join(" && "));
     const wait = `k0s kubectl wait --for=condition=Ready --timeout=300s node/${machine.name}`;
-    await on(first, `until ${wait}; do sleep 0.2; done`);
+    await runOn(first, `until ${wait}; do sleep 0.2; done`);
 }

@@ -9,7 +9,7 @@ import { EtcdError } from "../model/etcd";
 import type { SimHost } from "../model/host";
 import { preserveFiles } from "./preserve";
 import { createArchive } from "./restore";
-import { type Program, ScriptFailure } from "./program";
+import { type ScriptHandler, ScriptFailure } from "./handler";
 import { K0S_USERS, requireK0sBinary } from "./service";
 
 const UNIT_NAMES = ["k0scontroller", "k0sworker"] as const;
@@ -17,7 +17,7 @@ const UNIT_NAMES = ["k0scontroller", "k0sworker"] as const;
 const REBOOT_ADVICE = 'level=warning msg="To ensure a full reset, a node reboot is recommended."';
 const CNI_FILES = ["10-kuberouter.conflist", "10-calico.conflist", "calico-kubeconfig"];
 
-export const tokenCreate: Program = async (host, values) => {
+export const tokenCreate: ScriptHandler = async (host, values) => {
     requireK0sBinary(host, values.get("K0S"));
     const daemon = await requireHealthyController(host);
     const { cluster, config } = daemon;
@@ -26,14 +26,14 @@ export const tokenCreate: Program = async (host, values) => {
     return `${cluster.createToken(role, tokenServer(config, role), Number(values.get("EXPIRY")))}\n`;
 };
 
-export const tokenInvalidate: Program = async (host, values) => {
+export const tokenInvalidate: ScriptHandler = async (host, values) => {
     requireK0sBinary(host, values.get("K0S"));
     const { cluster } = await requireHealthyController(host);
     cluster?.invalidateToken(values.get("ID"));
     return `token ${values.get("ID")} deleted successfully\n`;
 };
 
-export const backup: Program = async (host, values) => {
+export const backup: ScriptHandler = async (host, values) => {
     requireK0sBinary(host, values.get("K0S"));
     const daemon = await requireHealthyController(host);
     const directory = values.get("DIRECTORY");
@@ -59,7 +59,7 @@ export const backup: Program = async (host, values) => {
 };
 
 /** Prints the report of preserved files, a line with the exit code of `k0s reset`, and the output of that command. */
-export const reset: Program = (host, values) => {
+export const reset: ScriptHandler = (host, values) => {
     if (host.units.daemon !== undefined) throw new ScriptFailure("k0s is still running");
     const report = preserveFiles(host, values);
     try {
@@ -72,7 +72,7 @@ export const reset: Program = (host, values) => {
     return `${report}0\n${REBOOT_ADVICE}`;
 };
 
-export const cleanUp: Program = (host, values) => {
+export const cleanUp: ScriptHandler = (host, values) => {
     if (host.units.daemon !== undefined) throw new ScriptFailure("k0s is still running");
     const { files } = host;
     const report = preserveFiles(host, values);
@@ -89,12 +89,12 @@ export const cleanUp: Program = (host, values) => {
     return report;
 };
 
-export const releasePodAddresses: Program = (host, values) => {
+export const releasePodAddresses: ScriptHandler = (host, values) => {
     host.gateways = host.gateways.filter((gateway) => !values.lines("GATEWAYS").includes(gateway));
     return "";
 };
 
-export const deletePodRoutes: Program = (host, values) => {
+export const deletePodRoutes: ScriptHandler = (host, values) => {
     host.routes = host.routes.filter((cidr) => !values.lines("CIDRS").includes(cidr));
     return "";
 };
@@ -123,14 +123,14 @@ function removeRuntimeState(host: SimHost): void {
 
 async function requireHealthyController(host: SimHost): Promise<ControllerDaemon> {
     const { daemon } = host.units;
-    if (!(daemon instanceof ControllerDaemon) || !daemon.statusAnswers || daemon.member === undefined) {
+    if (!(daemon instanceof ControllerDaemon) || !daemon.isStatusAvailable || daemon.member === undefined) {
         throw new ScriptFailure(
             'Error: failed to get k0s status: status: can\'t get "status" via "/run/k0s/status.sock": no such file or directory',
         );
     }
     try {
         if (!daemon.alive) throw new EtcdError(14, "request timed out");
-        await daemon.cluster?.etcd.committed(daemon.member.id);
+        await daemon.cluster?.etcd.waitForCommit(daemon.member.id);
     } catch (error) {
         if (error instanceof EtcdError) throw new ScriptFailure(`Error: ${error.message}`);
         throw error;

@@ -1,18 +1,18 @@
 /** Dispatches each of the provider's host scripts to the function that simulates it. */
 import type { ScriptName } from "../../../../provider/adapters/host/script-protocol";
 import type { SimHost } from "../model/host";
-import type { DecodedScript } from "../servers/wire";
+import type { DecodedScript } from "../servers/command-decoder";
 import * as files from "./files";
 import { withoutGuardVariables, checkMachineIdentity } from "./guard";
 import * as k0s from "./k0s";
-import * as managedFiles from "./material";
+import * as managedFiles from "./managed-files";
 import { checkReset } from "./preserve";
 import { probe } from "./probe";
-import { type Program, ScriptFailure, type ScriptOutput, Values } from "./program";
+import { type ScriptHandler, ScriptFailure, type ScriptOutput, ScriptArguments } from "./handler";
 import * as restore from "./restore";
 import * as service from "./service";
 
-const HANDLERS: Readonly<Record<ScriptName, Program>> = {
+const HANDLERS: Readonly<Record<ScriptName, ScriptHandler>> = {
     probe,
     "read-files": files.readFiles,
     "write-file": files.writeFile,
@@ -79,10 +79,10 @@ export async function runScript(host: SimHost, decoded: DecodedScript): Promise<
     }
     const logged = withoutGuardVariables(values).filter(([key]) => !NOT_LOGGED.has(key));
     events.add("program", name, { host: host.name, values: Object.fromEntries(logged) });
-    const injectedError = host.failing.get(name);
+    const injectedError = host.failingScripts.get(name);
     if (injectedError !== undefined) return { exitCode: 1, stdout: "", stderr: `${injectedError}\n` };
     try {
-        const stdout = await host.world.act(() => handler(host, new Values(name, values)));
+        const stdout = await host.world.runAtomically(() => handler(host, new ScriptArguments(name, values)));
         return { exitCode: 0, stdout, stderr: "" };
     } catch (error) {
         if (error instanceof ScriptFailure) {

@@ -1,13 +1,13 @@
 /** Simulates the provider's scripts that read, write, upload and download files, and the script that runs hooks. */
 import { sha256Hex } from "../model/checksum";
 import type { SimHost } from "../model/host";
-import { versionOfProgram } from "../model/k0s-program";
+import { versionOfBinary } from "../model/k0s-binary";
 import { type FileSystem, parentOf } from "../model/file-system";
-import { type Program, ScriptFailure } from "./program";
+import { type ScriptHandler, ScriptFailure } from "./handler";
 
 const UPLOAD_PREFIX = ".pulumi-mke-upload-";
 
-export const readFiles: Program = ({ files }, values) => {
+export const readFiles: ScriptHandler = ({ files }, values) => {
     const limit = Number(values.get("LIMIT"));
     const results = values.lines("FILES").map((path) => {
         if (!files.exists(path)) return "absent";
@@ -19,7 +19,7 @@ export const readFiles: Program = ({ files }, values) => {
     return `${results.join("\n")}\n`;
 };
 
-export const writeFile: Program = (host, values) => {
+export const writeFile: ScriptHandler = (host, values) => {
     const path = values.get("FILE");
     rejectDirectory(host, path);
     const content = Buffer.from(values.get("CONTENT"), "base64");
@@ -28,7 +28,7 @@ export const writeFile: Program = (host, values) => {
     return "";
 };
 
-export const moveFile: Program = (host, values) => {
+export const moveFile: ScriptHandler = (host, values) => {
     const [from, to] = [values.get("FROM"), values.get("FILE")];
     rejectDirectory(host, to);
     const content = host.files.read(from);
@@ -38,7 +38,7 @@ export const moveFile: Program = (host, values) => {
     return "";
 };
 
-export const removeFiles: Program = (host, values) => {
+export const removeFiles: ScriptHandler = (host, values) => {
     for (const path of values.lines("FILES")) {
         rejectDirectory(host, path);
         host.files.remove(path);
@@ -48,21 +48,21 @@ export const removeFiles: Program = (host, values) => {
     return "";
 };
 
-export const exists: Program = ({ files }, values) => (files.exists(values.get("FILE")) ? "yes" : "no");
+export const exists: ScriptHandler = ({ files }, values) => (files.exists(values.get("FILE")) ? "yes" : "no");
 
-export const fileSize: Program = ({ files }, values) => {
+export const fileSize: ScriptHandler = ({ files }, values) => {
     const path = values.get("FILE");
     if (files.isDirectory(path)) throw new ScriptFailure(`${path} is not a regular file`);
     const content = files.read(path);
     return content === undefined ? "absent" : String(content.length);
 };
 
-export const sha256: Program = ({ files }, values) => {
+export const sha256: ScriptHandler = ({ files }, values) => {
     const content = files.read(values.get("FILE"));
     return content === undefined ? "absent" : `${sha256Hex(content)}\n`;
 };
 
-export const uploadBegin: Program = (host, values) => {
+export const uploadBegin: ScriptHandler = (host, values) => {
     const path = values.get("FILE");
     rejectDirectory(host, path);
     const partial = `${parentOf(path)}/.pulumi-mke-partial`;
@@ -77,7 +77,7 @@ export function removeUploads(files: FileSystem, directory: string): void {
     for (const name of files.list(directory)) if (name.startsWith(UPLOAD_PREFIX)) files.remove(`${directory}/${name}`);
 }
 
-export const uploadFinish: Program = (host, values) => {
+export const uploadFinish: ScriptHandler = (host, values) => {
     const temporary = values.get("TEMPORARY");
     const content = host.files.read(temporary) ?? Buffer.alloc(0);
     host.files.remove(temporary);
@@ -96,11 +96,11 @@ export const uploadFinish: Program = (host, values) => {
     }
     const mode = parseInt(values.get("MODE"), 8);
     host.files.write(path, content, mode);
-    if (user !== "0") host.files.own(path, { user, group, mode });
-    return host.files.written(path);
+    if (user !== "0") host.files.setOwner(path, { user, group, mode });
+    return host.files.sizeAndMtime(path);
 };
 
-export const download: Program = (host, values) => {
+export const download: ScriptHandler = (host, values) => {
     const path = values.get("FILE");
     rejectDirectory(host, path);
     const content = host.world.downloads.get(values.get("URL"));
@@ -117,7 +117,7 @@ export const download: Program = (host, values) => {
  * Supports the commands that tests use in hooks: `echo`, a single `touch`, `exit`, `sleep`, and `iptables -I` or `-D`
  * for a port.
  */
-export const runCommand: Program = (host, values) => {
+export const runCommand: ScriptHandler = (host, values) => {
     const { files, world } = host;
     if (world.clock.now < host.commandRunsUntil) return "busy";
     const [command, ...rest] = values.get("COMMAND").split(" ");
@@ -138,7 +138,7 @@ export const runCommand: Program = (host, values) => {
     return `0\n${command === "echo" ? text : ""}\n`;
 };
 
-export const swapBinary: Program = ({ files }, values) => {
+export const swapBinary: ScriptHandler = ({ files }, values) => {
     const [path, staged, previous] = [values.get("FILE"), values.get("STAGED"), values.get("PREVIOUS")];
     const content = files.read(staged);
     if (content === undefined) throw new ScriptFailure(`${staged} is missing or not executable`);
@@ -148,9 +148,9 @@ export const swapBinary: Program = ({ files }, values) => {
     return "";
 };
 
-export const k0sVersion: Program = ({ files }, values) => {
+export const k0sVersion: ScriptHandler = ({ files }, values) => {
     const path = values.get("K0S");
-    const version = files.isExecutable(path) ? versionOfProgram(files.read(path)) : undefined;
+    const version = files.isExecutable(path) ? versionOfBinary(files.read(path)) : undefined;
     return version === undefined ? "" : `${version}\n`;
 };
 

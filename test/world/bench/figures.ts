@@ -3,7 +3,7 @@
 /** One row of the results table. */
 export interface Figure {
     /** The name of the measured quantity. */
-    readonly what: string;
+    readonly name: string;
     readonly measured: string;
     /** The baseline and its value. Empty if the goal is an absolute number. */
     readonly reference: string;
@@ -28,7 +28,7 @@ export function ratio(what: string, { own, baseline, baselineName, unit, goal }:
     const reference = `${baselineName}: ${amount(baseline)}`;
     if (baseline === 0) return withoutBaseline(what, `${amount(own)}, ratio not measured`, reference);
     return {
-        what,
+        name: what,
         measured: `${amount(own)} = ${(own / baseline).toFixed(2)}×`,
         reference,
         goal: `≤ ${goal}×`,
@@ -38,7 +38,7 @@ export function ratio(what: string, { own, baseline, baselineName, unit, goal }:
 
 /** Returns a figure that has no goal to check. `reference` explains why. */
 export function withoutBaseline(what: string, measured: string, reference: string): Figure {
-    return { what, measured, reference, goal: "not checked", met: true };
+    return { name: what, measured, reference, goal: "not checked", met: true };
 }
 
 /** Compares the median of one cost in the provider's runs with its median in the baseline's runs. */
@@ -66,7 +66,7 @@ export function median(values: readonly number[]): number {
 const HEADER = ["Figure", "Measured", "Baseline", "Goal", ""];
 
 export function formatFigures(figures: readonly Figure[]): string {
-    const rows = figures.map(({ what, measured, reference, goal, met }) => [
+    const rows = figures.map(({ name: what, measured, reference, goal, met }) => [
         what,
         measured,
         reference,

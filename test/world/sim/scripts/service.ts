@@ -1,9 +1,9 @@
 /** Simulates the provider's scripts that install and control the k0s service, and that reboot a host. */
 import { readConfig } from "../k0s/node-config";
 import type { SimHost } from "../model/host";
-import { versionOfProgram } from "../model/k0s-program";
+import { versionOfBinary } from "../model/k0s-binary";
 import type { Unit, UnitName } from "../model/units";
-import { type Program, ScriptFailure, type Values } from "./program";
+import { type ScriptHandler, ScriptFailure, type ScriptArguments } from "./handler";
 
 /** Boolean flags, which k0s 1.36 writes to the unit with an explicit value. */
 const BOOLEAN_FLAGS = new Set(["--enable-worker", "--no-taints", "--single", "--ignore-pre-flight-checks"]);
@@ -19,9 +19,9 @@ function flagError(flags: readonly string[]): string | undefined {
     return unknown && `Error: unknown flag: ${unknown}`;
 }
 
-export const checkFlags: Program = (_, values) => flagError(values.lines("FLAGS")) ?? "";
+export const checkFlags: ScriptHandler = (_, values) => flagError(values.lines("FLAGS")) ?? "";
 
-export const installService: Program = (host, values) => {
+export const installService: ScriptHandler = (host, values) => {
     const k0s = requireK0sBinary(host, values.get("K0S"));
     const role = values.get("ROLE");
     const name = `k0s${role}` as UnitName;
@@ -43,7 +43,7 @@ export const installService: Program = (host, values) => {
     return "";
 };
 
-export const service: Program = (host, values) => {
+export const service: ScriptHandler = (host, values) => {
     const action = values.get("ACTION");
     const unit = unitOf(host, values);
     if (unit === undefined) {
@@ -54,16 +54,16 @@ export const service: Program = (host, values) => {
     return "";
 };
 
-export const rebootRequired: Program = ({ files, reportsReboots }, values) =>
+export const rebootRequired: ScriptHandler = ({ files, reportsReboots }, values) =>
     files.exists(values.get("FLAG_FILE")) ? "yes" : reportsReboots ? "no" : "unknown";
 
 /** Lists only the kubelet's socket, because the simulation runs no node-local balancer. */
-export const listListeners: Program = (host) =>
+export const listListeners: ScriptHandler = (host) =>
     host.listener(KUBELET_PORT, true, "127.0.0.1") === undefined
         ? ""
         : `${KUBELET_PORT.toString(16).toUpperCase()} 1\n`;
 
-export const reboot: Program = (host) => {
+export const reboot: ScriptHandler = (host) => {
     const { clock } = host.world;
     clock.after(SHUTDOWN_SECONDS, () => {
         host.powerOff();
@@ -73,12 +73,12 @@ export const reboot: Program = (host) => {
     return "";
 };
 
-export const serviceState: Program = (host, values) => {
+export const serviceState: ScriptHandler = (host, values) => {
     const unit = unitOf(host, values);
-    return unit === undefined ? "absent" : `${unit.active} ${unit.sub} ${unit.restarts}`;
+    return unit === undefined ? "absent" : `${unit.active} ${unit.subState} ${unit.restarts}`;
 };
 
-export const journal: Program = (host, values) => {
+export const journal: ScriptHandler = (host, values) => {
     const lines = unitOf(host, values)?.journal.slice(-Number(values.get("LINES_WANTED"))) ?? [];
     return lines
         .filter((line) => !SECRET_LINE.test(line))
@@ -88,13 +88,13 @@ export const journal: Program = (host, values) => {
 
 /** Returns the path, or fails like a shell if no k0s binary exists there. */
 export function requireK0sBinary({ files }: SimHost, path: string): string {
-    if (!files.isExecutable(path) || versionOfProgram(files.read(path)) === undefined) {
+    if (!files.isExecutable(path) || versionOfBinary(files.read(path)) === undefined) {
         throw new ScriptFailure(`sh: ${path}: not found`, 127);
     }
     return path;
 }
 
-function unitOf(host: SimHost, values: Values): Unit | undefined {
+function unitOf(host: SimHost, values: ScriptArguments): Unit | undefined {
     return host.units.get(values.get("SERVICE") as UnitName);
 }
 
@@ -109,7 +109,7 @@ function applyAction(unit: Unit, action: string): void {
             unit.stop();
             return unit.start();
         case "reread":
-            return unit.reread();
+            return unit.reload();
         case "enable":
             unit.enabled = true;
             return;
@@ -131,7 +131,7 @@ function checkConfig(host: SimHost, path: string): void {
     }
 }
 
-export const rejectConnections: Program = (host, values) => {
+export const rejectConnections: ScriptHandler = (host, values) => {
     host.rejectedPorts = values.get("DURATION") === "0" ? [] : values.get("PORTS").split(" ").map(Number);
     host.world.clock.after(Number(values.get("DURATION")), () => (host.rejectedPorts = []));
     return "yes";

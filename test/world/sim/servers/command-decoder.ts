@@ -37,7 +37,7 @@ const END_OF_VALUES = "# end of values\n";
 const KEY = /^[A-Z][A-Z0-9_]*$/;
 
 /** Parses the output of `encodeScript`. Throws on any other text. */
-export function decodeProgram(text: string): DecodedScript {
+export function decodeScript(text: string): DecodedScript {
     const firstEnd = text.indexOf("\n");
     if (firstEnd < 0 || !text.startsWith(SCRIPT_HEADER_PREFIX)) throw new Error("not a pulumi-mke program");
     const values: Record<string, string> = {};

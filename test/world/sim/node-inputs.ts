@@ -5,10 +5,10 @@ import type { RawObject } from "../../../provider/model/raw-object";
 import type { Simulation } from "./simulation";
 
 /** Returns the inputs for a node on the named host. They list every installed controller, and connect through the bastion. */
-export function programOf(sim: Simulation, name: string, overrides: RawObject = {}): RawObject {
+export function nodeInputsFor(sim: Simulation, name: string, overrides: RawObject = {}): RawObject {
     const controllers = sim.hosts.filter((host) => host.units.get("k0scontroller") !== undefined);
     return {
-        host: sim.find(name).address,
+        host: sim.getHost(name).address,
         connection: sim.connectionArgs(name),
         cluster: {
             controllers: controllers.map((host) => ({ host: host.address, connection: sim.connectionArgs(host.name) })),
@@ -19,13 +19,16 @@ export function programOf(sim: Simulation, name: string, overrides: RawObject = 
 }
 
 /** Runs the provider's `check`, asserts that it reports no failures, and returns the checked inputs. */
-export async function checked(provider: NodeProvider, args: RawObject): Promise<RawObject> {
+export async function checkedInputs(provider: NodeProvider, args: RawObject): Promise<RawObject> {
     const { inputs, failures } = await provider.check({}, args);
     assert.deepEqual(failures, []);
     return inputs;
 }
 
 /** Creates a resource as Pulumi does: `check`, then `create`. */
-export async function created(provider: NodeProvider, args: RawObject): Promise<{ id: string; outs: RawObject }> {
-    return provider.create(await checked(provider, args));
+export async function checkAndCreate(
+    provider: NodeProvider,
+    args: RawObject,
+): Promise<{ id: string; outs: RawObject }> {
+    return provider.create(await checkedInputs(provider, args));
 }

@@ -14,7 +14,7 @@ interface Request {
 type Response = { readonly id: number } & ({ readonly value: unknown } | { readonly error: string });
 
 /** The parent's handle of a child process. The child exits when it is stopped or when the parent exits. */
-export class Other<M extends Methods> {
+export class BenchProcess<M extends Methods> {
     private readonly child: ChildProcess;
     /** The callback of each request, by request ID. */
     private readonly callbacks = new Map<number, (response: Response) => void>();
@@ -31,13 +31,13 @@ export class Other<M extends Methods> {
     }
 
     /** Starts a child process for one action, and stops the process afterwards. */
-    static using<M extends Methods, T>(file: string, action: (child: Other<M>) => Promise<T>): Promise<T> {
-        const child = new Other<M>(file);
-        return action(child).finally(() => child.end());
+    static using<M extends Methods, T>(file: string, action: (child: BenchProcess<M>) => Promise<T>): Promise<T> {
+        const child = new BenchProcess<M>(file);
+        return action(child).finally(() => child.stop());
     }
 
     /** Calls a method in the child process, and returns its result. */
-    ask<N extends keyof M & string>(method: N, ...args: Parameters<M[N]>): Promise<Awaited<ReturnType<M[N]>>> {
+    call<N extends keyof M & string>(method: N, ...args: Parameters<M[N]>): Promise<Awaited<ReturnType<M[N]>>> {
         const id = this.callbacks.size;
         return new Promise((resolve, reject) => {
             this.callbacks.set(id, (response) => {
@@ -48,7 +48,7 @@ export class Other<M extends Methods> {
         });
     }
 
-    end(): void {
+    stop(): void {
         this.child.disconnect();
     }
 }

@@ -4,8 +4,8 @@ import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "mocha";
-import { temporaryFolder } from "./program";
-import { missingInCi } from "./real-parts";
+import { temporaryFolder } from "./server-process";
+import { missingInCi } from "./prerequisites";
 import { root } from "./root";
 
 const SKIP_CALL = /\bthis\.skip\(|\b(?:describe|it)\.skip\(|\bxit\(|\bxdescribe\(/;
@@ -14,7 +14,7 @@ describe("test prerequisites", () => {
     it("skips tests only through skipWithout", () => {
         const files = readdirSync(join(root, "test"), { recursive: true, encoding: "utf8" });
         const skipping = files
-            .filter((file) => file.endsWith(".ts") && !/^world\/(lab|support\/(real-parts|root-hooks))/.test(file))
+            .filter((file) => file.endsWith(".ts") && !/^world\/(lab|support\/(prerequisites|root-hooks))/.test(file))
             .filter((file) => SKIP_CALL.test(readFileSync(join(root, "test", file), "utf8")));
         assert.deepEqual(skipping, []);
     });

@@ -6,13 +6,13 @@ import { join } from "node:path";
 import type { Context } from "mocha";
 import { findPulumi } from "./find-pulumi";
 import { ISOLATE_MOUNTS } from "./mount-isolation";
-import { findProgram, isExecutable } from "./program";
+import { findBinary, isExecutable } from "./server-process";
 import { root } from "./root";
 import { isOpenSshAtLeast, NEWEST_SSHD, SSHD } from "./sshd-version";
 
 const COMPONENTS_HINT = "run test/world/lab/components.sh, and set LAB_BIN to its folder";
 
-const hasBinary = (name: string) => (): boolean => findProgram(name) !== undefined;
+const hasBinary = (name: string) => (): boolean => findBinary(name) !== undefined;
 const hasExecutable = (path: string) => (): boolean => isExecutable(path);
 const isRoot = (): boolean => process.getuid?.() === 0;
 
@@ -58,7 +58,7 @@ const PREREQUISITES = {
     registry: [hasBinary("registry"), "put Docker's registry binary in LAB_BIN"],
 } as const satisfies Readonly<Record<string, readonly [isAvailable: () => boolean, hint: string]>>;
 
-export type RealPart = keyof typeof PREREQUISITES;
+export type Prerequisite = keyof typeof PREREQUISITES;
 
 /** The prerequisites that may be missing even in CI, each with the reason. */
 const OPTIONAL: ReadonlyMap<string, string> = new Map(
@@ -70,7 +70,7 @@ interface Skippable {
 }
 
 /** Describes the missing prerequisites, or returns undefined if all are available. */
-export function whyNot(...parts: readonly RealPart[]): string | undefined {
+export function describeMissing(...parts: readonly Prerequisite[]): string | undefined {
     const missing = parts.filter((name) => !isAvailable(name)).map((name) => `${name} (${PREREQUISITES[name][1]})`);
     return missing.length === 0 ? undefined : `missing here: ${missing.join(", ")}`;
 }
@@ -78,18 +78,20 @@ export function whyNot(...parts: readonly RealPart[]): string | undefined {
 /**
  * Skips the test or suite if a prerequisite is missing. In CI it throws instead, unless the prerequisite is optional.
  */
-export function skipWithout(context: Context, ...parts: readonly RealPart[]): void {
-    const reason = whyNot(...parts);
+export function skipWithout(context: Context, ...parts: readonly Prerequisite[]): void {
+    const reason = describeMissing(...parts);
     if (reason === undefined) return;
     const needed = parts.filter((name) => !OPTIONAL.has(name));
-    if (isCi() && whyNot(...needed) !== undefined) throw new Error(reason);
+    if (isCi() && describeMissing(...needed) !== undefined) throw new Error(reason);
     console.log(`    skipped: ${reason}`);
     context.skip();
 }
 
 /** Describes the missing prerequisites that CI requires, or returns undefined if there are none. */
-export function missingInCi(isPresent: (name: RealPart) => boolean = isAvailable): string | undefined {
-    const parts = (Object.keys(PREREQUISITES) as RealPart[]).filter((name) => !OPTIONAL.has(name) && !isPresent(name));
+export function missingInCi(isPresent: (name: Prerequisite) => boolean = isAvailable): string | undefined {
+    const parts = (Object.keys(PREREQUISITES) as Prerequisite[]).filter(
+        (name) => !OPTIONAL.has(name) && !isPresent(name),
+    );
     if (parts.length === 0) return undefined;
     return `CI is set, and tests cannot run without: ${parts.map((name) => `${name} (${PREREQUISITES[name][1]})`).join(", ")}`;
 }
@@ -99,9 +101,9 @@ export function isCi(): boolean {
 }
 
 /** Caches the result of each detection. */
-const availability = new Map<RealPart, boolean>();
+const availability = new Map<Prerequisite, boolean>();
 
-function isAvailable(name: RealPart): boolean {
+function isAvailable(name: Prerequisite): boolean {
     const available = availability.get(name) ?? PREREQUISITES[name][0]();
     availability.set(name, available);
     return available;
@@ -119,5 +121,5 @@ function hasMountNamespaces(): boolean {
 function hasLanguageHost(language: string): boolean {
     const name = `pulumi-language-${language}`;
     const pulumi = findPulumi();
-    return findProgram(name) !== undefined || (pulumi !== undefined && existsSync(join(pulumi, "..", name)));
+    return findBinary(name) !== undefined || (pulumi !== undefined && existsSync(join(pulumi, "..", name)));
 }

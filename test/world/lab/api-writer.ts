@@ -2,7 +2,7 @@
 import { Agent, request } from "node:https";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parse } from "yaml";
-import { type Machine, on } from "./machines";
+import { type Machine, runOn } from "./machines";
 
 /** The default pause between writes. */
 const PAUSE_MS = 50;
@@ -27,7 +27,7 @@ interface Kubeconfig {
 }
 
 /** Patches a ConfigMap in a loop, and switches to the next API server after each failure. */
-export class Writer {
+export class ApiWriter {
     private stopped = false;
     private serverIndex = 0;
     private writes = 0;
@@ -52,8 +52,8 @@ export class Writer {
         servers: () => readonly Machine[],
         pauseMs = PAUSE_MS,
         keepAlive = true,
-    ): Promise<Writer> {
-        const { clusters, users } = parse(await on(admin, "cat /var/lib/k0s/pki/admin.conf")) as Kubeconfig;
+    ): Promise<ApiWriter> {
+        const { clusters, users } = parse(await runOn(admin, "cat /var/lib/k0s/pki/admin.conf")) as Kubeconfig;
         const decode = (base64 = ""): Buffer => Buffer.from(base64, "base64");
         const agent = new Agent({
             keepAlive,
@@ -61,10 +61,10 @@ export class Writer {
             cert: decode(users[0].user["client-certificate-data"]),
             key: decode(users[0].user["client-key-data"]),
         });
-        return new Writer(agent, servers, pauseMs);
+        return new ApiWriter(agent, servers, pauseMs);
     }
 
-    get written(): WriteStats {
+    get stats(): WriteStats {
         const { writes, failures, failedOnAllServers, longestGap } = this;
         return { writes, failures, refusedByAll: failedOnAllServers, longestGap };
     }
