@@ -18,14 +18,14 @@ const controlNode = (name: string, ...addresses: string[]): ControlNodeObject =>
     k0sVersion: undefined,
 });
 
-interface Scene {
+interface ConnectionFakes {
     /** What each address answers; the helper's loopback is "127.0.0.1". Nobody listens elsewhere. */
     readonly servers?: Readonly<Record<string, FakeKubeAnswers>>;
     readonly etcd?: ReturnType<typeof fakeEtcd>;
     readonly asked?: string[];
 }
 
-function connectionTo({ servers = {}, etcd = fakeEtcd(), asked = [] }: Scene): ClusterConnection {
+function connectionTo({ servers = {}, etcd = fakeEtcd(), asked = [] }: ConnectionFakes): ClusterConnection {
     const kubeAt = (address: string): Kube => {
         asked.push(address);
         return fakeKube(servers[address] ?? { failure: refused(address) });
@@ -45,7 +45,7 @@ function connectionTo({ servers = {}, etcd = fakeEtcd(), asked = [] }: Scene): C
     } as unknown as ClusterConnection;
 }
 
-const look = (scene: Scene, options: ViewOptions = {}) =>
+const look = (scene: ConnectionFakes, options: ViewOptions = {}) =>
     readCluster(connectionTo(scene), options, Deadline.after(5000));
 const healths = (members: readonly Member[]): string[] => members.map(({ name, health }) => `${name} ${health}`);
 

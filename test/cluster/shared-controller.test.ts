@@ -23,7 +23,7 @@ const LOGIN = { user: "root", port: 22, privateKey: "a key", dialErrorLimit: 1, 
 
 describe("the shared connection to a controller", () => {
     let adminConf: string;
-    let world: World;
+    let world: FakeControlPlane;
     /** Timers go on as always, and faster where something is waited for. */
     let clock: Clock;
     const realNow = performance.now.bind(performance);
@@ -39,7 +39,7 @@ describe("the shared connection to a controller", () => {
     });
     beforeEach(() => {
         clock = install({ toFake: ["setTimeout", "clearTimeout"], shouldAdvanceTime: true });
-        world = new World(adminConf);
+        world = new FakeControlPlane(adminConf);
     });
     afterEach(() => {
         clock.uninstall();
@@ -199,17 +199,17 @@ describe("the shared connection to a controller", () => {
 
     it("closes even if it is never used", async () => {
         const refused = [
-            async (world: World) => void world.etcdIds.set("10.0.0.3", 0xdefn),
-            async (world: World) => void (world.pins = { clusterId: "another" }),
-            async (world: World) => void (world.leader = undefined),
+            async (world: FakeControlPlane) => void world.etcdIds.set("10.0.0.3", 0xdefn),
+            async (world: FakeControlPlane) => void (world.pins = { clusterId: "another" }),
+            async (world: FakeControlPlane) => void (world.leader = undefined),
             // It comes when nobody waits for it any longer.
-            async (world: World) => {
+            async (world: FakeControlPlane) => {
                 const { opened, open } = gate();
                 [world.before, world.patience] = [opened, 1];
                 void setTimeout(20).then(open);
             },
         ].map(async (prepare) => {
-            const one = new World(adminConf);
+            const one = new FakeControlPlane(adminConf);
             await prepare(one);
             await assert.rejects(one.connect({ expectedCluster: one.pins }), {
                 message: /^finding a helper controller: /,
@@ -234,7 +234,7 @@ function withInvocation(invocationId: string): HostFacts {
 }
 
 /** Three controllers that agree, and what was asked of them. */
-class World {
+class FakeControlPlane {
     readonly counts = { probes: 0, files: 0, kubes: 0, etcds: 0, closed: 0 };
     identified = 0;
     /** What a probe waits for. */

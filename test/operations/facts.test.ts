@@ -8,7 +8,7 @@ import { newNode, openSession } from "../../provider/operations/reconcile/sessio
 import { Run } from "../../provider/run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../provider/state/outputs";
 import type { NodeKind } from "../../provider/model/inputs";
-import { World } from "../scenes/matrix/world";
+import { MatrixWorld } from "../scenes/matrix/world";
 import { newRun } from "../world/support/provider";
 
 const BRIDGE = "172.17.0.1";
@@ -16,13 +16,13 @@ const off = new ConnectionError({ stage: "connecting", host: "node.example", wha
 
 for (const kind of ["worker", "controller"] as const satisfies readonly NodeKind[]) {
     describe(`gathering the address of a ${kind}`, () => {
-        let world: World;
+        let world: MatrixWorld;
         let own: string;
         let outs: NodeOutputs;
 
         before(async () => {
             newRun();
-            world = await World.make(kind, 20);
+            world = await MatrixWorld.make(kind, 20);
             await world.adopt();
             own = world.target.address;
             outs = world.state?.outs as unknown as NodeOutputs;

@@ -3,14 +3,14 @@ import { after, before, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
 import { writesSince } from "../scenes/matrix/evidence";
 import { failureOf } from "../scenes/matrix/judge-refusal";
-import { World } from "../scenes/matrix/world";
+import { MatrixWorld } from "../scenes/matrix/world";
 
 /** As after SIGSTOP: the process holds its port and answers nothing, which proves nothing of what it serves. */
 describe("a controller whose etcd hangs", () => {
-    let world: World;
+    let world: MatrixWorld;
 
     before(async () => {
-        world = await World.make("controller", 20);
+        world = await MatrixWorld.make("controller", 20);
         await world.adopt();
         world.target.hangEtcd();
     });

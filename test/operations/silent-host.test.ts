@@ -8,18 +8,18 @@ import { gatherFacts, gatherSharedFacts } from "../../provider/operations/reconc
 import { newNode, openSession, type Session } from "../../provider/operations/reconcile/session";
 import { Run } from "../../provider/run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../provider/state/outputs";
-import { World } from "../scenes/matrix/world";
+import { MatrixWorld } from "../scenes/matrix/world";
 import { newRun } from "../world/support/provider";
 
 const late = new TimeoutError({ stage: "talking over SSH", host: "10.0.0.1", what: "the command did not end in time" });
 
 /** A refresh says the same of a host that is silent, in whichever way and however busy this machine is. */
 describe("an unreachable host", () => {
-    let world: World;
+    let world: MatrixWorld;
 
     beforeEach(async () => {
         newRun();
-        world = await World.make("worker", 20);
+        world = await MatrixWorld.make("worker", 20);
         await world.adopt();
     });
 

@@ -7,7 +7,7 @@ import { addController, resumeControllerJoin } from "../../provider/pipelines/ad
 import { blankHost, cluster, controllerHost, etcdMember, member, memberId } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
 import { memberListEntry } from "../world/support/fake-etcd";
-import { ownServers, type Scene, type SceneOptions, stagesOf } from "../world/support/fake-operation";
+import { ownServers, type OperationFixture, type SceneOptions, stagesOf } from "../world/support/fake-operation";
 import { freePort } from "../world/support/server-process";
 import { joining } from "./joining";
 
@@ -16,11 +16,11 @@ const argv = process.argv;
 
 afterEach(() => void (process.argv = argv));
 
-const add = ({ operation }: Scene, stale?: EtcdMemberObject): Promise<void> =>
+const add = ({ operation }: OperationFixture, stale?: EtcdMemberObject): Promise<void> =>
     addController(operation, [operation.cluster.helperController], stale);
 
 /** What was changed anywhere, and what was proven between. */
-const steps = ({ calls }: Scene): string[] =>
+const steps = ({ calls }: OperationFixture): string[] =>
     calls
         .filter((call) => /^lock|(write|put|install|service|Token|annotate|label|patch|delete|remove)/.test(call))
         .filter((call) => !/serviceState/.test(call))
@@ -132,7 +132,7 @@ describe("adding a controller", () => {
     });
 
     it("does not start k0s when the members changed since the decision, and retires the token", async () => {
-        const world: Scene = joining({
+        const world: OperationFixture = joining({
             target: {
                 installService: async () => {
                     world.etcd.members = [...world.etcd.members, memberListEntry(member("c9"))];
@@ -155,7 +155,7 @@ describe("adding a controller", () => {
     });
 
     it("does not start k0s without the lock", async () => {
-        const world: Scene = joining({ target: { installService: async () => world.loseLock() } });
+        const world: OperationFixture = joining({ target: { installService: async () => world.loseLock() } });
         await assert.rejects(add(world), { name: "LockError" });
         assert.deepEqual(callsStartingWith(world.calls, "c3 service "), []);
         assert.deepEqual(callsStartingWith(world.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
@@ -198,7 +198,7 @@ describe("adding a controller", () => {
 
 describe("going on with an interrupted join", () => {
     const own = member("c3", { name: "", learner: true });
-    const halfJoined = (): Scene => joining({ cluster: { ...two, members: [...two.members, own] } });
+    const halfJoined = (): OperationFixture => joining({ cluster: { ...two, members: [...two.members, own] } });
 
     it("starts the service and waits as a join does, without a token or an installation", async () => {
         const world = halfJoined();

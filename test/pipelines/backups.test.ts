@@ -7,7 +7,7 @@ import { addController, resumeControllerJoin } from "../../provider/pipelines/ad
 import { backUpAfter, backUpBefore } from "../../provider/stages/membership/backup";
 import { cluster, member, memberId, record } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
-import { type Scene, type SceneOptions, scene, stagesOf } from "../world/support/fake-operation";
+import { type OperationFixture, type SceneOptions, scene, stagesOf } from "../world/support/fake-operation";
 import { freePort } from "../world/support/server-process";
 import { joining } from "./joining";
 import { leave, leaving, removeC3 } from "./leaving";
@@ -31,10 +31,11 @@ function failing(after = 0): NonNullable<SceneOptions["helper"]> {
     };
 }
 
-const backups = ({ calls }: Scene): string[] =>
+const backups = ({ calls }: OperationFixture): string[] =>
     callsStartingWith(calls, "c1 backUp").map((call) => call.slice("c1 backUp ".length));
 
-const add = ({ operation }: Scene): Promise<void> => addController(operation, [operation.cluster.helperController]);
+const add = ({ operation }: OperationFixture): Promise<void> =>
+    addController(operation, [operation.cluster.helperController]);
 
 describe("the backups of an operation", () => {
     it("are made on the helper before and after a join and a removal, with the files that k0s.yaml names", async () => {

@@ -1,10 +1,10 @@
 import { cluster, controlNode, etcdMember, member, node } from "../decide/build";
 import { memberListEntry } from "../world/support/fake-etcd";
-import { ownServers, type Scene, type SceneOptions, scene } from "../world/support/fake-operation";
+import { ownServers, type OperationFixture, type SceneOptions, scene } from "../world/support/fake-operation";
 
 /** A blank c3 beside c1 and c2; it becomes a member and a Node as soon as its service starts. */
-export function joining(options: SceneOptions = {}): Scene {
-    const world: Scene = scene({
+export function joining(options: SceneOptions = {}): OperationFixture {
+    const world: OperationFixture = scene({
         cluster: cluster({}, ["c1", "c2"]),
         ...options,
         target: {
@@ -18,7 +18,7 @@ export function joining(options: SceneOptions = {}): Scene {
     return world;
 }
 
-function appear({ etcd, kube }: Scene): void {
+function appear({ etcd, kube }: OperationFixture): void {
     etcd.members = [...etcd.members.filter(({ name }) => name !== "c3" && name !== ""), memberListEntry(member("c3"))];
     kube.etcdMembers = [...kube.etcdMembers, etcdMember("c3")];
     kube.controlNodes = [...kube.controlNodes, controlNode("c3")];

@@ -1,11 +1,11 @@
 import { type ControllerRemoval, removeController } from "../../provider/pipelines/remove-controller";
 import { controllerHost, controlNode, etcdMember, member, memberId, node } from "../decide/build";
-import { ownServers, type Scene, type SceneOptions, scene } from "../world/support/fake-operation";
+import { ownServers, type OperationFixture, type SceneOptions, scene } from "../world/support/fake-operation";
 import { HAPPY_CONTROLLER } from "./scenes";
 
 /** c3 of three; k0s does what its object says. */
-export function leaving(options: SceneOptions = {}): Scene {
-    const world: Scene = scene({
+export function leaving(options: SceneOptions = {}): OperationFixture {
+    const world: OperationFixture = scene({
         hostFacts: controllerHost("c3"),
         ...options,
         kube: {
@@ -18,17 +18,17 @@ export function leaving(options: SceneOptions = {}): Scene {
 }
 
 /** As k0s does it: the member goes, then its object says so. */
-export function leave({ etcd, kube }: Scene): void {
+export function leave({ etcd, kube }: OperationFixture): void {
     etcd.members = etcd.members.filter(({ id }) => id !== memberId("c3"));
     kube.etcdMembers = kube.etcdMembers.map((one) => (one.name === "c3" ? { ...one, joined: "False" } : one));
 }
 
 /** Removes c3 as the matrix has it for a healthy controller, with what is changed. */
-export function removeC3(world: Scene, change: Partial<ControllerRemoval> = {}): Promise<void> {
+export function removeC3(world: OperationFixture, change: Partial<ControllerRemoval> = {}): Promise<void> {
     return removeController(world.operation, removalOfC3(world, change));
 }
 
-export function removalOfC3(world: Scene, change: Partial<ControllerRemoval> = {}): ControllerRemoval {
+export function removalOfC3(world: OperationFixture, change: Partial<ControllerRemoval> = {}): ControllerRemoval {
     return {
         steps: HAPPY_CONTROLLER,
         leaveMethod: "spec-leave",

@@ -7,14 +7,14 @@ import { removeWorker } from "../../provider/pipelines/remove-worker";
 import { cluster, controllerHost, marker, memberId, node, record } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
 import { fakeMke, mkeConfig, workload } from "../world/support/fake-mke";
-import { type Scene, scene, type SceneOptions, stagesOf } from "../world/support/fake-operation";
+import { type OperationFixture, scene, type SceneOptions, stagesOf } from "../world/support/fake-operation";
 import { HAPPY_WORKER, workerScene } from "./scenes";
 
 const entry = (address: string, role: string): object => ({ role, ssh: { address, keyPath: "/k" } });
 const RELEASE = { name: "mke-4.2.1", version: "v4.2.1", ready: true, state: "ready" };
 const PATCH = ["waiting for the MkeRelease", "updating MkeConfig"];
 
-function withMke(world: Scene, hosts: readonly unknown[] = []): Scene {
+function withMke(world: OperationFixture, hosts: readonly unknown[] = []): OperationFixture {
     const config = mkeConfig({ observedGeneration: 1, hosts: [entry("10.0.0.1", "controller+worker"), ...hosts] });
     const objects = { config, releases: [RELEASE], workloads: [workload("a")] };
     Object.assign(world.operation.cluster.kube, { mke: fakeMke(world.calls, objects) });

@@ -7,11 +7,11 @@ import { undoJoin } from "../../provider/pipelines/undo-join";
 import type { RepairAction } from "../../provider/decide/tables/repair-actions";
 import { cluster, controllerHost, etcdMember, member, node, workerHost } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
-import { type Scene, scene, stagesOf } from "../world/support/fake-operation";
+import { type OperationFixture, scene, stagesOf } from "../world/support/fake-operation";
 
-const world = (): Scene => scene({ hostFacts: controllerHost("c3") });
+const world = (): OperationFixture => scene({ hostFacts: controllerHost("c3") });
 /** What touches the machine or the membership. */
-const touching = ({ calls }: Scene): string[] =>
+const touching = ({ calls }: OperationFixture): string[] =>
     callsStartingWith(
         calls,
         "c3 service ",
@@ -26,7 +26,7 @@ const touching = ({ calls }: Scene): string[] =>
 const START = ["c3 service enable controller", "c3 service start controller"];
 
 describe("repairing a node", () => {
-    const repair = async (action: RepairAction): Promise<Scene> => {
+    const repair = async (action: RepairAction): Promise<OperationFixture> => {
         const node = world();
         await repairNode(node.operation, action);
         await registerExistingNode(node.operation, false);

@@ -9,7 +9,7 @@ import { reconfigureNode } from "../../provider/pipelines/reconfigure-node";
 import type { ReconfigurePlan } from "../../provider/stages/service/plan-reconfigure";
 import { cluster, controllerHost, node, stopped, workerHost } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
-import { ownServers, type Scene, scene, stagesOf } from "../world/support/fake-operation";
+import { ownServers, type OperationFixture, scene, stagesOf } from "../world/support/fake-operation";
 import { freePort } from "../world/support/server-process";
 
 const UNIT = "/etc/systemd/system/k0scontroller.service";
@@ -32,7 +32,7 @@ describe("a restart of a controller with other settings", () => {
         const port = await freePort();
         const dead = ["node", "/x/cmd/dynamic-provider/index.js", `127.0.0.1:${port}`];
         const healthy = controllerHost("c3");
-        const world: Scene = scene({
+        const world: OperationFixture = scene({
             cluster: cluster({}, ["c1", "c3"]),
             hostFacts: healthy,
             target: {
@@ -73,7 +73,7 @@ describe("a restart of a controller with other settings", () => {
         ];
         for (const [members, sick, restarts, told] of cases) {
             let isSick = false;
-            const world: Scene = scene({
+            const world: OperationFixture = scene({
                 cluster: cluster({}, members),
                 hostFacts: controllerHost("c3"),
                 others: { isReady: async () => !isSick },
@@ -103,9 +103,9 @@ describe("a restart of a worker with other settings", () => {
         unit: { path: unit, content: "new" },
         rollbackFiles: [{ path: unit, content: "old" }],
     };
-    const worker = (target: (isNew: () => boolean) => Partial<Host>): Scene => {
+    const worker = (target: (isNew: () => boolean) => Partial<Host>): OperationFixture => {
         const isNew = (): boolean => world.files.get(unit) === "new";
-        const world: Scene = scene({
+        const world: OperationFixture = scene({
             name: "w1",
             hostFacts: workerHost("w1"),
             cluster: cluster({ nodes: [node("w1")] }),
@@ -119,7 +119,7 @@ describe("a restart of a worker with other settings", () => {
         world.files.set(unit, "old");
         return world;
     };
-    const failure = (world: Scene): Promise<string> =>
+    const failure = (world: OperationFixture): Promise<string> =>
         reconfigureNode(quick(world), workerPlan, { stopped: false }).then(
             () => "",
             (error: unknown) => String(error),
@@ -157,7 +157,7 @@ describe("a restart of a worker with other settings", () => {
     });
 
     it("does not roll back after losing the lock", async () => {
-        const world: Scene = worker(() => ({
+        const world: OperationFixture = worker(() => ({
             listeners: async () => {
                 world.loseLock();
                 return [];
@@ -170,9 +170,9 @@ describe("a restart of a worker with other settings", () => {
 
 describe("a settings change that breaks the kubelet of a Ready Node", () => {
     for (const name of ["w1", "c3"]) {
-        const broken = (fault: "silent" | "NotReady", ready = true): Scene => {
+        const broken = (fault: "silent" | "NotReady", ready = true): OperationFixture => {
             const isNew = (): boolean => world.files.get(UNIT) === "new";
-            const world: Scene = scene({
+            const world: OperationFixture = scene({
                 name,
                 hostFacts: name === "w1" ? workerHost(name) : controllerHost(name),
                 cluster: cluster({ nodes: [node("c1"), node("c2"), node(name, { ready })] }),
@@ -216,7 +216,7 @@ function renewedWhile(isAlive: () => Promise<boolean>): Kube["lease"] {
 const stuck = new TimeoutError({ stage: "restarting k0s", what: "it did not end" });
 
 /** Waits that cannot succeed end soon. */
-function quick({ operation }: Scene): HostOperation {
+function quick({ operation }: OperationFixture): HostOperation {
     const { inputs } = operation;
     return { ...operation, inputs: { ...inputs, timeouts: { ...inputs.timeouts, api: 0.2, ready: 0.2 } } };
 }

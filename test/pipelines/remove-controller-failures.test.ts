@@ -4,7 +4,7 @@ import { ConnectionError } from "../../provider/basics/errors";
 import { address, cluster, node, record } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
 import { memberListEntry } from "../world/support/fake-etcd";
-import type { Scene, SceneOptions } from "../world/support/fake-operation";
+import type { OperationFixture, SceneOptions } from "../world/support/fake-operation";
 import { LEASE, leaving, NODE, OBJECT, removeC3 } from "./leaving";
 import { LEFT_ALREADY } from "./scenes";
 
@@ -12,7 +12,7 @@ const HOST_GONE = ["c3 service", "c3 reset", "c3 cleanUp"];
 
 describe("a controller's removal that goes wrong", () => {
     it("touches neither etcd nor the host when the members changed since the decision", async () => {
-        const world: Scene = leaving({
+        const world: OperationFixture = leaving({
             kube: {
                 setUnschedulable: async () =>
                     void (world.etcd.members = world.etcd.members.filter(({ name }) => name !== "c2")),
@@ -63,7 +63,7 @@ describe("a controller's removal that goes wrong", () => {
     });
 
     it("touches neither etcd nor the host when the lock was lost", async () => {
-        const world: Scene = leaving({ kube: { setUnschedulable: async () => world.loseLock() } });
+        const world: OperationFixture = leaving({ kube: { setUnschedulable: async () => world.loseLock() } });
         await assert.rejects(removeC3(world), { name: "LockError" });
         assert.deepEqual(
             callsStartingWith(world.calls, "kube patch", "etcd removeMember", "kube delete", ...HOST_GONE),
@@ -72,7 +72,7 @@ describe("a controller's removal that goes wrong", () => {
     });
 
     it("resets nothing when the lock was lost after the leave", async () => {
-        const world: Scene = leaving({ kube: { deleteControlNode: async () => world.loseLock() } });
+        const world: OperationFixture = leaving({ kube: { deleteControlNode: async () => world.loseLock() } });
         await assert.rejects(removeC3(world), { name: "LockError" });
         assert.deepEqual(callsStartingWith(world.calls, "c3 reset", "c3 cleanUp"), []);
     });
@@ -92,14 +92,14 @@ describe("a controller's removal that goes wrong", () => {
         ],
     ] as const) {
         it(`deletes ${what} when the lock was lost just before`, async () => {
-            const world: Scene = leaving(before(() => world.loseLock()));
+            const world: OperationFixture = leaving(before(() => world.loseLock()));
             await assert.rejects(removeC3(world), { name: "LockError" });
             assert.deepEqual(callsStartingWith(world.calls, kept, "c3 reset", "c3 cleanUp"), []);
         });
     }
 
     it("cleans no folder when the lock was lost during the reset", async () => {
-        const world: Scene = leaving({
+        const world: OperationFixture = leaving({
             target: {
                 reset: async () => {
                     world.loseLock();
@@ -158,7 +158,7 @@ describe("a controller's removal that goes wrong", () => {
 
     it("fails in the end when a bystander is not healthy any more", async () => {
         const { timeouts } = leaving().operation.inputs;
-        const world: Scene = leaving({
+        const world: OperationFixture = leaving({
             inputs: { timeouts: { ...timeouts, api: 0 } },
             others: { isReady: async () => world.etcd.members.length === 3 },
         });
@@ -166,7 +166,7 @@ describe("a controller's removal that goes wrong", () => {
     });
 
     it("ends all the same when only a Node broke meanwhile, and says which", async () => {
-        const world: Scene = leaving({
+        const world: OperationFixture = leaving({
             kube: {
                 deleteNode: async () =>
                     void (world.kube.nodes = [...world.kube.nodes, node("w1", { ready: false, readySince: 1 })]),

@@ -4,12 +4,12 @@ import type { LeaseObject, PodObject } from "../../provider/adapters/kube";
 import { parseRemovedControllers } from "../../provider/cluster/removed-controllers";
 import { BRIDGE, cluster, controllerHost, etcdMember, member, memberId, node, NOW, record } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
-import { type Scene, type SceneOptions, stagesOf } from "../world/support/fake-operation";
+import { type OperationFixture, type SceneOptions, stagesOf } from "../world/support/fake-operation";
 import { DELETED, LEASE, leave, leaving, NODE, OBJECT, removeC3, RESET } from "./leaving";
 import { HAPPY_CONTROLLER, LEFT_ALREADY } from "./scenes";
 
 /** What was changed anywhere, and what was proven between. */
-const steps = ({ calls }: Scene): string[] =>
+const steps = ({ calls }: OperationFixture): string[] =>
     calls.filter((call) =>
         /^lock|Marker|setUnsch|service |patch|delete|removeMember|moveLeader|reset|cleanUp/.test(call),
     );
@@ -90,7 +90,7 @@ describe("removing a controller", () => {
     });
 
     it("has the machine wait for nobody once etcd has spoken, and deletes the EtcdMember only once k0s has marked it", async () => {
-        const world: Scene = leaving({
+        const world: OperationFixture = leaving({
             kube: {
                 etcdMembers: async () => [
                     etcdMember("c3", { joined: world.calls.includes("c3 removeMarker") ? "False" : "True" }),
@@ -114,9 +114,9 @@ describe("removing a controller", () => {
         const drained = async (
             seen: readonly (LeaseObject | undefined)[],
             options: SceneOptions = {},
-        ): Promise<Scene> => {
+        ): Promise<OperationFixture> => {
             const left = [...seen];
-            const world: Scene = leaving({
+            const world: OperationFixture = leaving({
                 ...options,
                 kube: {
                     lease: async (namespace) =>
@@ -127,7 +127,7 @@ describe("removing a controller", () => {
             await removeC3(world, { host: undefined });
             return world;
         };
-        const order = (world: Scene): string[] =>
+        const order = (world: OperationFixture): string[] =>
             stagesOf(world).filter((one) => /^(draining|leaving etcd)$/.test(one));
         for (const lease of [renewed(21_000), undefined]) {
             const ended = await drained([renewed(20_000), lease]);
@@ -144,7 +144,7 @@ describe("removing a controller", () => {
 
     it("asks for no kubelet's Lease where the host answers, which tells more", async () => {
         const asked: string[] = [];
-        const world: Scene = leaving({
+        const world: OperationFixture = leaving({
             kube: {
                 lease: async (namespace) => {
                     asked.push(namespace);

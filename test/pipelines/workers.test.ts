@@ -8,7 +8,7 @@ import { removeWorker } from "../../provider/pipelines/remove-worker";
 import type { Operation } from "../../provider/stages/operation";
 import { blankHost, node } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
-import { type Scene, stagesOf } from "../world/support/fake-operation";
+import { type OperationFixture, stagesOf } from "../world/support/fake-operation";
 import { freePort } from "../world/support/server-process";
 import type { Removal } from "../../provider/pipelines/removal-checks";
 
@@ -101,7 +101,7 @@ describe("adding a worker", () => {
 });
 
 describe("removing a worker", () => {
-    const remove = (world: Scene, change: Partial<Removal> = {}): Promise<void> =>
+    const remove = (world: OperationFixture, change: Partial<Removal> = {}): Promise<void> =>
         removeWorker(world.operation, { steps: HAPPY_WORKER, node: node("w1"), host: world.operation, ...change });
 
     it("records, drains while the kubelet lives, stops, deletes the Node, and resets last", async () => {
@@ -158,7 +158,7 @@ describe("removing a worker", () => {
     });
 
     it("resets nothing when the lock was lost", async () => {
-        const world: Scene = workerScene({ kube: { deleteNode: async () => world.loseLock() } });
+        const world: OperationFixture = workerScene({ kube: { deleteNode: async () => world.loseLock() } });
         await assert.rejects(remove(world), { name: "LockError" });
         assert.deepEqual(callsStartingWith(world.calls, "w1 reset", "w1 cleanUp"), []);
     });
@@ -166,7 +166,7 @@ describe("removing a worker", () => {
     describe("with a drain that must succeed and does not", () => {
         const blocking = { ownerKind: "ReplicaSet", phase: "Running", mirror: false, deleting: false, finalizers: [] };
 
-        function blockedScene({ timeout = 0, evict = (): void => undefined } = {}): Scene {
+        function blockedScene({ timeout = 0, evict = (): void => undefined } = {}): OperationFixture {
             const drain = { ...workerScene().operation.inputs.drain, timeout, onFailure: "fail" as const };
             const blocked = async () => (evict(), { blocked: "not now" });
             const world = workerScene({ inputs: { drain }, kube: { evict: blocked } });
@@ -174,7 +174,7 @@ describe("removing a worker", () => {
             return world;
         }
 
-        const w1 = (world: Scene) => world.kube.nodes.find(({ name }) => name === "w1");
+        const w1 = (world: OperationFixture) => world.kube.nodes.find(({ name }) => name === "w1");
 
         it("stops before it touches the service, takes its cordon back and says so", async () => {
             const world = blockedScene();

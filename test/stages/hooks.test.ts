@@ -10,12 +10,12 @@ import {
     describeSkippedHooks,
 } from "../../provider/stages/hooks";
 import { callsStartingWith } from "../world/support/fake-calls";
-import { scene, type Scene, type SceneOptions } from "../world/support/fake-operation";
+import { scene, type OperationFixture, type SceneOptions } from "../world/support/fake-operation";
 
 const NONE: HookInputs = { beforeAdd: [], afterAdd: [], beforeRemove: [], afterRemove: [] };
 const environment = { HTTP_PROXY: "http://user:word@proxy" };
 
-const worker = (hooks: Partial<HookInputs>, options: SceneOptions = {}): Scene =>
+const worker = (hooks: Partial<HookInputs>, options: SceneOptions = {}): OperationFixture =>
     scene({ name: "w1", inputs: { hooks: { ...NONE, ...hooks }, environment }, ...options });
 
 describe("hook commands", () => {

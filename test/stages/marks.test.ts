@@ -16,7 +16,7 @@ import {
 } from "../../provider/stages/record-operation";
 import { blankHost, cluster, CLUSTER_ID, memberId, NOW, TOKEN } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
-import { type Scene, type SceneOptions, scene } from "../world/support/fake-operation";
+import { type OperationFixture, type SceneOptions, scene } from "../world/support/fake-operation";
 import { stageOutcome } from "../world/support/outcome";
 
 const soon = (): Deadline => Deadline.after(5000);
@@ -125,7 +125,7 @@ describe("the list of managed items on a host", () => {
 });
 
 describe("a host's marker", () => {
-    const marked = async (options: SceneOptions = {}): Promise<{ world: Scene; markers: HostMarker[] }> => {
+    const marked = async (options: SceneOptions = {}): Promise<{ world: OperationFixture; markers: HostMarker[] }> => {
         const markers: HostMarker[] = [];
         const world = scene({ ...options, target: { writeMarker: async (marker) => void markers.push(marker) } });
         await writeHostMarker(world.operation, buildOperationRecord(world.operation, "add"), soon());
@@ -157,7 +157,7 @@ describe("a host's marker", () => {
 
 describe("marking a Node", () => {
     const owner = { "pulumi-mke/owner": OWNER, "pulumi-mke/token": TOKEN, "pulumi-mke/pool": null };
-    const changes = ({ calls }: Scene): string[] => callsStartingWith(calls, "kube annotate", "kube label");
+    const changes = ({ calls }: OperationFixture): string[] => callsStartingWith(calls, "kube annotate", "kube label");
     const annotated = (node: string, annotations: object): string =>
         `kube annotateNode ${node} ${JSON.stringify(annotations)}`;
 

@@ -19,7 +19,7 @@ rm -rf /run/k0s
 END
 chmod +x /run/fake/k0s`;
 
-interface Scene {
+interface ResetSetup {
     readonly dirs?: Partial<DirsToEmpty>;
     /** Shell text that runs before the node's files are created. */
     readonly layout?: string;
@@ -30,7 +30,10 @@ interface Scene {
 }
 
 /** Runs the script on a node with a mounted volume, and asserts that the volume's data survives. */
-function run(script: ScriptName, scene: Scene): { report: ResetReport; rest: string; seen: string[]; stderr: string } {
+function run(
+    script: ScriptName,
+    scene: ResetSetup,
+): { report: ResetReport; rest: string; seen: string[]; stderr: string } {
     const dirs = { dataDir: "/var/lib/k0s", ...scene.dirs };
     const { stdout, seen, stderr } = runInNamespace(
         script,
@@ -53,7 +56,7 @@ function run(script: ScriptName, scene: Scene): { report: ResetReport; rest: str
 
 const LINKED = "rmdir /var/lib/k0s; mkdir '/srv/my k0s'; ln -s '/srv/my k0s' /var/lib/k0s";
 const SEPARATE = { kubeletRootDir: "/var/lib/kubelet" };
-const SCENES: Readonly<Record<string, Scene>> = {
+const SCENES: Readonly<Record<string, ResetSetup>> = {
     "the data directory is a symlink to a path with a space": { layout: LINKED },
     "a parent directory is a symlink": { dirs: { dataDir: "/var/lib/up/k0s" }, layout: "ln -s /srv /var/lib/up" },
     "the default kubelet directory is a symlink": { layout: "mkdir /srv/k; ln -s /srv/k /var/lib/k0s/kubelet" },

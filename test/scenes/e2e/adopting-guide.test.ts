@@ -3,7 +3,7 @@ import { it } from "mocha";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { RESOURCES } from "../../world/sim";
 import { asProgram, guideProgram } from "./guide-program";
-import { describeEngine, type Scene, writesIn } from "./scene";
+import { describeEngine, type EndToEndScene, writesIn } from "./scene";
 
 const CONTROLLERS = ["10.0.1.10", "10.0.1.11", "10.0.1.12"];
 const WORKERS = ["10.0.2.10", "10.0.2.11"];
@@ -40,7 +40,7 @@ describeEngine("docs/guides/adopting-a-cluster.md", (start) => {
     });
 });
 
-function settle({ sim }: Scene): void {
+function settle({ sim }: EndToEndScene): void {
     for (const address of CONTROLLERS) {
         sim.addHost(nameOf(address), { address });
         sim.addJoinedNode(nameOf(address), "controller+worker");
@@ -56,7 +56,7 @@ function nameOf(address: string): string {
 }
 
 /** The program of the page; its machines can be reached only through the simulation's bastion. */
-function programOf({ sim }: Scene, change: (text: string) => string = (text) => text): PulumiFn {
+function programOf({ sim }: EndToEndScene, change: (text: string) => string = (text) => text): PulumiFn {
     const text = guideProgram("adopting-a-cluster", "");
     const changed = change(text.replace('{ user: "root",', `{ proxy: ${JSON.stringify(sim.bastion)}, user: "root",`));
     assert.notEqual(changed, text);

@@ -6,7 +6,7 @@ import { RESOURCES } from "../../world/sim";
 import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { leftOn } from "./machines";
-import { describeEngine, type Scene, writesIn, writesOn } from "./scene";
+import { describeEngine, type EndToEndScene, writesIn, writesOn } from "./scene";
 
 const OUR_MARKER = "/etc/pulumi-mke/node.json";
 const CONTROLLERS = ["c1", "c2", "c3"] as const;
@@ -105,7 +105,7 @@ describeEngine("a node of another stack", (start) => {
 });
 
 /** As others made it, with things on it that the program does not name. */
-function settleByOthers({ sim }: Scene): void {
+function settleByOthers({ sim }: EndToEndScene): void {
     sim.addJoinedNode("c2", "controller+worker", {}, ["--labels=rack=r2", "--no-taints=true"]);
     sim.addJoinedNode("c3", "controller+worker", {}, ["--disable-components=metrics-server"]);
     sim.addJoinedNode("p1", "controller");
@@ -120,7 +120,7 @@ function settleByOthers({ sim }: Scene): void {
     });
 }
 
-function argsOf({ sim }: Scene, name: string): MkeWorkerNodeArgs {
+function argsOf({ sim }: EndToEndScene, name: string): MkeWorkerNodeArgs {
     return {
         host: sim.getHost(name).address,
         connection: sim.connectionArgs(name),
@@ -132,7 +132,7 @@ function argsOf({ sim }: Scene, name: string): MkeWorkerNodeArgs {
     };
 }
 
-function described(scene: Scene, without: readonly string[] = []): PulumiFn {
+function described(scene: EndToEndScene, without: readonly string[] = []): PulumiFn {
     return () => {
         for (const { name } of scene.sim.hosts.filter((host) => !without.includes(host.name))) {
             const role: Partial<MkeControllerNodeArgs> = name === "p1" ? { role: "controller" } : {};
@@ -144,16 +144,16 @@ function described(scene: Scene, without: readonly string[] = []): PulumiFn {
     };
 }
 
-function resourceNames({ sim }: Scene): string[] {
+function resourceNames({ sim }: EndToEndScene): string[] {
     return sim.hosts.map(({ name }) => `node-${name}`);
 }
 
-function daemonsOf({ sim }: Scene): unknown[] {
+function daemonsOf({ sim }: EndToEndScene): unknown[] {
     return sim.hosts.map(({ units }) => units.daemon?.invocationId);
 }
 
 /** Everything on every host but our marker, and the process that runs. */
-function inventory(scene: Scene): unknown[] {
+function inventory(scene: EndToEndScene): unknown[] {
     const { sim } = scene;
     const files = sim.hosts.map(({ name, files }) => [
         name,
@@ -163,7 +163,7 @@ function inventory(scene: Scene): unknown[] {
 }
 
 /** What the cluster holds, but for locks and for our annotations. */
-function objectsIn({ sim }: Scene): unknown[] {
+function objectsIn({ sim }: EndToEndScene): unknown[] {
     const kinds = [RESOURCES.nodes, RESOURCES.etcdMembers, RESOURCES.controlNodes];
     return kinds
         .flatMap((kind) => sim.cluster.store.list(kind))

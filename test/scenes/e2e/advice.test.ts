@@ -4,9 +4,9 @@ import { it } from "mocha";
 import { MkeControlPlane, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
 import { differences } from "../../world/engine/convergence";
 import { ABC, asAdvised, Outage, PERMITTED } from "./outage";
-import { describeEngine, type Scene, writesOn } from "./scene";
+import { describeEngine, type EndToEndScene, writesOn } from "./scene";
 
-function pools({ sim }: Scene, all: Readonly<Record<string, MkeWorkerPoolArgs["hosts"]>>): PulumiFn {
+function pools({ sim }: EndToEndScene, all: Readonly<Record<string, MkeWorkerPoolArgs["hosts"]>>): PulumiFn {
     const connection = sim.connectionArgs("c1");
     return () => {
         const { cluster } = new MkeControlPlane("plane", { connection, hosts: [sim.getHost("c1").address] });

@@ -3,7 +3,7 @@ import { type CustomResourceOptions, ComponentResource, rootStackResource } from
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { MkeWorkerNode } from "pulumi-mke";
-import { describeEngine, type Scene, writesOn } from "./scene";
+import { describeEngine, type EndToEndScene, writesOn } from "./scene";
 
 class Pool extends ComponentResource {
     constructor(name: string) {
@@ -75,7 +75,7 @@ describeEngine("two components with a node of one name", (start) => {
 });
 
 function worker(
-    { sim }: Scene,
+    { sim }: EndToEndScene,
     name: string,
     options: () => CustomResourceOptions = () => ({}),
     host = "w1",

@@ -3,9 +3,9 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { MkeControlPlane } from "pulumi-mke";
 import { K0S_VERSION } from "../../world/sim";
-import { describeEngine, type Scene } from "./scene";
+import { describeEngine, type EndToEndScene } from "./scene";
 
-function program({ sim }: Scene, name: string, bootstrap = true): PulumiFn {
+function program({ sim }: EndToEndScene, name: string, bootstrap = true): PulumiFn {
     return () => {
         const hosts = { a: sim.getHost(name).address };
         new MkeControlPlane("cp", {

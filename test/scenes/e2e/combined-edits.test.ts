@@ -3,19 +3,19 @@ import { secret } from "@pulumi/pulumi";
 import { it } from "mocha";
 import { serverOf } from "../../world/engine/queries";
 import { adopt, BALANCED, type Edit, installed, nodeNames, outputOf, programOf, RESET } from "./edits";
-import { describeEngine, type Scene, watchVoters } from "./scene";
+import { describeEngine, type EndToEndScene, watchVoters } from "./scene";
 
 const ABC = { a: "c1", b: "c2", c: "c3" };
 const AB = { a: "c1", b: "c2" };
 const PERMITTED = { onUnreachable: "remove-from-cluster" } as const;
 
-async function powerOff({ sim }: Scene, name: string): Promise<void> {
+async function powerOff({ sim }: EndToEndScene, name: string): Promise<void> {
     sim.getHost(name).powerOff();
     await sim.runFor(600);
 }
 
 /** One `up` must apply the edit, and leave nothing for the next. */
-async function converge(scene: Scene, edit: Edit): Promise<void> {
+async function converge(scene: EndToEndScene, edit: Edit): Promise<void> {
     await scene.engine.up(programOf(scene, edit));
     assert.deepEqual(Object.keys(await scene.engine.preview(programOf(scene, edit))), ["same"]);
 }

@@ -3,24 +3,24 @@ import { it } from "mocha";
 import { K0S_VERSION } from "../../world/sim";
 import { isRestart, NEXT_PATCH, runningVersion, upgradeLeftovers, upgradeTo } from "../../world/support/upgrade";
 import { adopt, BALANCED, type Edit, installed, programOf, refusalOf } from "./edits";
-import { describeEngine, type Scene, writesIn } from "./scene";
+import { describeEngine, type EndToEndScene, writesIn } from "./scene";
 
 const ABC = { a: "c1", b: "c2", c: "c3" };
 const PERMITTED = { onUnreachable: "remove-from-cluster" } as const;
 const PREVIOUS_MINOR = "v1.35.4+k0s.0";
 
-function at({ sim }: Scene, version: string, edit: Edit): Edit {
+function at({ sim }: EndToEndScene, version: string, edit: Edit): Edit {
     const target = upgradeTo(sim, version);
     return { ...edit, plane: { ...edit.plane, ...target }, pool: { ...edit.pool, ...target } };
 }
 
-async function powerOff({ sim }: Scene, ...names: string[]): Promise<void> {
+async function powerOff({ sim }: EndToEndScene, ...names: string[]): Promise<void> {
     for (const name of names) sim.getHost(name).powerOff();
     await sim.runFor(600);
 }
 
 /** One `up` must bring exactly the program's hosts to the version, and leave nothing for the next. */
-async function converge(scene: Scene, version: string, edit: Edit): Promise<void> {
+async function converge(scene: EndToEndScene, version: string, edit: Edit): Promise<void> {
     const { sim, engine } = scene;
     const program = programOf(scene, at(scene, version, edit));
     await engine.up(program);
@@ -34,7 +34,7 @@ async function converge(scene: Scene, version: string, edit: Edit): Promise<void
     assert.deepEqual(Object.keys(await engine.preview(program)), ["same"]);
 }
 
-function restarted({ sim }: Scene): (string | undefined)[] {
+function restarted({ sim }: EndToEndScene): (string | undefined)[] {
     return sim.events.filter(isRestart).map(({ host }) => host);
 }
 
@@ -74,7 +74,7 @@ describeEngine(
         const plane = { bootstrap: true };
         const FROM = { controllers: { a: "c1", b: "c2" }, workers: ["w1"], plane };
 
-        async function startOld(blank: readonly string[]): Promise<Scene> {
+        async function startOld(blank: readonly string[]): Promise<EndToEndScene> {
             const scene = await start(["c2", "w1", ...blank], { isBlank: true, wobble: false });
             await scene.engine.up(programOf(scene, at(scene, PREVIOUS_MINOR, FROM)));
             return scene;

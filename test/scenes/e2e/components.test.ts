@@ -5,7 +5,7 @@ import { MkeControlPlane, type MkeControlPlaneArgs } from "pulumi-mke";
 import { THE_END } from "./ends";
 import { asProgram, guideProgram } from "./guide-program";
 import { Cloud, Machine } from "./machines";
-import { describeEngine, type Scene, watchVoters, writesIn } from "./scene";
+import { describeEngine, type EndToEndScene, watchVoters, writesIn } from "./scene";
 
 describeEngine(
     "a control plane that makes its machines",
@@ -65,7 +65,7 @@ describeEngine(
 );
 
 function controlPlane(
-    { sim }: Scene,
+    { sim }: EndToEndScene,
     { url }: Cloud,
     image: string,
     args: Pick<MkeControlPlaneArgs, "hosts" | "onDestroy">,
@@ -104,7 +104,7 @@ describeEngine("nodes that move into components, with the program of the guide",
 });
 
 /** Its machines can be reached only through the simulation's bastion. */
-function guide({ sim }: Scene): PulumiFn {
+function guide({ sim }: EndToEndScene): PulumiFn {
     const source = guideProgram("components", "aliases:");
     const login = source.replace('{ user: "root",', `{ proxy: ${JSON.stringify(sim.bastion)}, user: "root",`);
     assert.notEqual(login, source);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { type ClusterArgs, type ConnectionArgs, MkeWorkerNode } from "pulumi-mke";
-import { describeEngine, type Scene } from "./scene";
+import { describeEngine, type EndToEndScene } from "./scene";
 
 /** Twice among the inputs and twice among the outputs: for the node, and for all controllers. */
 const TIMES = 4;
@@ -55,7 +55,7 @@ function stored({ deployment }: { readonly deployment: unknown }): Stored {
     return resources.find(({ urn }) => urn.endsWith("::w1"))?.outputs ?? assert.fail("w1 is not in the state");
 }
 
-function worker({ sim }: Scene, cluster: ClusterArgs): PulumiFn {
+function worker({ sim }: EndToEndScene, cluster: ClusterArgs): PulumiFn {
     const connection: ConnectionArgs = sim.connectionArgs("w1");
     return () => {
         const preflight = { os: false, minDiskMiB: false } as const;

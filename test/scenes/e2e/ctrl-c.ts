@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RESOURCES } from "../../world/sim";
 import { installed } from "./edits";
-import { type Scene, writesIn } from "./scene";
+import { type EndToEndScene, writesIn } from "./scene";
 
 export const WORKERS = ["w1", "w2", "w3"];
 
 /** Presses Ctrl-C during the first drain of `removeAll`, which returns what Pulumi printed. */
-export async function assertStopsAtCtrlC(scene: Scene, removeAll: () => Promise<string>): Promise<void> {
+export async function assertStopsAtCtrlC(scene: EndToEndScene, removeAll: () => Promise<string>): Promise<void> {
     const { sim, engine } = scene;
     for (const name of WORKERS) sim.addPod(name, { name, blocked: true });
     const since = sim.events.length;

@@ -14,7 +14,7 @@ import {
     RESET,
     sharedInputs,
 } from "./edits";
-import { describeEngine, type Scene, watchVoters, writesIn } from "./scene";
+import { describeEngine, type EndToEndScene, watchVoters, writesIn } from "./scene";
 
 const THREE = ["c1", "c2", "c3"];
 const CONTINUE = { continueOnError: true };
@@ -133,7 +133,7 @@ describeEngine(
     DESTROYED,
 );
 
-function twoClusters(scene: Scene, planes: readonly string[], pool?: { of: string; triggers?: string[] }) {
+function twoClusters(scene: EndToEndScene, planes: readonly string[], pool?: { of: string; triggers?: string[] }) {
     return () => {
         const shared = sharedInputs(scene);
         for (const name of planes) {

@@ -4,7 +4,7 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import type { MkeControllerNodeArgs } from "pulumi-mke";
 import { RESOURCES, TIMING } from "../../world/sim";
 import { startEstablishedNode } from "../../world/sim/cluster-setup";
-import { describeEngine, resetByHand, type Scene, setReady } from "./scene";
+import { describeEngine, resetByHand, type EndToEndScene, setReady } from "./scene";
 
 const CONTROLLERS = ["c2", "c3"] as const;
 const WORKERS = ["w1", "w2", "w3"] as const;
@@ -16,7 +16,7 @@ type Name = (typeof CONTROLLERS)[number] | (typeof WORKERS)[number];
 
 /** What happens to one node, and what a refresh says of it. */
 interface Drift {
-    readonly happens: (scene: Scene) => unknown;
+    readonly happens: (scene: EndToEndScene) => unknown;
     readonly drift: string;
     /** Default: `degraded`. */
     readonly status?: string;
@@ -175,7 +175,7 @@ describeEngine(
 );
 
 /** Adopted as they are, which takes less time than joining. */
-async function settled(scene: Scene): Promise<PulumiFn> {
+async function settled(scene: EndToEndScene): Promise<PulumiFn> {
     const { sim, engine } = scene;
     for (const name of CONTROLLERS) sim.addJoinedNode(name, "controller+worker");
     for (const name of WORKERS) sim.addJoinedNode(name, "worker");
@@ -186,7 +186,7 @@ async function settled(scene: Scene): Promise<PulumiFn> {
 }
 
 async function happenTo(
-    scene: Scene,
+    scene: EndToEndScene,
     all: Readonly<Partial<Record<Name, Drift>>>,
     names: readonly Name[],
 ): Promise<void> {
@@ -206,7 +206,7 @@ async function happenTo(
     assert.deepEqual(await Promise.all(names.map((name) => engine.outputsOf(name))), found);
 }
 
-function labelByHand({ sim }: Scene, name: string): void {
+function labelByHand({ sim }: EndToEndScene, name: string): void {
     sim.world.runAtomically(() =>
         sim.cluster.store.update(RESOURCES.nodes, name, ({ metadata }) => {
             metadata.labels = { ...metadata.labels, zone: "b", theirs: "x" };
@@ -215,13 +215,13 @@ function labelByHand({ sim }: Scene, name: string): void {
 }
 
 /** Long enough ago to be more than the wobble of a fresh Node. */
-async function removeFromOutside({ sim }: Scene): Promise<void> {
+async function removeFromOutside({ sim }: EndToEndScene): Promise<void> {
     sim.removeEtcdMember(sim.members().find(({ name }) => name === "c3")?.id ?? 0n);
     // The EtcdMember says so.
     await sim.runFor(TIMING.resync * 3);
 }
 
-function joinAnotherCluster(scene: Scene): void {
+function joinAnotherCluster(scene: EndToEndScene): void {
     const { sim } = scene;
     resetByHand(scene, "w3");
     sim.addHost("x1", { address: "10.77.2.1" });

@@ -3,7 +3,7 @@ import type { ComponentResourceOptions } from "@pulumi/pulumi";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
-import type { Scene } from "./scene";
+import type { EndToEndScene } from "./scene";
 
 type Names = readonly string[] | Readonly<Record<string, string>>;
 
@@ -22,17 +22,17 @@ export const RESET = { onDestroy: "reset" } as const;
 /** Workers then depend on no single controller. */
 export const BALANCED = { config: { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } }, wobble: false };
 
-export function sharedInputs({ sim }: Scene) {
+export function sharedInputs({ sim }: EndToEndScene) {
     const preflight = { os: false, minDiskMiB: false } as const;
     return { connection: sim.connectionArgs("c1"), preflight, timeouts: { connect: 10, ready: 20, api: 20 } };
 }
 
-export function hostsOf({ sim }: Scene, names: Names): string[] | Record<string, string> {
+export function hostsOf({ sim }: EndToEndScene, names: Names): string[] | Record<string, string> {
     const addresses = Object.entries(names).map(([key, name]) => [key, sim.getHost(name).address] as const);
     return Array.isArray(names) ? addresses.map(([, address]) => address) : Object.fromEntries(addresses);
 }
 
-export function programOf(scene: Scene, edit: Edit): PulumiFn {
+export function programOf(scene: EndToEndScene, edit: Edit): PulumiFn {
     const { controllers, workers, plane, pool, poolName = "worker", planeName = "cp", planeOpts } = edit;
     return () => {
         const shared = sharedInputs(scene);
@@ -48,7 +48,7 @@ export function programOf(scene: Scene, edit: Edit): PulumiFn {
 }
 
 /** Makes these hosts members without the provider, and adopts them. */
-export async function adopt(scene: Scene, edit: Edit): Promise<void> {
+export async function adopt(scene: EndToEndScene, edit: Edit): Promise<void> {
     const { sim, engine } = scene;
     for (const name of Object.values(edit.controllers).slice(1))
         sim.addJoinedNode(name, "controller+worker", BALANCED.config);
@@ -57,22 +57,22 @@ export async function adopt(scene: Scene, edit: Edit): Promise<void> {
 }
 
 /** Everything that the command printed, on one line. */
-export async function outputOf({ engine }: Scene, command: () => Promise<unknown>): Promise<string> {
+export async function outputOf({ engine }: EndToEndScene, command: () => Promise<unknown>): Promise<string> {
     const since = engine.output.length;
     await command();
     return engine.output.slice(since).join("").replace(/\s+/g, " ");
 }
 
-export function refusalOf(scene: Scene, command: () => Promise<unknown>): Promise<string> {
+export function refusalOf(scene: EndToEndScene, command: () => Promise<unknown>): Promise<string> {
     return outputOf(scene, () => assert.rejects(command(), /error: /));
 }
 
 /** The hosts that hold k0s data. */
-export function installed({ sim }: Scene): string[] {
+export function installed({ sim }: EndToEndScene): string[] {
     return sim.hosts.filter(({ files }) => files.exists("/var/lib/k0s")).map(({ name }) => name);
 }
 
-export function nodeNames({ sim }: Scene, cluster = 0): string[] {
+export function nodeNames({ sim }: EndToEndScene, cluster = 0): string[] {
     const nodes = sim.world.clusters[cluster]?.store.list(RESOURCES.nodes) ?? [];
     return nodes.map(({ metadata }) => metadata.name).sort();
 }

@@ -3,7 +3,7 @@ import { RESOURCES, type SimEvent, type Simulation } from "../../world/sim";
 import type { Engine } from "../../world/support/engine";
 import { killProcess } from "../../world/support/engine-processes";
 import { leftOn } from "./machines";
-import type { Scene } from "./scene";
+import type { EndToEndScene } from "./scene";
 
 /** Real time within which a provider whose CLI was killed has ended; no stage here takes as long on the slowest machine. */
 const LIMIT = 300_000;
@@ -35,7 +35,7 @@ export function at(sim: Simulation, moment: Moment, act: () => void): () => bool
 
 /** Runs it to its kill (SIGKILL), and waits until no process of it is left. */
 export async function killed(
-    { sim, engine }: Scene,
+    { sim, engine }: EndToEndScene,
     whom: "cli" | "cli and provider",
     moment: Moment,
     action: () => Promise<unknown>,
@@ -76,7 +76,7 @@ export function assertUnlocked(sim: Simulation): void {
 
 /** These nodes and no others, all of them sound, and nothing left of any operation. */
 export async function assertWhole(
-    scene: Scene,
+    scene: EndToEndScene,
     controllers: readonly string[],
     workers: readonly string[],
 ): Promise<void> {

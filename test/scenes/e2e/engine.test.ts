@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { MkeControllerNode } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
 import { findPulumi } from "../../world/support/find-pulumi";
-import { resetByHand, type Scene, startScene, TIME_LIMIT, writesIn } from "./scene";
+import { resetByHand, type EndToEndScene, startScene, TIME_LIMIT, writesIn } from "./scene";
 import { newSshKey } from "../../world/support/ssh-key";
 
 const pulumi = findPulumi();
@@ -12,9 +12,9 @@ if (pulumi === undefined) {
 } else {
     describe("pulumi up on a simulated cluster", function () {
         this.timeout(TIME_LIMIT);
-        let scene: Scene;
+        let scene: EndToEndScene;
 
-        const start = async (...blank: string[]): Promise<Scene> => (scene = await startScene(pulumi, blank));
+        const start = async (...blank: string[]): Promise<EndToEndScene> => (scene = await startScene(pulumi, blank));
 
         afterEach(async () => {
             scene.sim.assertInvariants();
@@ -100,7 +100,7 @@ if (pulumi === undefined) {
 
     describe("bad input, before anything is touched", function () {
         this.timeout(TIME_LIMIT);
-        let scene: Scene;
+        let scene: EndToEndScene;
 
         beforeEach(async () => {
             scene = await startScene(pulumi, ["c2", "w1"]);
@@ -171,7 +171,7 @@ if (pulumi === undefined) {
 }
 
 /** Controllers by resource name, so that a machine can change behind one. */
-function named({ sim }: Scene, machines: Readonly<Record<string, string>>): () => Promise<void> {
+function named({ sim }: EndToEndScene, machines: Readonly<Record<string, string>>): () => Promise<void> {
     return () => {
         const controllers = Object.values(machines).map((name) => ({
             host: sim.getHost(name).address,

@@ -3,7 +3,7 @@ import { it } from "mocha";
 import type { MkeControllerNodeArgs } from "pulumi-mke";
 import type { SimEvent } from "../../world/sim";
 import { assertUnlocked, assertWhole, at, CUT_SHORT, runs } from "./ends";
-import { describeEngine, type Scene, writesOn } from "./scene";
+import { describeEngine, type EndToEndScene, writesOn } from "./scene";
 
 /** Seconds: for waits that are in vain here. */
 const IMPATIENT: Partial<MkeControllerNodeArgs> = { timeouts: { ready: 6 } };
@@ -29,7 +29,7 @@ describeEngine("a create that failed before anything was written", (start) => {
 const HALF_MADE = ["c2", "w1", "w2"];
 
 /** Half-made in each of the ways: before k0s is installed, in the middle, and with a node that never becomes Ready. */
-async function failEach(scene: Scene): Promise<void> {
+async function failEach(scene: EndToEndScene): Promise<void> {
     const { sim, engine, program } = scene;
     sim.getHost("w1").failingScripts.set("upload-finish", READ_ONLY);
     sim.getHost("c2").failingScripts.set("install-service", "no space left on device");
@@ -43,7 +43,7 @@ async function failEach(scene: Scene): Promise<void> {
     assertUnlocked(sim);
 }
 
-function mend({ sim }: Scene): void {
+function mend({ sim }: EndToEndScene): void {
     for (const host of sim.hosts) host.failingScripts.clear();
     // One that k0s is still starting is waited for: it may yet come up by itself, and would as soon as the way is open.
     if (sim.hosts.some(({ name }) => name === "w2")) sim.getHost("w2").stopService();
@@ -124,7 +124,7 @@ describeEngine(
 );
 
 /** Once the join is over and its token has been blanked, nothing can be written there any more. */
-async function failLate(scene: Scene, name: string, names: readonly string[]): Promise<void> {
+async function failLate(scene: EndToEndScene, name: string, names: readonly string[]): Promise<void> {
     const { sim, engine, program } = scene;
     let isRetired = false;
     const isBlanked = (event: SimEvent): boolean => {
@@ -137,6 +137,6 @@ async function failLate(scene: Scene, name: string, names: readonly string[]): P
     mend(scene);
 }
 
-async function tokensOf({ engine }: Scene): Promise<unknown[]> {
+async function tokensOf({ engine }: EndToEndScene): Promise<unknown[]> {
     return Promise.all(HALF_MADE.map(async (name) => (await engine.outputsOf(name))["token"]));
 }

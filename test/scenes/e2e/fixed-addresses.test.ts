@@ -5,7 +5,7 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeControlPlane, type MkeControlPlaneArgs } from "pulumi-mke";
 import { asProgram, guideProgram } from "./guide-program";
 import { Cloud, ec2InstancesOf } from "./machines";
-import { describeEngine, type Scene } from "./scene";
+import { describeEngine, type EndToEndScene } from "./scene";
 
 const NAMES = ["c1", "c2", "c3"] as const;
 /** The addresses of the guide are those of the simulation but for this. */
@@ -21,7 +21,7 @@ describeEngine("replacing machines that keep their addresses, with the program o
 
     afterEach(() => cloud.close());
 
-    const settled = async (source = GUIDE): Promise<Scene> => {
+    const settled = async (source = GUIDE): Promise<EndToEndScene> => {
         const scene = await start(["c2", "c3"]);
         for (const name of ["c2", "c3"]) scene.sim.addJoinedNode(name, "controller+worker");
         cloud = await Cloud.start(scene.sim, "c1");
@@ -30,7 +30,7 @@ describeEngine("replacing machines that keep their addresses, with the program o
     };
 
     /** As a person who edits the program, sets the image and runs `pulumi up`. */
-    const up = async (scene: Scene, source: string, image: string) => {
+    const up = async (scene: EndToEndScene, source: string, image: string) => {
         await scene.engine.configure({
             "mke:ami": image,
             "mke:subnet": "subnet",
@@ -118,7 +118,7 @@ describeEngine("replacing machines that keep their addresses, with the program o
 });
 
 /** The page's own program, with instances of that cloud, and nodes that are logged in to as the simulation wants. */
-function programOf({ sim }: Scene, cloud: Cloud, source: string): PulumiFn {
+function programOf({ sim }: EndToEndScene, cloud: Cloud, source: string): PulumiFn {
     const connection = sim.connectionArgs("c1");
     const preflight = { os: false, minDiskMiB: false } as const;
     class Node extends MkeControllerNode {
@@ -140,7 +140,7 @@ function programOf({ sim }: Scene, cloud: Cloud, source: string): PulumiFn {
 }
 
 /** What a machine and its member are known by. */
-function identities({ sim }: Scene): (string | undefined)[][] {
+function identities({ sim }: EndToEndScene): (string | undefined)[][] {
     return NAMES.map((name) => {
         const { hostKey, machineId } = sim.getHost(name);
         return [
@@ -155,7 +155,7 @@ function identities({ sim }: Scene): (string | undefined)[][] {
 }
 
 /** From now on: how many voters there are after each change, and how many machines were without k0s at once at most. */
-function watch({ sim }: Scene): { readonly voters: number[]; unavailableLimitFor: number } {
+function watch({ sim }: EndToEndScene): { readonly voters: number[]; unavailableLimitFor: number } {
     const seen = { voters: [] as number[], unavailableLimitFor: 0 };
     let last = sim.cluster.etcd.voters.length;
     sim.onEvent(() => {

@@ -4,11 +4,11 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { getClusterOutput, MkeControlPlane, type MkeControlPlaneArgs } from "pulumi-mke";
 import { K0S_VERSION } from "../../world/sim";
-import { describeEngine, resetByHand, type Scene } from "./scene";
+import { describeEngine, resetByHand, type EndToEndScene } from "./scene";
 
 const BOOTSTRAP = { bootstrap: true, k0s: { version: K0S_VERSION } } as const;
 
-function program({ sim }: Scene, args: MkeControlPlaneArgs): PulumiFn {
+function program({ sim }: EndToEndScene, args: MkeControlPlaneArgs): PulumiFn {
     return () => {
         const { cluster, kubeconfig } = new MkeControlPlane("cp", { connection: sim.connectionArgs("c1"), ...args });
         return Promise.resolve({ kubeconfig, report: getClusterOutput({ cluster }) });
@@ -16,7 +16,7 @@ function program({ sim }: Scene, args: MkeControlPlaneArgs): PulumiFn {
 }
 
 /** The names of the functions that warn in a preview. */
-async function warningsOf(scene: Scene, args: MkeControlPlaneArgs): Promise<string[]> {
+async function warningsOf(scene: EndToEndScene, args: MkeControlPlaneArgs): Promise<string[]> {
     const { engine } = scene;
     const start = engine.output.length;
     await engine.preview(program(scene, args));

@@ -15,7 +15,7 @@ import {
     RESET,
     sharedInputs,
 } from "./edits";
-import { describeEngine, type Scene } from "./scene";
+import { describeEngine, type EndToEndScene } from "./scene";
 
 const CONTINUE = { continueOnError: true };
 const C3 = ["c1", "c2", "c3"];
@@ -26,12 +26,12 @@ const cloud: pulumi.dynamic.ResourceProvider = {
 };
 
 class Instance extends pulumi.dynamic.Resource {
-    constructor({ sim }: Scene, name: string, fails: boolean, options?: pulumi.CustomResourceOptions) {
+    constructor({ sim }: EndToEndScene, name: string, fails: boolean, options?: pulumi.CustomResourceOptions) {
         super(cloud, `vm-${name}`, { ip: sim.getHost(name).address, fails }, options);
     }
 }
 
-function twoPools(scene: Scene, general: string[], gpu: string[], more: object = {}) {
+function twoPools(scene: EndToEndScene, general: string[], gpu: string[], more: object = {}) {
     return () => {
         const shared = sharedInputs(scene);
         const { cluster } = new MkeControlPlane("cp", { ...shared, hosts: hostsOf(scene, ["c1"]) });

@@ -4,7 +4,7 @@ import type { Deployment, PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode, type MkeWorkerNodeArgs } from "pulumi-mke";
 import { oldHalves } from "./ends";
 import { leftOn } from "./machines";
-import { describeEngine, type Scene, writesIn } from "./scene";
+import { describeEngine, type EndToEndScene, writesIn } from "./scene";
 
 const NODES = ["c2", "w1"] as const;
 const PREFLIGHT = { os: false, minDiskMiB: false } as const;
@@ -96,14 +96,14 @@ describeEngine("a role or a data directory that changed", (start) => {
     });
 });
 
-function settle({ sim }: Scene): void {
+function settle({ sim }: EndToEndScene): void {
     sim.addJoinedNode("c2", "controller+worker");
     sim.addJoinedNode("w1", "worker");
 }
 
 /** The controller and the worker, each with inputs of its own. */
 function different(
-    { sim }: Scene,
+    { sim }: EndToEndScene,
     controller: Partial<MkeControllerNodeArgs>,
     worker: Partial<MkeWorkerNodeArgs>,
 ): PulumiFn {
@@ -131,14 +131,14 @@ function resourcesIn({ deployment }: Deployment): StateResource[] {
     return (deployment as { readonly resources?: StateResource[] }).resources ?? [];
 }
 
-async function tokensOf({ engine }: Scene): Promise<unknown[]> {
+async function tokensOf({ engine }: EndToEndScene): Promise<unknown[]> {
     return Promise.all(NODES.map(async (name) => (await engine.outputsOf(name))["token"]));
 }
 
-function daemonsOf({ sim }: Scene): unknown[] {
+function daemonsOf({ sim }: EndToEndScene): unknown[] {
     return NODES.map((name) => sim.getHost(name).units.daemon?.invocationId);
 }
 
-function memberId({ sim }: Scene): bigint | undefined {
+function memberId({ sim }: EndToEndScene): bigint | undefined {
     return sim.members().find(({ name }) => name === "c2")?.id;
 }

@@ -5,7 +5,7 @@ import { skipWithout } from "../../world/support/prerequisites";
 import { TestAgent, withEnvironment } from "../../world/support/ssh-agent";
 import { RESOURCES } from "../../world/sim";
 import { leftOn } from "./machines";
-import { describeEngine, type Scene } from "./scene";
+import { describeEngine, type EndToEndScene } from "./scene";
 
 describeEngine("a key that was rotated", (start) => {
     it("is taken from the environment by refresh and destroy at once, and is not stored @long", async () => {
@@ -91,7 +91,7 @@ describeEngine("a program that names another user, another key and only other co
 });
 
 /** Somebody else took it out of the cluster. */
-function goneFromOutside({ sim }: Scene, name: string): void {
+function goneFromOutside({ sim }: EndToEndScene, name: string): void {
     sim.removeEtcdMember(sim.members().find((member) => member.name === name)?.id ?? 0n);
     sim.getHost(name).powerOff();
     sim.world.runAtomically(() => {
@@ -101,11 +101,11 @@ function goneFromOutside({ sim }: Scene, name: string): void {
     });
 }
 
-function settleAll({ sim }: Scene): void {
+function settleAll({ sim }: EndToEndScene): void {
     sim.addJoinedNode("c2", "controller+worker");
     sim.addJoinedNode("w1", "worker");
 }
 
-function named({ sim }: Scene, ...names: readonly string[]): ControllerAddressArgs[] {
+function named({ sim }: EndToEndScene, ...names: readonly string[]): ControllerAddressArgs[] {
     return names.map((name) => ({ host: sim.getHost(name).address, connection: sim.connectionArgs(name) }));
 }

@@ -7,7 +7,7 @@ import { canListProcesses } from "../../world/support/engine-processes";
 import { SHORT_LOCKS } from "../../world/support/short-locks";
 import { assertWhole, CUT_SHORT, killed, type Moment, oldHalves } from "./ends";
 import { leftOn } from "./machines";
-import { describeEngine, type Scene, writesIn } from "./scene";
+import { describeEngine, type EndToEndScene, writesIn } from "./scene";
 
 const OPTIONS = { engine: { preload: [SHORT_LOCKS] } };
 
@@ -113,7 +113,7 @@ function theDeleteLooksAt(name: string): Moment {
 }
 
 /** One resource, a controller on that machine. */
-function nodeOn({ sim }: Scene, name: string): PulumiFn {
+function nodeOn({ sim }: EndToEndScene, name: string): PulumiFn {
     const addressOf = (host: string) => ({ host: sim.getHost(host).address, connection: sim.connectionArgs(host) });
     return () => {
         new MkeControllerNode("node", {

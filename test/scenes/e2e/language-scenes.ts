@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { installed, refusalOf, RESET } from "./edits";
 import type { Cloud } from "./machines";
-import { type Scene, writesIn } from "./scene";
+import { type EndToEndScene, writesIn } from "./scene";
 
 /** A program, as plain data. Each host has a machine at a fixed address, which is deleted first. */
 export interface Site {
@@ -18,7 +18,7 @@ export interface Site {
     readonly exportKubeconfig?: true;
 }
 
-export interface Operator extends Scene {
+export interface Operator extends EndToEndScene {
     readonly cloud: Cloud;
     /** Without a preview. */
     readonly up: (edit?: Partial<Site>, options?: { continueOnError: true }) => Promise<unknown>;

@@ -5,7 +5,7 @@ import { BALANCED, sharedInputs } from "./edits";
 import { LANGUAGE_SCENES, type Operator, type Site } from "./language-scenes";
 import { Cloud, Machine } from "./machines";
 import { installPlugin, RemoteCluster } from "./remote-cluster";
-import { describeEngine, type Scene } from "./scene";
+import { describeEngine, type EndToEndScene } from "./scene";
 
 class Attachment extends pulumi.dynamic.Resource {
     constructor(name: string) {
@@ -14,7 +14,7 @@ class Attachment extends pulumi.dynamic.Resource {
 }
 
 /** `refer`: what the language puts into a host's `dependsOn`. */
-function argsOf<T>(scene: Scene, cloud: Cloud, site: Site, refer: (resource: Attachment) => T) {
+function argsOf<T>(scene: EndToEndScene, cloud: Cloud, site: Site, refer: (resource: Attachment) => T) {
     const hostOf = (name: string) => {
         const image = site.renewed?.includes(name) === true ? "new" : "old";
         const { address } = scene.sim.getHost(name);
@@ -34,7 +34,7 @@ function argsOf<T>(scene: Scene, cloud: Cloud, site: Site, refer: (resource: Att
     };
 }
 
-const PROGRAMS: Readonly<Record<string, (scene: Scene, cloud: Cloud, site: Site) => object>> = {
+const PROGRAMS: Readonly<Record<string, (scene: EndToEndScene, cloud: Cloud, site: Site) => object>> = {
     components(scene, cloud, site) {
         const { controlPlane, pool } = argsOf(scene, cloud, site, (resource) => resource);
         const plane = new MkeControlPlane("prod-controller", controlPlane);

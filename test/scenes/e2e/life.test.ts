@@ -4,7 +4,7 @@ import { MkeControllerNode } from "pulumi-mke";
 import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { Cloud, leftOn, Machine } from "./machines";
-import { describeEngine, type Scene } from "./scene";
+import { describeEngine, type EndToEndScene } from "./scene";
 
 describeEngine("keys that rotate", (start) => {
     it("are used by up at once, and by refresh and destroy after it @long", async () => {
@@ -71,6 +71,6 @@ describeEngine("two stacks that change one cluster at the same time", (start) =>
 });
 
 /** Any sign that somebody looked at a host. */
-function programsIn(sim: Scene["sim"]): readonly unknown[] {
+function programsIn(sim: EndToEndScene["sim"]): readonly unknown[] {
     return sim.events.filter(({ kind }) => kind === "program");
 }

@@ -8,7 +8,7 @@ import { K0S_VERSION } from "../../world/sim";
 import { withEnvironment } from "../../world/support/ssh-agent";
 import { NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
 import { textOf } from "../examples/example";
-import { describeEngine, type Scene } from "./scene";
+import { describeEngine, type EndToEndScene } from "./scene";
 
 const LIVE = { PULUMI_MKE_PREVIEW: "live" };
 /** These clusters have no load balancer, which each new controller warns of. */
@@ -24,7 +24,7 @@ interface Workflow {
 }
 
 /** What a live preview prints. Whether it succeeds or fails, it must write nothing. */
-async function previewLive({ sim, engine }: Scene, program: PulumiFn): Promise<string> {
+async function previewLive({ sim, engine }: EndToEndScene, program: PulumiFn): Promise<string> {
     const [events, lines] = [sim.events.length, engine.output.length];
     try {
         await withEnvironment(LIVE, () => engine.preview(program));
@@ -36,7 +36,7 @@ async function previewLive({ sim, engine }: Scene, program: PulumiFn): Promise<s
 
 /** `controllers` and `workers`: names in the simulation, by key. */
 function components(
-    { sim }: Scene,
+    { sim }: EndToEndScene,
     controllers: Readonly<Record<string, string>>,
     workers: readonly string[],
     { bootstrap = false, strategy = "replace-first", ...more }: Settings = {},

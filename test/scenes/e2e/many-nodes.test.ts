@@ -5,7 +5,7 @@ import { RESOURCES } from "../../world/sim";
 import { THE_END } from "./ends";
 import { leftOn } from "./machines";
 import { READ_ONLY_SCRIPTS } from "../../world/support/read-only-scripts";
-import { describeEngine, type Scene } from "./scene";
+import { describeEngine, type EndToEndScene } from "./scene";
 
 const CONTROLLERS = ["c1", "c2", "c3"];
 const WORKERS = Array.from({ length: 20 }, (_, index) => `w${index + 1}`);
@@ -84,7 +84,7 @@ describeEngine(
     THE_END,
 );
 
-function argsOf({ sim }: Scene, name: string): MkeControllerNodeArgs {
+function argsOf({ sim }: EndToEndScene, name: string): MkeControllerNodeArgs {
     const { address } = sim.getHost(name);
     const controllers = [{ host: sim.getHost("c1").address, connection: sim.connectionArgs("c1") }];
     return {
@@ -95,7 +95,7 @@ function argsOf({ sim }: Scene, name: string): MkeControllerNodeArgs {
     };
 }
 
-function namesOfNodes({ sim }: Scene): string[] {
+function namesOfNodes({ sim }: EndToEndScene): string[] {
     return sim.cluster.store.list(RESOURCES.nodes).map(({ metadata }) => metadata.name);
 }
 
@@ -103,7 +103,7 @@ function namesOfNodes({ sim }: Scene): string[] {
 const ON_ITS_OWN = /^(install-service|service|reset|clean-up)$/;
 
 /** How many of these hosts were between their first change and their last, at most. `since`: an earlier number of events. */
-function atOnce({ sim }: Scene, names: readonly string[], since = 0, programs = /./): number {
+function atOnce({ sim }: EndToEndScene, names: readonly string[], since = 0, programs = /./): number {
     const changes = sim.events.map(({ kind, what, host = "" }, at) => {
         const isChange = at >= since && kind === "program" && !READ_ONLY_SCRIPTS.has(what) && programs.test(what);
         return isChange ? host : "";

@@ -4,7 +4,7 @@ import { it } from "mocha";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
 import { Cloud, leftOn, Machine } from "./machines";
-import { describeEngine, type Scene, writesIn, writesOn } from "./scene";
+import { describeEngine, type EndToEndScene, writesIn, writesOn } from "./scene";
 
 /** Where a removal was skipped on purpose, or the last controller has gone. */
 const MEANT_TO_BE = /no quorum|is a ghost/;
@@ -124,7 +124,7 @@ describeEngine("a protected node", (start) => {
 });
 
 function argsIn(
-    { sim }: Scene,
+    { sim }: EndToEndScene,
     connection: string,
 ): Pick<MkeControllerNodeArgs, "cluster" | "connection" | "preflight"> {
     return {
@@ -134,7 +134,11 @@ function argsIn(
     };
 }
 
-function controllers(scene: Scene, names: readonly string[], options: CustomResourceOptions = {}): Promise<void> {
+function controllers(
+    scene: EndToEndScene,
+    names: readonly string[],
+    options: CustomResourceOptions = {},
+): Promise<void> {
     for (const name of names) {
         new MkeControllerNode(name, { ...argsIn(scene, name), host: scene.sim.getHost(name).address }, options);
     }
@@ -142,7 +146,7 @@ function controllers(scene: Scene, names: readonly string[], options: CustomReso
 }
 
 /** A worker on that host, or on that machine and gone with it. */
-function workerOn(scene: Scene, on: string | Machine, options: CustomResourceOptions = {}): void {
+function workerOn(scene: EndToEndScene, on: string | Machine, options: CustomResourceOptions = {}): void {
     if (typeof on === "string") {
         new MkeWorkerNode(on, { ...argsIn(scene, on), host: scene.sim.getHost(on).address }, options);
     } else {
@@ -151,7 +155,7 @@ function workerOn(scene: Scene, on: string | Machine, options: CustomResourceOpt
 }
 
 /** Two controllers and a worker, each gone with its machine. */
-function withMachines(scene: Scene, cloud: Cloud, more: Partial<MkeControllerNodeArgs>): () => Promise<void> {
+function withMachines(scene: EndToEndScene, cloud: Cloud, more: Partial<MkeControllerNodeArgs>): () => Promise<void> {
     return () => {
         const args = argsIn(scene, "c1");
         const machine = (name: string, after: readonly Machine[]): Machine =>

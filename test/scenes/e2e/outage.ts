@@ -5,7 +5,7 @@ import { MkeControllerNode, MkeControlPlane, type MkeControlPlaneArgs, MkeWorker
 import { REMOVE_UNREACHABLE_ENV } from "../../../provider/model/intent";
 import { RESOURCES } from "../../world/sim";
 import { failFast } from "../../world/sim/fail-fast";
-import type { Scene, SceneOptions } from "./scene";
+import type { EndToEndScene, SceneOptions } from "./scene";
 
 /** Machines by key, or as a list. */
 type Hosts = Readonly<Record<string, string>> | string[];
@@ -29,12 +29,12 @@ const MACHINES = ["c2", "c3", "c4", "c5", "c6", "c7", "c8", "c9", "c10", "w1", "
 /** A stack that has adopted a simulated cluster, for edits after machines have died. */
 export class Outage {
     private constructor(
-        readonly scene: Scene,
+        readonly scene: EndToEndScene,
         private readonly layout: Layout,
     ) {}
 
     static async start(
-        start: (blank: readonly string[], options: SceneOptions) => Promise<Scene>,
+        start: (blank: readonly string[], options: SceneOptions) => Promise<EndToEndScene>,
         layout: Layout,
     ): Promise<Outage> {
         const scene = await start(MACHINES, { wobble: false, speed: 60 });
@@ -66,7 +66,7 @@ export class Outage {
     }
 
     /** Runs `pulumi up` with this edit of the initial layout. */
-    async up(edit: Partial<Layout>, options: Parameters<Scene["engine"]["up"]>[1] = {}): Promise<void> {
+    async up(edit: Partial<Layout>, options: Parameters<EndToEndScene["engine"]["up"]>[1] = {}): Promise<void> {
         await this.scene.engine.up(this.program(edit), options);
     }
 

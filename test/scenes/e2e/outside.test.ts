@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { MkeWorkerNode } from "pulumi-mke";
 import { fakeK0sBinary } from "../../world/sim";
-import { describeEngine, type Scene, writesIn } from "./scene";
+import { describeEngine, type EndToEndScene, writesIn } from "./scene";
 
 const NEWER = "v1.37.0+k0s.0";
 
@@ -127,17 +127,17 @@ describeEngine("replacing a node on the machine it has", (start) => {
     });
 });
 
-function settleAll({ sim }: Scene): void {
+function settleAll({ sim }: EndToEndScene): void {
     for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
     sim.addJoinedNode("w1", "worker");
 }
 
 /** Until its Nodes are past what they go through after a restart. */
-async function settledAgain({ sim }: Scene): Promise<void> {
+async function settledAgain({ sim }: EndToEndScene): Promise<void> {
     await sim.runFor(120);
 }
 
-function renamed({ sim }: Scene, adopt: "unmarked" | "takeOver"): () => Promise<void> {
+function renamed({ sim }: EndToEndScene, adopt: "unmarked" | "takeOver"): () => Promise<void> {
     return () => {
         new MkeWorkerNode("renamed", {
             host: sim.getHost("w1").address,

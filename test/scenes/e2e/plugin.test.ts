@@ -7,16 +7,16 @@ import { assertStopsAtCtrlC, WORKERS } from "./ctrl-c";
 import { BALANCED, installed, outputOf, refusalOf, sharedInputs } from "./edits";
 import { Cloud, Machine } from "./machines";
 import { installPlugin, RemoteCluster, schema } from "./remote-cluster";
-import { describeEngine, type Scene, writesIn } from "./scene";
+import { describeEngine, type EndToEndScene, writesIn } from "./scene";
 
-async function withPlugin(starting: Promise<Scene>): Promise<Scene> {
+async function withPlugin(starting: Promise<EndToEndScene>): Promise<EndToEndScene> {
     const scene = await starting;
     await installPlugin(scene.engine);
     return scene;
 }
 
 function argsOf(
-    scene: Scene,
+    scene: EndToEndScene,
     workers: readonly string[],
     controller: pulumi.Input<string> = scene.sim.getHost("c1").address,
 ): object {

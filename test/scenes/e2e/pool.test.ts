@@ -3,7 +3,7 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { MkeWorkerPool } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
-import { describeEngine, type Scene } from "./scene";
+import { describeEngine, type EndToEndScene } from "./scene";
 
 const WORKERS = ["w1", "w2", "w3"];
 
@@ -31,7 +31,7 @@ describeEngine("a pool of workers that may miss one", (start) => {
 });
 
 /** Each time that a worker's k0s is started or stopped, and who has a turn to be away then. */
-function watchServices({ sim }: Scene): { readonly host: string; readonly turns: readonly string[] }[] {
+function watchServices({ sim }: EndToEndScene): { readonly host: string; readonly turns: readonly string[] }[] {
     const seen: { readonly host: string; readonly turns: readonly string[] }[] = [];
     sim.onEvent(({ kind, what, host = "" }) => {
         if (kind !== "program" || what !== "service" || !WORKERS.includes(host)) return;
@@ -44,7 +44,7 @@ function watchServices({ sim }: Scene): { readonly host: string; readonly turns:
     return seen;
 }
 
-function pool({ sim }: Scene, names: readonly string[], installFlags: readonly string[] = []): PulumiFn {
+function pool({ sim }: EndToEndScene, names: readonly string[], installFlags: readonly string[] = []): PulumiFn {
     const login = (name: string) => ({ host: sim.getHost(name).address, connection: sim.connectionArgs(name) });
     return () => {
         new MkeWorkerPool("pool", {

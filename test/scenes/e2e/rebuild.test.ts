@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import type { MkeControllerNodeArgs } from "pulumi-mke";
-import { describeEngine, type Scene, writesIn } from "./scene";
+import { describeEngine, type EndToEndScene, writesIn } from "./scene";
 
 /** A fingerprint of no host here. */
 const OLD_KEY = "SHA256:AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
@@ -50,10 +50,10 @@ describeEngine("a controller's disk wiped behind Pulumi's back, its host key ano
     });
 });
 
-function settleAll({ sim }: Scene): void {
+function settleAll({ sim }: EndToEndScene): void {
     for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
 }
 
-function memberId({ sim }: Scene): bigint | undefined {
+function memberId({ sim }: EndToEndScene): bigint | undefined {
     return sim.members().find(({ name }) => name === "c3")?.id;
 }

@@ -5,7 +5,7 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import type { HostMarker } from "../../../provider/model/host";
 import { MARKER_PATH } from "../../../provider/adapters/host/probe";
 import { RESOURCES, type Simulation } from "../../world/sim";
-import { describeEngine, type Scene, writesIn } from "./scene";
+import { describeEngine, type EndToEndScene, writesIn } from "./scene";
 
 const SAME = { same: 5 };
 const FLAGS = ["--debug", "--profile=large"];
@@ -115,7 +115,7 @@ describeEngine("other settings for nodes that run", (start) => {
 type Program = (more: Partial<MkeControllerNodeArgs>, controllers?: Partial<MkeControllerNodeArgs>) => PulumiFn;
 
 /** Three controllers and a worker as k0sctl and MKE leave them, with flags and lines of their own. */
-async function adopted(scene: Scene, controllers: readonly string[]): Promise<Program> {
+async function adopted(scene: EndToEndScene, controllers: readonly string[]): Promise<Program> {
     const { sim, engine } = scene;
     const all = [...controllers, "w1"];
     for (const name of controllers.slice(1)) sim.addJoinedNode(name, "controller+worker");

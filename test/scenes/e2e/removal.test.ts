@@ -4,7 +4,7 @@ import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, type MkeControllerNodeArgs } from "pulumi-mke";
 import { RESOURCES } from "../../world/sim";
 import { leftOn } from "./machines";
-import { describeEngine, type Scene, writesIn } from "./scene";
+import { describeEngine, type EndToEndScene, writesIn } from "./scene";
 
 describeEngine("controllers removed from the program", (start) => {
     it("go from five to three in one up, then to two, then to one, whoever leads @long", async () => {
@@ -65,7 +65,7 @@ describeEngine("controllers removed from the program", (start) => {
 });
 
 describeEngine("a controller's own list of controllers", (start) => {
-    const onlyOne = async (list: readonly string[]): Promise<Scene> => {
+    const onlyOne = async (list: readonly string[]): Promise<EndToEndScene> => {
         const scene = await start(["c2", "c3"]);
         settle(scene, ["c2", "c3"]);
         await scene.engine.up(controllers(scene, ["c3"], list));
@@ -128,7 +128,7 @@ describeEngine("a controller's own list of controllers", (start) => {
 
 /** These machines as controllers, each with the same list; default: all of them, in this order. */
 function controllers(
-    { sim }: Scene,
+    { sim }: EndToEndScene,
     names: readonly string[],
     list = names,
     more: Partial<MkeControllerNodeArgs> = {},
@@ -147,22 +147,22 @@ function controllers(
     };
 }
 
-function settle({ sim }: Scene, names: readonly string[]): void {
+function settle({ sim }: EndToEndScene, names: readonly string[]): void {
     for (const name of names) sim.addJoinedNode(name, "controller+worker");
 }
 
-function backAgain({ sim }: Scene): Promise<void> {
+function backAgain({ sim }: EndToEndScene): Promise<void> {
     const { etcd } = sim.cluster;
     return sim.waitUntil("all members are back", () => etcd.voters.every(({ id }) => etcd.isAlive(id)));
 }
 
-function leaderOf({ sim }: Scene): string {
+function leaderOf({ sim }: EndToEndScene): string {
     const { etcd } = sim.cluster;
     return etcd.members.find(({ id }) => id === etcd.leaderId)?.name ?? "";
 }
 
 /** From now on: how many voters there are after each change, and whether etcd ever had to find a leader by itself. */
-function watch({ sim }: Scene): { readonly voters: number[]; elections: boolean } {
+function watch({ sim }: EndToEndScene): { readonly voters: number[]; elections: boolean } {
     const seen = { voters: [] as number[], elections: false };
     let last = sim.cluster.etcd.voters.length;
     sim.onEvent(({ kind, what }) => {
@@ -175,7 +175,7 @@ function watch({ sim }: Scene): { readonly voters: number[]; elections: boolean 
 }
 
 /** What is left of a node in its cluster and on its machine. */
-function findNodeAndMember({ sim }: Scene, name: string): string[] {
+function findNodeAndMember({ sim }: EndToEndScene, name: string): string[] {
     const { store } = sim.cluster;
     const objects = [RESOURCES.nodes, RESOURCES.etcdMembers, RESOURCES.controlNodes].filter(
         (resource) => store.get(resource, name) !== undefined,
@@ -198,7 +198,7 @@ function isHeld(holder: unknown, lease: string): boolean {
     return lease.startsWith("pulumi-mke") && holder !== undefined && holder !== "";
 }
 
-function apiWrites({ sim }: Scene, since: number): string[] {
+function apiWrites({ sim }: EndToEndScene, since: number): string[] {
     return sim.events
         .slice(since)
         .filter(({ kind }) => kind === "api-write" || kind === "etcd-write")

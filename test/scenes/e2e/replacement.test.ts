@@ -3,7 +3,7 @@ import { it } from "mocha";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode } from "pulumi-mke";
 import { RESOURCES, type SimHost } from "../../world/sim";
 import { Cloud, Machine } from "./machines";
-import { describeEngine, type Scene, watchVoters } from "./scene";
+import { describeEngine, type EndToEndScene, watchVoters } from "./scene";
 
 const BALANCER = "10.77.9.9";
 const THROUGH_BALANCER = { spec: { api: { externalAddress: BALANCER } } };
@@ -14,7 +14,7 @@ describeEngine("replacing the machines of all controllers in one up", (start) =>
 
     afterEach(() => cloud.close());
 
-    const startInCloud = async (scene: Scene, onMade?: (scene: Scene) => void): Promise<void> => {
+    const startInCloud = async (scene: EndToEndScene, onMade?: (scene: EndToEndScene) => void): Promise<void> => {
         cloud = await Cloud.start(scene.sim, "c1", () => onMade?.(scene));
     };
 
@@ -66,7 +66,7 @@ describeEngine("replacing the machines of all controllers in one up", (start) =>
 });
 
 /** The controller that a worker joined through: the first of the program's that was one by then, on whichever machine it is. */
-function helperOf({ sim }: Scene, worker: string): SimHost {
+function helperOf({ sim }: EndToEndScene, worker: string): SimHost {
     const server = sim.cluster.store.get(RESOURCES.nodes, worker)?.metadata.annotations?.["pulumi-mke/api-server"];
     const helper = sim.hosts.find(({ address }) => server === `https://${address}:6443`);
     return helper ?? assert.fail(`${worker} depends on ${server}`);
@@ -74,7 +74,7 @@ function helperOf({ sim }: Scene, worker: string): SimHost {
 
 /** Hosts and controllers come from the machines and from nowhere else. */
 function program(
-    { sim }: Scene,
+    { sim }: EndToEndScene,
     cloud: Cloud,
     image: string,
     more: Partial<MkeControllerNodeArgs> = {},
@@ -92,7 +92,7 @@ function program(
     };
 }
 
-function balanceAll({ sim }: Scene): void {
+function balanceAll({ sim }: EndToEndScene): void {
     sim.addLoadBalancer(
         BALANCER,
         sim.hosts.map(({ name }) => name),

@@ -3,7 +3,7 @@ import type { CustomResourceOptions } from "@pulumi/pulumi";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { MkeWorkerNode } from "pulumi-mke";
-import { describeEngine, type Scene } from "./scene";
+import { describeEngine, type EndToEndScene } from "./scene";
 
 describeEngine("docs/guides/resource-options.md", (start) => {
     it("is right about ignoreChanges, replaceOnChanges, and replacements that only Pulumi wants @long", async () => {
@@ -27,7 +27,7 @@ describeEngine("docs/guides/resource-options.md", (start) => {
     });
 });
 
-function worker({ sim }: Scene, zone: string, options: CustomResourceOptions = {}): PulumiFn {
+function worker({ sim }: EndToEndScene, zone: string, options: CustomResourceOptions = {}): PulumiFn {
     const { address } = sim.getHost("w1");
     const connection = sim.connectionArgs("w1");
     const cluster = { controllers: [{ host: sim.getHost("c1").address, connection: sim.connectionArgs("c1") }] };

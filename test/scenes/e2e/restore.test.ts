@@ -8,14 +8,14 @@ import { HostsFolder, pulumiMke } from "../../cli/command";
 import { K0S_VERSION, RESOURCES } from "../../world/sim";
 import { failFast } from "../../world/sim/fail-fast";
 import { differences } from "../../world/engine/convergence";
-import { describeEngine, type Scene, writesOn } from "./scene";
+import { describeEngine, type EndToEndScene, writesOn } from "./scene";
 
 const OLD = ["c1", "c2", "c3"];
 const WORKERS = ["w1", "w2"];
 const BUNDLE = "/var/lib/k0s/images/bundle.tar";
 const folder = new HostsFolder();
 
-function program({ sim }: Scene, controllers: readonly string[]): PulumiFn {
+function program({ sim }: EndToEndScene, controllers: readonly string[]): PulumiFn {
     return () => {
         const shared = {
             connection: { ...sim.connectionArgs("c1"), dialErrorLimit: 1 },
@@ -35,7 +35,7 @@ describeEngine(
         after(() => folder.remove());
 
         /** Bootstraps the cluster, and copies its backup to this machine. */
-        async function backedUp(): Promise<Scene> {
+        async function backedUp(): Promise<EndToEndScene> {
             const scene = await start(["c2", "c3", "c4", "c5", "c6", ...WORKERS], {
                 isBlank: true,
                 wobble: false,
@@ -51,7 +51,12 @@ describeEngine(
             return scene;
         }
 
-        async function recovers(scene: Scene, controllers: string[], on: string, gone: string[]): Promise<void> {
+        async function recovers(
+            scene: EndToEndScene,
+            controllers: string[],
+            on: string,
+            gone: string[],
+        ): Promise<void> {
             const { sim, engine } = scene;
             const addressOf = (name: string): string => sim.getHost(name).address;
             await sim.runFor(120);

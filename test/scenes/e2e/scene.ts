@@ -14,7 +14,7 @@ export const TIME_LIMIT = "15m";
 /** Of what the engine printed, where a test fails. */
 const LINES_SHOWN = 60;
 
-export interface Scene {
+export interface EndToEndScene {
     readonly sim: Simulation;
     readonly engine: Engine;
     /** Registers these hosts as nodes, by their names in the simulation. */
@@ -38,7 +38,7 @@ export interface SceneOptions {
     readonly wobble?: boolean;
 }
 
-type Start = (blank: readonly string[], options?: SceneOptions) => Promise<Scene>;
+type Start = (blank: readonly string[], options?: SceneOptions) => Promise<EndToEndScene>;
 
 /**
  * Tests with the real engine, left out where there is none. Each starts at most one scene, which ends with it; `except`:
@@ -48,7 +48,7 @@ export function describeEngine(title: string, tests: (start: Start) => void, exc
     const pulumi = findPulumi() ?? "";
     describe(title, function () {
         this.timeout(TIME_LIMIT);
-        let scene: Scene | undefined;
+        let scene: EndToEndScene | undefined;
 
         before(function () {
             skipWithout(this, "pulumi");
@@ -66,7 +66,7 @@ export function describeEngine(title: string, tests: (start: Start) => void, exc
 }
 
 /** As a person at the machine: k0s stopped and reset. */
-export function resetByHand({ sim }: Pick<Scene, "sim">, name: string): void {
+export function resetByHand({ sim }: Pick<EndToEndScene, "sim">, name: string): void {
     const host = sim.getHost(name);
     const unit = host.units.installed;
     host.stopService();
@@ -77,7 +77,7 @@ export function resetByHand({ sim }: Pick<Scene, "sim">, name: string): void {
 }
 
 /** What the Node of that name says of itself, and has said for long. */
-export function setReady({ sim }: Pick<Scene, "sim">, name: string, status: "True" | "False"): void {
+export function setReady({ sim }: Pick<EndToEndScene, "sim">, name: string, status: "True" | "False"): void {
     const lastTransitionTime = new Date(Date.now() - 120_000).toISOString().replace(/\.\d+Z$/, "Z");
     sim.world.runAtomically(() =>
         sim.cluster.store.update(RESOURCES.nodes, name, (node) => {
@@ -87,7 +87,7 @@ export function setReady({ sim }: Pick<Scene, "sim">, name: string, status: "Tru
 }
 
 /** How many voters there are after each change, from now on. */
-export function watchVoters({ sim }: Pick<Scene, "sim">): number[] {
+export function watchVoters({ sim }: Pick<EndToEndScene, "sim">): number[] {
     const sizes = [sim.cluster.etcd.voters.length];
     const seen: number[] = [];
     sim.onEvent(({ kind }) => {
@@ -100,7 +100,11 @@ export function watchVoters({ sim }: Pick<Scene, "sim">): number[] {
 }
 
 /** A simulated cluster of one controller, blank machines beside it, and a stack of the real engine. */
-export async function startScene(pulumi: string, blank: readonly string[], options: SceneOptions = {}): Promise<Scene> {
+export async function startScene(
+    pulumi: string,
+    blank: readonly string[],
+    options: SceneOptions = {},
+): Promise<EndToEndScene> {
     const sim = await startSimulation({ speed: options.speed ?? 30, wobble: options.wobble ?? true });
     ["c1", ...blank].forEach((name, index) => sim.addHost(name, { address: `10.77.0.${11 + index}` }));
     if (options.isBlank === true) publishRelease(sim, K0S_VERSION);

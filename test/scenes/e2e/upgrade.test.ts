@@ -12,7 +12,7 @@ import {
     upgradeLeftovers,
     upgradeTo,
 } from "../../world/support/upgrade";
-import { describeEngine, type Scene } from "./scene";
+import { describeEngine, type EndToEndScene } from "./scene";
 
 const WORKERS = ["w1", "w2"];
 
@@ -73,7 +73,7 @@ describeEngine("a rolling upgrade of components", (start) => {
     });
 });
 
-function program({ sim }: Scene, version: string): PulumiFn {
+function program({ sim }: EndToEndScene, version: string): PulumiFn {
     const addresses = (names: readonly string[]): string[] => names.map((name) => sim.getHost(name).address);
     const shared = { connection: sim.connectionArgs("c1"), ...upgradeTo(sim, version) };
     return () => {

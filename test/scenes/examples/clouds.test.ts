@@ -4,7 +4,7 @@ import { afterEach, it } from "mocha";
 import { hostEntry, SimMke } from "../../world/sim/mke";
 import type { Simulation } from "../../world/sim/simulation";
 import { Cloud, ec2InstancesOf, openstackInstancesOf } from "../e2e/machines";
-import { describeEngine, type Scene, watchVoters } from "../e2e/scene";
+import { describeEngine, type EndToEndScene, watchVoters } from "../e2e/scene";
 import { cloudPackages } from "./cloud-packages";
 import { addMachines, exampleProgram, textOf } from "./example";
 
@@ -21,7 +21,7 @@ describeEngine("the examples with machines of a cloud", (start) => {
     afterEach(() => cloud.close());
 
     /** Sets what the program asks for, and its image. */
-    const configure = ({ sim, engine }: Scene, image: string) =>
+    const configure = ({ sim, engine }: EndToEndScene, image: string) =>
         engine.configure({
             ...{ "mke:ami": image, "mke:image": image, "mke:privateKey": sim.privateKey },
             ...{ "mke:vpc": "vpc", "mke:natGateway": "nat", "mke:zone": "a", "mke:keyName": "key" },

@@ -6,7 +6,7 @@ import { afterEach, it } from "mocha";
 import { parse } from "yaml";
 import { withEnvironment } from "../../world/support/ssh-agent";
 import { KUBERNETES } from "../e2e/kubernetes";
-import { describeEngine, type Scene, writesIn } from "../e2e/scene";
+import { describeEngine, type EndToEndScene, writesIn } from "../e2e/scene";
 import { addMachines, exampleProgram, nameOf, textOf } from "./example";
 
 describeEngine("the examples with machines that are there", (start) => {
@@ -18,7 +18,7 @@ describeEngine("the examples with machines that are there", (start) => {
     });
 
     /** Files of hosts name the key in the home of the person who runs them. */
-    const withKeyAtHome = <T>({ sim }: Scene, action: () => Promise<T>): Promise<T> => {
+    const withKeyAtHome = <T>({ sim }: EndToEndScene, action: () => Promise<T>): Promise<T> => {
         home = mkdtempSync(join(tmpdir(), "pulumi-mke-home-"));
         mkdirSync(join(home, ".ssh"));
         writeFileSync(join(home, ".ssh", "id_ed25519"), sim.privateKey);

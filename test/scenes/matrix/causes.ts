@@ -6,13 +6,13 @@ import type { SimCluster } from "../../world/sim/k0s/cluster";
 import type { EtcdMember } from "../../world/sim/model/etcd";
 import { resetHost } from "../../world/sim/scripts/k0s";
 import { startEstablishedNode } from "../../world/sim/cluster-setup";
-import type { World } from "./world";
+import type { MatrixWorld } from "./world";
 
 /**
  * What happens to a healthy node so that it gets into the state of a cell: by hand or by what k0s does, never through the
  * package's own code. A removal of ours is told apart from others' by the annotation alone; its record is gone.
  */
-export function bringAbout(world: World, scenario: Scenario, verdict: Verdict | undefined): void {
+export function bringAbout(world: MatrixWorld, scenario: Scenario, verdict: Verdict | undefined): void {
     if (scenario === 5 || scenario === 8) movedToAnotherCluster(world);
     const { before, after } = CAUSES[verdict ?? "VerdictHealthy"];
     before?.(world);
@@ -21,7 +21,7 @@ export function bringAbout(world: World, scenario: Scenario, verdict: Verdict | 
     world.sim.advance(15);
 }
 
-type Subject = Pick<World, "sim" | "target" | "name">;
+type Subject = Pick<MatrixWorld, "sim" | "target" | "name">;
 
 /** Gives a running controller this etcd verdict. */
 export function causeVerdict(subject: Subject, verdict: Verdict): void {
@@ -224,7 +224,7 @@ function resetByHand(world: Subject): void {
 }
 
 /** Taken out and reset properly, then made a node of a second cluster. */
-function movedToAnotherCluster(world: World): void {
+function movedToAnotherCluster(world: MatrixWorld): void {
     const { sim, kind } = world;
     if (kind === "controller") {
         removeFromOutside(world);

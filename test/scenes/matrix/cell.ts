@@ -9,7 +9,7 @@ import { failureOf, firstLine, judgeRefusal } from "./judge-refusal";
 import { judgeRemoval } from "./judge-removal";
 import type { LogLines } from "./log-lines";
 import { milestonesSince } from "./milestones";
-import { IMPATIENT, IN_VAIN, PATIENT, World } from "./world";
+import { IMPATIENT, IN_VAIN, PATIENT, MatrixWorld } from "./world";
 
 /** What a cell did, beside what the document says. */
 export interface CellResult {
@@ -29,7 +29,7 @@ const SPEED = { ordinary: 20, waiting: 3 } as const;
  */
 export async function runCells(cells: readonly DocumentCell[], log: LogLines): Promise<CellResult[]> {
     const results: CellResult[] = [];
-    let world: World | undefined;
+    let world: MatrixWorld | undefined;
     try {
         for (const cell of cells) {
             const expected = expectedOf(cell);
@@ -45,9 +45,9 @@ export async function runCells(cells: readonly DocumentCell[], log: LogLines): P
     return results;
 }
 
-async function stateOf({ kind, scenario, verdict }: DocumentCell): Promise<World> {
+async function stateOf({ kind, scenario, verdict }: DocumentCell): Promise<MatrixWorld> {
     const waits = verdict === "VerdictLeaveRequested" || verdict === "VerdictLeftCRNotUpdated";
-    const world = await World.make(kind, waits ? SPEED.waiting : SPEED.ordinary);
+    const world = await MatrixWorld.make(kind, waits ? SPEED.waiting : SPEED.ordinary);
     try {
         await world.adopt();
         bringAbout(world, scenario, verdict);
@@ -58,7 +58,7 @@ async function stateOf({ kind, scenario, verdict }: DocumentCell): Promise<World
     }
 }
 
-async function runCell(world: World, cell: DocumentCell, expected: Expected, log: LogLines): Promise<CellResult> {
+async function runCell(world: MatrixWorld, cell: DocumentCell, expected: Expected, log: LogLines): Promise<CellResult> {
     const lines = log.of(world.resource).length;
     const { problems, happened } = await judge(world, cell, expected, log);
     return { cell, problems, happened, log: log.of(world.resource).slice(lines) };
@@ -66,7 +66,7 @@ async function runCell(world: World, cell: DocumentCell, expected: Expected, log
 
 type Judgement = { readonly problems: readonly string[]; readonly happened: string };
 
-async function judge(world: World, cell: DocumentCell, expected: Expected, log: LogLines): Promise<Judgement> {
+async function judge(world: MatrixWorld, cell: DocumentCell, expected: Expected, log: LogLines): Promise<Judgement> {
     const run = (timeouts: Readonly<Record<string, number>>): Promise<unknown> =>
         cell.operation === "add" ? world.create(timeouts) : world.delete(timeouts);
     if (expected.kind === "fail") return judgeRefusal(world, cell, () => run(IMPATIENT));
@@ -111,7 +111,7 @@ function withoutNode(steps: readonly RemoveStep[]): readonly RemoveStep[] {
 }
 
 /** A wait that ends without its state fails the operation, with the host and the cluster's record of it as they were. */
-async function judgeWaitInVain(world: World, operation: () => Promise<unknown>): Promise<string[]> {
+async function judgeWaitInVain(world: MatrixWorld, operation: () => Promise<unknown>): Promise<string[]> {
     const start = world.sim.events.length;
     const error = await failureOf(operation);
     const done = milestonesSince(world, start);
@@ -124,7 +124,7 @@ async function judgeWaitInVain(world: World, operation: () => Promise<unknown>):
     ];
 }
 
-function describe(world: World, expected: Expected, start: number, waited: boolean): string {
+function describe(world: MatrixWorld, expected: Expected, start: number, waited: boolean): string {
     const wait = waited ? "failed while nothing came; then " : "";
     if (expected.kind === "remove") {
         const steps = [...milestonesSince(world, start)]

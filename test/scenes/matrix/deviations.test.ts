@@ -7,7 +7,7 @@ import { root } from "../../world/support/root";
 import { DEVIATIONS, deviationsOf } from "./deviations";
 import { readDocument } from "./document";
 import { judgeWrites } from "./judge-writes";
-import type { World } from "./world";
+import type { MatrixWorld } from "./world";
 
 const cells = readDocument();
 
@@ -38,8 +38,8 @@ describe("deviations from the words of the node matrix", () => {
 });
 
 describe("the judge of the node matrix", () => {
-    const world = (...events: readonly Partial<SimEvent>[]): World =>
-        ({ name: "c3", target: { name: "c3" }, sim: { events } }) as unknown as World;
+    const world = (...events: readonly Partial<SimEvent>[]): MatrixWorld =>
+        ({ name: "c3", target: { name: "c3" }, sim: { events } }) as unknown as MatrixWorld;
     const program = (what: string, host = "c3"): Partial<SimEvent> => ({ kind: "program", what, host });
     const judge = (events: readonly Partial<SimEvent>[]): string[] =>
         judgeWrites(world(...events), ["reset"], [{ adds: ["folders"], always: true }], 0);

@@ -1,5 +1,5 @@
 import type { SimEvent } from "../../world/sim";
-import type { World } from "./world";
+import type { MatrixWorld } from "./world";
 
 const READS: ReadonlySet<string> = new Set([
     "probe",
@@ -16,7 +16,7 @@ const READS: ReadonlySet<string> = new Set([
 ]);
 
 /** What a client did since that event: commands that write, files sent or fetched, changes through the API and in etcd. */
-export function writesSince(world: World, start: number): readonly SimEvent[] {
+export function writesSince(world: MatrixWorld, start: number): readonly SimEvent[] {
     return world.sim.events.slice(start).filter(({ kind, what }) => {
         if (kind === "program") return !READS.has(what);
         return kind === "stream" || kind === "api-write" || kind === "etcd-write" || kind === "problem";
@@ -24,7 +24,7 @@ export function writesSince(world: World, start: number): readonly SimEvent[] {
 }
 
 /** Everything that a client could change, as text: files and services of all hosts, members and leader, all objects. */
-export function picture(world: World): readonly string[] {
+export function picture(world: MatrixWorld): readonly string[] {
     const { sim } = world;
     return [
         ...sim.hosts.flatMap((host) => [

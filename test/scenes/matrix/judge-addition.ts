@@ -4,7 +4,7 @@ import type { Effect } from "./deviations";
 import { writesSince } from "./evidence";
 import type { AddWay } from "./expected";
 import { judgeWrites } from "./judge-writes";
-import type { World } from "./world";
+import type { MatrixWorld } from "./world";
 import { MARKER, type Write, writeOf } from "./writes";
 
 /** As the docs name it. */
@@ -20,7 +20,7 @@ const WRITES: Readonly<Record<AddWay, readonly Write[]>> = {
 
 /** What of an ended addition is not what the words and the listed deviations ask for, a sentence each. */
 export function judgeAddition(
-    world: World,
+    world: MatrixWorld,
     { how, cleansObjectFirst }: { readonly how: AddWay; readonly cleansObjectFirst: boolean },
     deviations: readonly Effect[],
     start: number,
@@ -34,7 +34,7 @@ export function judgeAddition(
     ];
 }
 
-function judgeNode({ sim, target, name, kind }: World): string[] {
+function judgeNode({ sim, target, name, kind }: MatrixWorld): string[] {
     const node = sim.cluster.store.get(RESOURCES.nodes, name);
     const members = sim.members().filter(({ peerAddress }) => peerAddress === target.address);
     const isVoter = members.length === 1 && members[0]?.learner === false;
@@ -48,7 +48,7 @@ function judgeNode({ sim, target, name, kind }: World): string[] {
 }
 
 /** All that the words call for, in their order; a restart once. */
-function judgeOrder(world: World, called: readonly Write[], start: number): string[] {
+function judgeOrder(world: MatrixWorld, called: readonly Write[], start: number): string[] {
     const writes = writesSince(world, start).map((event) => writeOf(world, event));
     const restarts = writes.filter((write) => write === "restart").length;
     return [

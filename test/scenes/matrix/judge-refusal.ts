@@ -4,13 +4,13 @@ import { messageOf, RefusedError } from "../../../provider/basics/errors";
 import { root } from "../../world/support/root";
 import type { DocumentCell } from "./document";
 import { describeEvent, differences, picture, writesSince } from "./evidence";
-import type { World } from "./world";
+import type { MatrixWorld } from "./world";
 
 const runbook = readFileSync(join(root, "docs", "runbook.md"), "utf8");
 
 /** What of a "report, fail" is not as it must be: nothing changed anywhere, and an error that says all it should. */
 export async function judgeRefusal(
-    world: World,
+    world: MatrixWorld,
     { scenario, title, verdict }: DocumentCell,
     operation: () => Promise<unknown>,
 ): Promise<{ readonly problems: readonly string[]; readonly happened: string }> {

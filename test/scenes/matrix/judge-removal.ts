@@ -3,7 +3,7 @@ import type { Effect } from "./deviations";
 import type { RemoveStep } from "./expected";
 import { judgeWrites } from "./judge-writes";
 import { type Milestones, milestonesSince } from "./milestones";
-import type { World } from "./world";
+import type { MatrixWorld } from "./world";
 import { MARKER, type Write } from "./writes";
 
 /** Writes that a step consists of; steps that wait have none. */
@@ -18,7 +18,7 @@ const WRITES: Readonly<Partial<Record<RemoveStep, readonly Write[]>>> = {
 
 /** What of an ended removal is not what the words and the listed deviations ask for, a sentence each. */
 export function judgeRemoval(
-    world: World,
+    world: MatrixWorld,
     words: readonly RemoveStep[],
     deviations: readonly Effect[],
     start: number,
@@ -77,7 +77,7 @@ function inOrder(steps: readonly RemoveStep[], deviations: readonly Effect[]): r
 }
 
 /** What is still there of what was to go. */
-function leftovers({ sim, target, name, inMke }: World, gone: readonly Write[]): string[] {
+function leftovers({ sim, target, name, inMke }: MatrixWorld, gone: readonly Write[]): string[] {
     const { store, etcd } = sim.cluster;
     const isMember = etcd.members.some(({ peerAddress }) => peerAddress === target.address);
     const objects = store

@@ -1,6 +1,6 @@
 import type { Effect } from "./deviations";
 import { describeEvent, writesSince } from "./evidence";
-import type { World } from "./world";
+import type { MatrixWorld } from "./world";
 import { type Write, writeOf } from "./writes";
 
 /**
@@ -8,7 +8,7 @@ import { type Write, writeOf } from "./writes";
  * always did. `called`: what the words call for.
  */
 export function judgeWrites(
-    world: World,
+    world: MatrixWorld,
     called: readonly Write[],
     deviations: readonly Effect[],
     start: number,

@@ -16,7 +16,7 @@ let worlds = 0;
  * One simulated cluster with the node that a cell is about: controllers c1 and c2 and a third c3, or a worker w1. Addresses
  * are unique in this process, because the provider remembers connections and controllers by them.
  */
-export class World {
+export class MatrixWorld {
     /** What the resource's state says; set by `adopt`. */
     state: { id: string; outs: RawObject } | undefined;
     private mke: SimMke | undefined;
@@ -29,12 +29,12 @@ export class World {
         private readonly network: string,
     ) {}
 
-    static async make(kind: NodeKind, speed: number): Promise<World> {
+    static async make(kind: NodeKind, speed: number): Promise<MatrixWorld> {
         worlds += 1;
         const number = worlds;
         const network = `10.${100 + Math.floor(number / 250)}.${number % 250}`;
         const sim = await startSimulation({ speed, seed: number, wobble: false });
-        const world = new World(sim, kind, `matrix-${number}`, network);
+        const world = new MatrixWorld(sim, kind, `matrix-${number}`, network);
         ["c1", "c2", world.name].forEach((name, index) => world.machine(name, 11 + index));
         sim.bootstrapController("c1");
         sim.addJoinedNode("c2", "controller+worker");

@@ -1,7 +1,7 @@
 import { ROUTER_CONFIG } from "../../world/sim/k0s/pod-network";
 import { MKE_CONFIGS } from "../../world/sim/mke";
 import type { SimEvent } from "../../world/sim";
-import type { World } from "./world";
+import type { MatrixWorld } from "./world";
 
 export const MARKER = "/etc/pulumi-mke/node.json";
 
@@ -29,7 +29,7 @@ export type Write =
     | "spread"; // MKE's workloads, over its controllers
 
 /** undefined: nothing that an operation on this node should ever do. */
-export function writeOf({ name, target }: World, { kind, what, host, values }: SimEvent): Write | undefined {
+export function writeOf({ name, target }: MatrixWorld, { kind, what, host, values }: SimEvent): Write | undefined {
     switch (kind) {
         case "etcd-write":
             return what.startsWith("MemberRemove")

@@ -16,7 +16,7 @@ import {
 } from "../../../provider/stages/checks/check-cluster";
 import { cluster, etcdMember, member, memberId, node, NOW } from "../../decide/build";
 import { memberListEntry } from "../../world/support/fake-etcd";
-import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
 import { stageOutcome, withTimeouts } from "../../world/support/outcome";
 
 const two = cluster({}, ["c1", "c2"]);
@@ -167,18 +167,18 @@ describe("nodes that other operations are changing", () => {
 });
 
 describe("a cluster that was changed", () => {
-    const verify = (world: Scene, change: MembershipChange): Promise<unknown> =>
+    const verify = (world: OperationFixture, change: MembershipChange): Promise<unknown> =>
         stageOutcome(world, (operation) => verifyMembership(operation, change), 0);
 
     /** c3 joined after the decision. */
-    const joined = (): Scene => {
+    const joined = (): OperationFixture => {
         const world = scene({ cluster: two });
         world.etcd.members = [...world.etcd.members, memberListEntry(member("c3"))];
         world.kube.etcdMembers = [...world.kube.etcdMembers, etcdMember("c3")];
         return world;
     };
 
-    const left = (): Scene => {
+    const left = (): OperationFixture => {
         const world = scene();
         world.etcd.members = world.etcd.members.slice(0, 2);
         return world;

@@ -6,7 +6,7 @@ import { checkReachability } from "../../../provider/stages/checks/check-reachab
 import { blankHost, cluster } from "../../decide/build";
 import { type Calls, callsStartingWith } from "../../world/support/fake-calls";
 import { fakeHost } from "../../world/support/fake-host";
-import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
 import { stageOutcome, notesOf } from "../../world/support/outcome";
 
 type Answer = Awaited<ReturnType<Host["probePort"]>>;
@@ -25,7 +25,7 @@ async function check(
     listed: readonly string[] = [],
     others: Readonly<Record<string, Partial<Host>>> = {},
 ): Promise<{ calls: Calls; outcome: unknown; lines: readonly string[] }> {
-    const world: Scene = scene({ cluster: two, ...options, target: reach(closed) });
+    const world: OperationFixture = scene({ cluster: two, ...options, target: reach(closed) });
     const controllers = ["c1", "c2", ...listed].map((name) =>
         fakeHost(name, world.calls, { facts: blankHost(name), answers: { ...reach(closed), ...others[name] } }),
     );

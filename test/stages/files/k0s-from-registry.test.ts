@@ -11,7 +11,7 @@ import { BINARY, blankHost, cluster } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { HELPER_VERSION } from "../../world/support/fake-host";
 import { fakeMke, mkeConfig, type MkeObjects } from "../../world/support/fake-mke";
-import { type Scene, scene, type SceneOptions } from "../../world/support/fake-operation";
+import { type OperationFixture, scene, type SceneOptions } from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 import { artifact, index, tarball } from "../../world/support/registry-content";
 import { fakeRegistry, CREDENTIALS, REPOSITORY, type TestRegistry } from "../../world/support/registry-server";
@@ -38,10 +38,10 @@ describe("k0s from a registry", () => {
         tag = "v1",
         options: SceneOptions = {},
         objects: MkeObjects = {},
-    ): Scene & { readonly arrived: string[] } {
+    ): OperationFixture & { readonly arrived: string[] } {
         const arrived: string[] = [];
         const ociArtifact = `${server.name}/${REPOSITORY}:${tag}`;
-        const made: Scene = scene({
+        const made: OperationFixture = scene({
             ...options,
             inputs: { k0s: { installPath: PATH, ociArtifact }, registry },
             target: {
@@ -145,11 +145,11 @@ describe("k0s from a registry", () => {
     });
 
     it("is not fetched if the host has the wanted version", async () => {
-        const isAsked = async (made: Scene): Promise<boolean> => {
+        const isAsked = async (made: OperationFixture): Promise<boolean> => {
             await verifySource(made.operation).catch(() => undefined);
             return made.lines.length > 0;
         };
-        const onHost = (binary: HostFacts["binary"]): Scene =>
+        const onHost = (binary: HostFacts["binary"]): OperationFixture =>
             world({}, "v1", { hostFacts: blankHost("c3", { binary }) });
         assert.equal(await isAsked(world({})), true);
         assert.equal(await isAsked(onHost(BINARY)), false);
@@ -159,7 +159,7 @@ describe("k0s from a registry", () => {
 });
 
 describe("an address that the host will download from", () => {
-    const download = (answer: "open" | "blocked", downloadUrl: string): Scene =>
+    const download = (answer: "open" | "blocked", downloadUrl: string): OperationFixture =>
         scene({ inputs: { k0s: { installPath: PATH, downloadUrl } }, target: { probePort: async () => answer } });
 
     it("is tested from the host, and reported if unreachable", async () => {

@@ -7,11 +7,11 @@ import { nothingToDo } from "../../../provider/stages/stage";
 import { labelSelinux, unlabelSelinux } from "../../../provider/stages/files/label-selinux";
 import { blankHost } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 
 const soon = (): Deadline => Deadline.after(5000);
-const world = (options: SceneOptions = {}): Scene =>
+const world = (options: SceneOptions = {}): OperationFixture =>
     scene({ hostFacts: blankHost("c3", { selinux: "enforcing" }), ...options });
 
 describe("the SELinux rules", () => {

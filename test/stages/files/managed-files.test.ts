@@ -7,7 +7,7 @@ import { checkFiles, removeObsoleteFiles, writeManagedFiles } from "../../../pro
 import { blankHost, marker } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { FILE_STAMP } from "../../world/support/fake-host";
-import { scene, type Scene, type SceneOptions } from "../../world/support/fake-operation";
+import { scene, type OperationFixture, type SceneOptions } from "../../world/support/fake-operation";
 
 const PATH = "/srv/app/key";
 const file = (content: string, more: Partial<HostFile> = {}): HostFile => ({
@@ -16,7 +16,7 @@ const file = (content: string, more: Partial<HostFile> = {}): HostFile => ({
 });
 const sum = (content: string): string => desiredSha256(file(content)) ?? "";
 
-const worker = (files: Record<string, HostFile>, options: SceneOptions = {}): Scene =>
+const worker = (files: Record<string, HostFile>, options: SceneOptions = {}): OperationFixture =>
     scene({ name: "w1", inputs: { files }, ...options });
 
 /** A host where we have written these. */

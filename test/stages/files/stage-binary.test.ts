@@ -10,20 +10,20 @@ import { installJoinBinary } from "../../../provider/stages/files/stage-binary";
 import { blankHost } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { HELPER_VERSION } from "../../world/support/fake-host";
-import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 import { temporaryFolder } from "../../world/support/server-process";
 
 const PATH = "/usr/local/bin/k0s";
 const URL = "https://example.com/k0s";
 
-function world(k0s: Partial<K0sSource>, options: SceneOptions = {}): Scene {
+function world(k0s: Partial<K0sSource>, options: SceneOptions = {}): OperationFixture {
     return scene({ ...options, inputs: { k0s: { installPath: PATH, ...k0s } } });
 }
 
-const stage = (world: Scene): Promise<unknown> => stageOutcome(world, installJoinBinary);
+const stage = (world: OperationFixture): Promise<unknown> => stageOutcome(world, installJoinBinary);
 /** How the program got to the host. */
-const ways = ({ calls }: Scene): string[] => callsStartingWith(calls, "c3 put", "c3 download", "c1");
+const ways = ({ calls }: OperationFixture): string[] => callsStartingWith(calls, "c3 put", "c3 download", "c1");
 
 describe("staging k0s", () => {
     const folder = temporaryFolder("k0s");
@@ -47,7 +47,7 @@ describe("staging k0s", () => {
 
     it("takes the local file before anything else", async () => {
         const read: string[] = [];
-        const local: Scene = world(
+        const local: OperationFixture = world(
             { localPath, downloadUrl: URL, sha256: "cafe" },
             {
                 target: {
@@ -71,7 +71,7 @@ describe("staging k0s", () => {
 
     it("gives the download the proxy in `environment`", async () => {
         let used: string | undefined;
-        const download: Scene = world(
+        const download: OperationFixture = world(
             { downloadUrl: URL },
             {
                 target: {

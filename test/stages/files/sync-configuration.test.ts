@@ -7,7 +7,7 @@ import { nothingToDo } from "../../../provider/stages/stage";
 import { setFileOwners, planConfiguration, syncConfiguration } from "../../../provider/stages/files/sync-configuration";
 import { blankHost, CLUSTER_ID, TOKEN } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 
 const POLICY = "/etc/k0s/audit-policy.yaml";
@@ -22,7 +22,7 @@ const config = withArgs({
     "client-ca-file": "/var/lib/k0s/pki/ca.crt",
 });
 
-function world(options: SceneOptions = {}): Scene {
+function world(options: SceneOptions = {}): OperationFixture {
     const made = scene({ config, ...options });
     made.helperFiles.set(POLICY, "rules: []").set(ENCRYPTION, SECRET).set("/var/log/k0s/audit/audit.log", "log");
     made.helperMaterial.owners.set(ENCRYPTION, { mode: 0o640, user: "kube-apiserver", group: "root" });
@@ -30,9 +30,9 @@ function world(options: SceneOptions = {}): Scene {
     return made;
 }
 
-const plan = ({ operation }: Scene): Promise<CopyPlan> => planConfiguration(operation);
+const plan = ({ operation }: OperationFixture): Promise<CopyPlan> => planConfiguration(operation);
 const pathsOf = ({ files }: CopyPlan): string[] => files.map(({ path }) => path);
-const refused = (given: Scene, text: RegExp): Promise<void> =>
+const refused = (given: OperationFixture, text: RegExp): Promise<void> =>
     assert.rejects(plan(given), (error: Error) => {
         assert.ok(error instanceof RefusedError, error.stack);
         assert.equal(error.topic, "configuration-files");

@@ -16,7 +16,7 @@ import {
 } from "../../../provider/stages/membership/backup-archive";
 import { decryptWithAge } from "../../world/support/age";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type Scene, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, scene } from "../../world/support/fake-operation";
 import { temporaryFolder } from "../../world/support/server-process";
 
 const PASSPHRASE = "planted: a pass phrase 'of' mine";
@@ -35,7 +35,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         backup: Partial<BackupInputs>,
         sent: () => Readable = () => Readable.from([content]),
         size = content.length,
-    ): Scene {
+    ): OperationFixture {
         const sha256 = createHash("sha256").update(content).digest("hex");
         const helper: Partial<Host> = {
             backUp: async () => ({ path: OUTGOING, size, sha256, missingFiles: [] }),
@@ -44,7 +44,7 @@ describe("a backup that is streamed to where Pulumi runs", () => {
         return scene({ helper, inputs: { backup: { skip: false, unencrypted: false, directory, ...backup } } });
     }
 
-    const take = (given: Scene, moment = BEFORE): Promise<unknown> =>
+    const take = (given: OperationFixture, moment = BEFORE): Promise<unknown> =>
         backUpToDirectory(given.operation, moment, directory, Deadline.afterSeconds(600));
 
     it("is encrypted for age, readable only by its owner, and named by time, node and operation", async () => {

@@ -12,18 +12,18 @@ import { deleteNode } from "../../../provider/stages/node/delete-node";
 import type { Outcome } from "../../../provider/stages/stage";
 import { controlNode, etcdMember, memberId, node } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type Scene, scene, type SceneOptions } from "../../world/support/fake-operation";
+import { type OperationFixture, scene, type SceneOptions } from "../../world/support/fake-operation";
 import { stageOutcome, warningOf, withTimeouts } from "../../world/support/outcome";
 
 const object = etcdMember("c3");
 const DELETED = "kube deleteEtcdMember c3 uid-etcdmember-c3";
 
-const remove = (world: Scene, seconds = 0): Promise<Outcome> =>
+const remove = (world: OperationFixture, seconds = 0): Promise<Outcome> =>
     stageOutcome(world, (operation) => deleteEtcdMember(operation, object), seconds);
-const deletions = ({ calls }: Scene): string[] => callsStartingWith(calls, "kube delete");
+const deletions = ({ calls }: OperationFixture): string[] => callsStartingWith(calls, "kube delete");
 
 /** Its member has left etcd. */
-function left(options: SceneOptions = {}): Scene {
+function left(options: SceneOptions = {}): OperationFixture {
     const world = scene(options);
     world.etcd.members = world.etcd.members.slice(0, 2);
     return world;
@@ -42,8 +42,8 @@ describe("the EtcdMember of a member that left", () => {
 
     it("is patched on a best-effort basis to make k0s reconcile it, if not yet marked as left", async () => {
         const asked: unknown[] = [];
-        const mark = (joined: "True" | "False", refusal?: Error): Scene => {
-            const world: Scene = left({
+        const mark = (joined: "True" | "False", refusal?: Error): OperationFixture => {
+            const world: OperationFixture = left({
                 kube: {
                     etcdMembers: async () => [etcdMember("c3", { joined: asked.length === 0 ? joined : "False" })],
                     patchEtcdMember: async (...change) => {

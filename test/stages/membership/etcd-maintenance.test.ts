@@ -7,7 +7,7 @@ import {
 } from "../../../provider/stages/membership/etcd-maintenance";
 import { cleanFolders } from "../../../provider/stages/service/reset-host";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type Scene, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, scene } from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 
 const NAME = "etcd-maintenance.service";
@@ -18,7 +18,7 @@ EnvironmentFile=-/etc/default/etcd-maintenance
 ExecStart=${ETCD_MAINTENANCE_PATH} serve --config=/etc/etcd-maintenance/config.yaml --cacert /var/lib/k0s/pki/etcd/ca.crt
 `;
 
-function world(): Scene {
+function world(): OperationFixture {
     const made = scene({ helper: {}, target: {} });
     made.helperFiles
         .set(ETCD_MAINTENANCE_PATH, "program")
@@ -32,7 +32,7 @@ function world(): Scene {
     return made;
 }
 
-const install = (given: Scene): Promise<unknown> => stageOutcome(given, installEtcdMaintenance);
+const install = (given: OperationFixture): Promise<unknown> => stageOutcome(given, installEtcdMaintenance);
 
 describe("the etcd maintenance service", () => {
     it("is skipped if the helper lacks its binary or unit", async () => {

@@ -4,20 +4,23 @@ import { CommandError, RefusedError, TimeoutError } from "../../../provider/basi
 import { waitForVoter } from "../../../provider/stages/membership/join-etcd";
 import { cluster, member, memberId } from "../../decide/build";
 import { memberListEntry } from "../../world/support/fake-etcd";
-import { type SceneOptions, type Scene, scene } from "../../world/support/fake-operation";
+import { type SceneOptions, type OperationFixture, scene } from "../../world/support/fake-operation";
 import { withTimeouts } from "../../world/support/outcome";
 
 const two = cluster({}, ["c1", "c2"]);
 const others = two.members.map(({ id }) => id);
 
 /** c3 joins c1 and c2; `joiner` is what etcd lists at its address. */
-function joining(joiner: Parameters<typeof memberListEntry>[1] | undefined, options: SceneOptions = {}): Scene {
+function joining(
+    joiner: Parameters<typeof memberListEntry>[1] | undefined,
+    options: SceneOptions = {},
+): OperationFixture {
     const world = scene({ cluster: two, ...options });
     if (joiner !== undefined) world.etcd.members = [...world.etcd.members, memberListEntry(member("c3"), joiner)];
     return world;
 }
 
-const wait = ({ operation }: Scene, seconds = 0, known = others): Promise<bigint> =>
+const wait = ({ operation }: OperationFixture, seconds = 0, known = others): Promise<bigint> =>
     waitForVoter(withTimeouts(operation, seconds), known);
 
 const lastSeen = (what: string) => (error: Error) => {
@@ -67,7 +70,7 @@ describe("waiting for a voter", () => {
     });
 
     it("goes on until the learner is promoted", async () => {
-        const world: Scene = joining(
+        const world: OperationFixture = joining(
             { learner: true },
             {
                 target: {

@@ -15,7 +15,13 @@ import { nothingToDo } from "../../../provider/stages/stage";
 import { cluster, etcdMember, member, memberId } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { memberListEntry } from "../../world/support/fake-etcd";
-import { type OwnServers, ownServers, type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
+import {
+    type OwnServers,
+    ownServers,
+    type OperationFixture,
+    type SceneOptions,
+    scene,
+} from "../../world/support/fake-operation";
 import { stageOutcome, withTimeouts } from "../../world/support/outcome";
 
 const c3 = member("c3");
@@ -25,27 +31,28 @@ const ANNOTATED = "kube patchEtcdMember c3 uid-etcdmember-c3 annotated";
 const PATCHED = "kube patchEtcdMember c3 uid-etcdmember-c3 leave=true";
 
 /** k0s does what it is asked: the member goes when its object is patched. */
-function obeying(): Scene {
-    const world: Scene = scene({
+function obeying(): OperationFixture {
+    const world: OperationFixture = scene({
         kube: { patchEtcdMember: async () => void (world.etcd.members = without(world, memberId("c3"))) },
     });
     return world;
 }
 
-const without = ({ etcd }: Scene, id: bigint): Scene["etcd"]["members"] => etcd.members.filter((one) => one.id !== id);
+const without = ({ etcd }: OperationFixture, id: bigint): OperationFixture["etcd"]["members"] =>
+    etcd.members.filter((one) => one.id !== id);
 
 /** What changed anything. */
-const writes = ({ calls }: Scene): string[] =>
+const writes = ({ calls }: OperationFixture): string[] =>
     callsStartingWith(calls, "etcd removeMember", "kube patch", "kube delete");
 
-const somebodyJoined = (world: Scene): void => {
+const somebodyJoined = (world: OperationFixture): void => {
     world.etcd.members = [...world.etcd.members, memberListEntry(member("c4"))];
 };
 
 const calls = {
-    "leave by spec": (world: Scene) => leaveBySpec(world.operation, c3, object),
-    "leave by ID": (world: Scene) => leaveById(world.operation, c3, object),
-    "removal of an unstarted member": (world: Scene) => removeUnstartedMember(world.operation, c3),
+    "leave by spec": (world: OperationFixture) => leaveBySpec(world.operation, c3, object),
+    "leave by ID": (world: OperationFixture) => leaveById(world.operation, c3, object),
+    "removal of an unstarted member": (world: OperationFixture) => removeUnstartedMember(world.operation, c3),
 };
 
 for (const [name, act] of Object.entries(calls)) {
@@ -102,27 +109,29 @@ describe("leaving by spec", () => {
     });
 
     it("does not treat a deleted EtcdMember as proof of the leave", async () => {
-        const world: Scene = scene({ kube: { patchEtcdMember: async () => void (world.kube.etcdMembers = []) } });
+        const world: OperationFixture = scene({
+            kube: { patchEtcdMember: async () => void (world.kube.etcdMembers = []) },
+        });
         const outcome = await stageOutcome(world, (operation) => leaveBySpec(operation, c3, object), 0.02);
         assert.equal(outcome, "member f03 removed by ID, because its own leave was stuck");
     });
 
     it("does not mistake an older EtcdMember of the same name for a revoked leave", async () => {
         const older = etcdMember("c3", { memberId: 0xbadn });
-        const world: Scene = scene({ kube: { patchEtcdMember: async () => undefined } });
+        const world: OperationFixture = scene({ kube: { patchEtcdMember: async () => undefined } });
         world.kube.etcdMembers = [older];
         const outcome = await stageOutcome(world, (operation) => leaveBySpec(operation, c3, older), 0.02);
         assert.equal(outcome, "member f03 removed by ID, because its own leave was stuck");
     });
 
     it("does not remove by ID if another member has joined meanwhile", async () => {
-        const world: Scene = scene({ kube: { patchEtcdMember: async () => somebodyJoined(world) } });
+        const world: OperationFixture = scene({ kube: { patchEtcdMember: async () => somebodyJoined(world) } });
         await assert.rejects(leaveBySpec(withTimeouts(world.operation, 0.02), c3, object), RefusedError);
         assert.deepEqual(writes(world), [PATCHED]);
     });
 
     it("removes nothing by ID when the lock was lost meanwhile", async () => {
-        const world: Scene = scene({ kube: { patchEtcdMember: async () => world.loseLock() } });
+        const world: OperationFixture = scene({ kube: { patchEtcdMember: async () => world.loseLock() } });
         await assert.rejects(leaveBySpec(withTimeouts(world.operation, 0.02), c3, object), LockError);
         assert.deepEqual(writes(world), [PATCHED]);
     });
@@ -139,7 +148,7 @@ describe("leaving by ID", () => {
     });
 
     it("leaves its annotation if it is killed partway", async () => {
-        const world: Scene = scene({ etcd: { removeMember: () => Promise.reject(new Error("killed")) } });
+        const world: OperationFixture = scene({ etcd: { removeMember: () => Promise.reject(new Error("killed")) } });
         await assert.rejects(leaveById(world.operation, c3, object), /killed/);
         const { annotations, leave } = world.kube.etcdMembers.find(({ name }) => name === "c3") as EtcdMemberObject;
         assert.equal(leave, false);
@@ -156,7 +165,7 @@ describe("leaving by ID", () => {
 
     it("retries transient etcd errors, and trusts only the member list", async () => {
         let tries = 0;
-        const world: Scene = scene({
+        const world: OperationFixture = scene({
             etcd: {
                 removeMember: async () => {
                     tries += 1;
@@ -172,10 +181,10 @@ describe("leaving by ID", () => {
 
     it("retries only while the lock is held and the members are unchanged", async () => {
         for (const [change, failure] of [
-            [(world: Scene) => world.loseLock(), LockError],
+            [(world: OperationFixture) => world.loseLock(), LockError],
             [somebodyJoined, RefusedError],
         ] as const) {
-            const world: Scene = scene({
+            const world: OperationFixture = scene({
                 etcd: {
                     removeMember: async () => {
                         change(world);
@@ -189,7 +198,7 @@ describe("leaving by ID", () => {
     });
 
     it("trusts the member list if the response to a successful removal is lost", async () => {
-        const world: Scene = scene({
+        const world: OperationFixture = scene({
             etcd: {
                 removeMember: async () => {
                     world.etcd.members = without(world, memberId("c3"));
@@ -202,7 +211,7 @@ describe("leaving by ID", () => {
     });
 
     it("does not set spec.leave after losing the lock, because the host may have rejoined", async () => {
-        const world: Scene = scene({
+        const world: OperationFixture = scene({
             kube: {
                 patchEtcdMember: async (_name, _uid, { leave }) => {
                     if (leave !== true) return;
@@ -270,7 +279,7 @@ describe("the proof that a member left", () => {
 });
 
 describe("moving etcd leadership", () => {
-    const move = async (world: Scene, own: OwnServers = {}): Promise<unknown> => {
+    const move = async (world: OperationFixture, own: OwnServers = {}): Promise<unknown> => {
         const restore = ownServers(world, own);
         try {
             return await stageOutcome(world, (operation) => moveEtcdLeadership(operation, operation.target, c3));
@@ -310,7 +319,7 @@ describe("moving etcd leadership", () => {
                 const { clusterId, memberId: own, leaderId: leader } = world.etcd;
                 return { clusterId, memberId: own, leaderId: leader, learner: false, version: "3.6", dbSize: 0 };
             };
-            const world: Scene = scene({ cluster: leading, etcd: { status } });
+            const world: OperationFixture = scene({ cluster: leading, etcd: { status } });
             await assert.rejects(
                 move(world, { moveLeader: async () => void (world.etcd.leaderId = leaderId) }),
                 enough,

@@ -7,14 +7,14 @@ import {
     waitForEtcdMemberObject,
 } from "../../../provider/stages/membership/verify-controller";
 import { etcdMember, memberId } from "../../decide/build";
-import { type OwnServers, ownServers, type Scene, scene } from "../../world/support/fake-operation";
+import { type OwnServers, ownServers, type OperationFixture, scene } from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 
 let restore = (): void => undefined;
 afterEach(() => restore());
 
 /** c3 has just joined; `own` is what its own servers say. */
-function joined(own: OwnServers = {}): Scene {
+function joined(own: OwnServers = {}): OperationFixture {
     const world = scene();
     restore = ownServers(world, own);
     return world;
@@ -29,7 +29,7 @@ const secondCluster = (words: RegExp) => (error: Error) => {
 };
 
 describe("the new controller's own etcd", () => {
-    const verify = (world: Scene): Promise<unknown> =>
+    const verify = (world: OperationFixture): Promise<unknown> =>
         stageOutcome(world, (operation) => verifyEtcdCluster(operation, id));
 
     it("serves the helper's cluster as the member that was seen to join", async () => {
@@ -68,7 +68,8 @@ describe("the new controller's own etcd", () => {
 });
 
 describe("the new controller's own API server", () => {
-    const wait = (world: Scene, seconds?: number): Promise<unknown> => stageOutcome(world, waitForApi, seconds);
+    const wait = (world: OperationFixture, seconds?: number): Promise<unknown> =>
+        stageOutcome(world, waitForApi, seconds);
 
     it("is ready and shows the helper's cluster", async () => {
         await wait(joined());
@@ -93,7 +94,7 @@ describe("the new controller's own API server", () => {
 });
 
 describe("waiting for the EtcdMember", () => {
-    const wait = (world: Scene): Promise<unknown> =>
+    const wait = (world: OperationFixture): Promise<unknown> =>
         stageOutcome(world, (operation) => waitForEtcdMemberObject(operation, id), 0);
 
     it("completes once k0s reports this member ID as joined", async () => {

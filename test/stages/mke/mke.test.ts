@@ -15,13 +15,13 @@ import { cluster } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { type FakeResponse, fakeTransport } from "../../world/support/fake-transport";
 import { fakeMke, mkeConfig, type MkeObjects, workload } from "../../world/support/fake-mke";
-import { type Scene, scene, type SceneOptions } from "../../world/support/fake-operation";
+import { type OperationFixture, scene, type SceneOptions } from "../../world/support/fake-operation";
 import { stageOutcome, warningOf, withTimeouts } from "../../world/support/outcome";
 
 const OTHER = { role: "controller+worker", ssh: { address: "10.0.0.1", keyPath: "/k" } };
 const OWN = { role: "controller+worker", ssh: { address: "10.0.0.3", user: "root", port: 22, keyPath: "/k" } };
 
-interface MkeScene extends Scene {
+interface MkeScene extends OperationFixture {
     readonly mke: MkeObjects;
 }
 

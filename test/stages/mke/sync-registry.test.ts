@@ -4,7 +4,7 @@ import type { NodeInputs } from "../../../provider/model/inputs";
 import { nothingToDo } from "../../../provider/stages/stage";
 import { syncRegistry } from "../../../provider/stages/mke/sync-registry";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
 import { stageOutcome, notesOf } from "../../world/support/outcome";
 
 const DROP_IN = "/etc/k0s/containerd.d/registry.toml";
@@ -13,7 +13,7 @@ const REGISTRY = `[plugins."io.containerd.cri.v1.images".registry]\nconfig_path 
 const CA = "-----BEGIN CERTIFICATE-----\nAA\n-----END CERTIFICATE-----\n";
 
 /** The helper as `docs/runtime.md` of k0s tells to set it up. */
-function world(options: SceneOptions = {}): Scene {
+function world(options: SceneOptions = {}): OperationFixture {
     const made = scene({ name: "w1", ...options });
     made.helperFiles
         .set(DROP_IN, REGISTRY)
@@ -25,8 +25,8 @@ function world(options: SceneOptions = {}): Scene {
     return made;
 }
 
-const sync = (world: Scene): Promise<unknown> => stageOutcome(world, syncRegistry);
-const written = ({ calls }: Scene): string[] =>
+const sync = (world: OperationFixture): Promise<unknown> => stageOutcome(world, syncRegistry);
+const written = ({ calls }: OperationFixture): string[] =>
     callsStartingWith(calls, "w1 writeFile").map((call) => call.replace("w1 writeFile ", ""));
 
 describe("registry settings", () => {
@@ -104,7 +104,7 @@ describe("registry settings", () => {
 });
 
 describe("the CA of the registry input", () => {
-    const given = (k0s: Partial<NodeInputs["k0s"]>, files: Readonly<Record<string, string>> = {}): Scene => {
+    const given = (k0s: Partial<NodeInputs["k0s"]>, files: Readonly<Record<string, string>> = {}): OperationFixture => {
         const made = world();
         Object.entries(files).forEach(([path, text]) => made.files.set(path, text));
         const inputs = { ...made.operation.inputs, registry: { caCertificate: CA } };

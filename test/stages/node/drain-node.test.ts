@@ -9,7 +9,7 @@ import { KubeletWatch } from "../../../provider/stages/node/kubelet-watch";
 import { cordonNode, drainNode, uncordonNode } from "../../../provider/stages/node/drain-node";
 import { cluster, node, NOW } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
 import { stageOutcome, warningOf } from "../../world/support/outcome";
 
 const DRAIN: DrainInputs = { enabled: true, timeout: 300, gracePeriod: -1, onFailure: "fail", concurrency: 1 };
@@ -28,7 +28,7 @@ function draining(
     pods: readonly PodObject[],
     drain: Partial<DrainInputs> = {},
     kube: SceneOptions["kube"] = {},
-): Scene {
+): OperationFixture {
     const world = scene({ inputs: { drain: { ...DRAIN, ...drain } }, kube });
     world.kube.pods = [...pods];
     return world;
@@ -39,7 +39,7 @@ function withMachine(machineId: string): ClusterFacts {
     return { ...facts, nodes: facts.nodes.map((one) => ({ ...one, machineId })) };
 }
 
-const drain = (world: Scene, seconds = 60): Promise<Outcome> =>
+const drain = (world: OperationFixture, seconds = 60): Promise<Outcome> =>
     stageOutcome(
         world,
         (operation) => drainNode(operation, { drainSlot: { assertHeld: async () => undefined } }),
@@ -47,7 +47,7 @@ const drain = (world: Scene, seconds = 60): Promise<Outcome> =>
     );
 const BUDGET = "The disruption budget db needs 1 healthy pods and has 1 currently";
 const blocked = async (): Promise<EvictionResult> => ({ blocked: BUDGET });
-const evictions = ({ calls }: Scene): string[] => callsStartingWith(calls, "kube evict");
+const evictions = ({ calls }: OperationFixture): string[] => callsStartingWith(calls, "kube evict");
 
 describe("draining a node", () => {
     it("cordons and annotates the Node in one patch", async () => {
@@ -59,7 +59,7 @@ describe("draining a node", () => {
     });
 
     it("keeps another client's cordon, and renews its own", async () => {
-        const cordoned = (annotations: Record<string, string>): Scene => {
+        const cordoned = (annotations: Record<string, string>): OperationFixture => {
             const facts = cluster();
             const nodes = facts.nodes.map((one) => ({ ...one, unschedulable: true, annotations }));
             return scene({ cluster: { ...facts, nodes } });
@@ -156,7 +156,7 @@ describe("draining a node", () => {
                 world.kube.pods = [operator(evictions(world).length)];
                 return "accepted";
             };
-            const world: Scene = draining([operator(0)], {}, { evict });
+            const world: OperationFixture = draining([operator(0)], {}, { evict });
             assert.match(warningOf(await drain(world, 5)), new RegExp(`recreated .*: shop/operator-${expected}$`));
             assert.equal(evictions(world).length, expected);
         });
@@ -167,7 +167,7 @@ describe("draining a node", () => {
             world.kube.pods = [pod("agent", { ownerKind: "DaemonSet", phase: "Succeeded", toleratesCordon: true })];
             return "accepted";
         };
-        const world: Scene = draining([pod("web")], {}, { evict });
+        const world: OperationFixture = draining([pod("web")], {}, { evict });
         assert.equal(await drain(world, 5), "1 pod evicted");
     });
 
@@ -190,7 +190,7 @@ describe("draining a node", () => {
 
     it("retries an eviction that a disruption budget blocks", async () => {
         let asked = 0;
-        const world: Scene = draining(
+        const world: OperationFixture = draining(
             [pod("db")],
             {},
             {
@@ -245,7 +245,7 @@ describe("draining a node", () => {
             code: 500,
             retryable: true,
         });
-        const world: Scene = draining(
+        const world: OperationFixture = draining(
             [pod("web"), pod("db")],
             {},
             {

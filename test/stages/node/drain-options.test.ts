@@ -8,7 +8,7 @@ import { drainForUpdate } from "../../../provider/pipelines/drain";
 import { removeOwnCordon } from "../../../provider/stages/node/drain-node";
 import { applyEvictTaint } from "../../../provider/stages/node/evict-taint";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
 import { checkFailures } from "../../world/support/node-builders";
 
 const DRAIN: DrainInputs = { enabled: true, timeout: 30, gracePeriod: -1, onFailure: "fail", concurrency: 1 };
@@ -21,14 +21,19 @@ function pod(name: string, change: Partial<PodObject> = {}): PodObject {
     return { namespace: "shop", name, uid: name, labels: { app: name }, ...plain, ...change };
 }
 
-function draining(pods: readonly PodObject[], settings: Partial<DrainInputs>, kube: SceneOptions["kube"] = {}): Scene {
+function draining(
+    pods: readonly PodObject[],
+    settings: Partial<DrainInputs>,
+    kube: SceneOptions["kube"] = {},
+): OperationFixture {
     const world = scene({ inputs: { drain: { ...DRAIN, ...settings } }, kube });
     world.kube.pods = [...pods];
     return world;
 }
 
-const podsIn = ({ kube }: Scene): string[] => kube.pods.map(({ name }) => name);
-const taintsIn = ({ kube, operation }: Scene) => kube.nodes.find(({ name }) => name === operation.nodeName)?.taints;
+const podsIn = ({ kube }: OperationFixture): string[] => kube.pods.map(({ name }) => name);
+const taintsIn = ({ kube, operation }: OperationFixture) =>
+    kube.nodes.find(({ name }) => name === operation.nodeName)?.taints;
 
 describe("the options of a drain", () => {
     it("select pods as kubectl's label selectors do", () => {

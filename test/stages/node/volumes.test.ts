@@ -7,7 +7,7 @@ import { deleteNode } from "../../../provider/stages/node/delete-node";
 import { waitForVolumeDetach } from "../../../provider/stages/node/volumes";
 import { nothingToDo, type Outcome } from "../../../provider/stages/stage";
 import { cluster, node } from "../../decide/build";
-import { type Scene, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, scene } from "../../world/support/fake-operation";
 import { stageOutcome, notesOf, warningOf } from "../../world/support/outcome";
 
 const DISK = "kubernetes.io/csi/disk.example.com^one";
@@ -25,7 +25,12 @@ interface Options {
     readonly usedBy?: string;
 }
 
-function withVolume({ attachments = [ATTACHMENT], change, onFailure = "fail", usedBy }: Options = {}): Scene {
+function withVolume({
+    attachments = [ATTACHMENT],
+    change,
+    onFailure = "fail",
+    usedBy,
+}: Options = {}): OperationFixture {
     const c3 = node("c3", { volumesAttached: [DISK], ...change });
     const drain = { ...scene().operation.inputs.drain, onFailure };
     const world = scene({ inputs: { drain }, cluster: cluster({ nodes: [c3], ...(!c3.ready && { heartbeats: {} }) }) });
@@ -40,14 +45,14 @@ function withVolume({ attachments = [ATTACHMENT], change, onFailure = "fail", us
     return world;
 }
 
-const wait = (world: Scene, seconds = 0): Promise<Outcome> =>
+const wait = (world: OperationFixture, seconds = 0): Promise<Outcome> =>
     stageOutcome(
         world,
         (operation) => waitForVolumeDetach(operation, { drainSlot: { assertHeld: async () => undefined } }),
         seconds,
     );
 
-async function warningsOnDelete(world: Scene): Promise<string> {
+async function warningsOnDelete(world: OperationFixture): Promise<string> {
     const [c3] = world.kube.nodes;
     assert.ok(c3);
     await deleteNode(world.operation, c3);

@@ -3,12 +3,12 @@ import { describe, it } from "mocha";
 import { waitForKubelet } from "../../../provider/stages/node/wait-for-kubelet";
 import { cluster, node, workerHost } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type Scene, scene, type SceneOptions } from "../../world/support/fake-operation";
+import { type OperationFixture, scene, type SceneOptions } from "../../world/support/fake-operation";
 import { withTimeouts } from "../../world/support/outcome";
 
 describe("waiting for kubelet after a restart", () => {
     /** The kubelet of w1 uses the port that its Node names. Its Lease is renewed between any two polls. */
-    const worker = (listens: boolean, more: SceneOptions = {}): Scene =>
+    const worker = (listens: boolean, more: SceneOptions = {}): OperationFixture =>
         scene({
             name: "w1",
             hostFacts: workerHost("w1"),
@@ -16,7 +16,7 @@ describe("waiting for kubelet after a restart", () => {
             target: { listeners: async () => [{ port: listens ? 10251 : 10250, inode: "1" }] },
             ...more,
         });
-    const polls = async ({ operation, calls }: Scene): Promise<number> => {
+    const polls = async ({ operation, calls }: OperationFixture): Promise<number> => {
         await waitForKubelet(operation);
         return callsStartingWith(calls, "kube lease").length;
     };

@@ -5,11 +5,11 @@ import type { NodeObject } from "../../../provider/model/cluster";
 import { nothingToDo } from "../../../provider/stages/stage";
 import { waitForNode } from "../../../provider/stages/node/wait-for-node";
 import { blankHost, cluster, node, workerHost } from "../../decide/build";
-import { type SceneOptions, type Scene, scene } from "../../world/support/fake-operation";
+import { type SceneOptions, type OperationFixture, scene } from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 
 /** w1 joins; `registered` is the Node of that name. */
-function joining(registered: NodeObject | undefined, options: SceneOptions = {}): Scene {
+function joining(registered: NodeObject | undefined, options: SceneOptions = {}): OperationFixture {
     const { nodes } = cluster();
     return scene({
         name: "w1",
@@ -18,7 +18,7 @@ function joining(registered: NodeObject | undefined, options: SceneOptions = {})
     });
 }
 
-const wait = (world: Scene, seconds = 0): Promise<unknown> => stageOutcome(world, waitForNode, seconds);
+const wait = (world: OperationFixture, seconds = 0): Promise<unknown> => stageOutcome(world, waitForNode, seconds);
 
 describe("waiting for the Node", () => {
     it("ends when this machine's Node is Ready", async () => {

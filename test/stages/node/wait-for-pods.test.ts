@@ -8,7 +8,7 @@ import { takeBaseline, buildBaselineAnnotation } from "../../../provider/stages/
 import { waitForNode } from "../../../provider/stages/node/wait-for-node";
 import { cluster, node, NOW } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type Scene, scene, type SceneOptions } from "../../world/support/fake-operation";
+import { type OperationFixture, scene, type SceneOptions } from "../../world/support/fake-operation";
 import { fixture } from "../../world/support/fixtures";
 import { notesOf, withTimeouts } from "../../world/support/outcome";
 
@@ -31,14 +31,18 @@ describe("waiting for k0s's pods on a Node", () => {
         readonly daemonSets?: readonly DaemonSet[];
         readonly node?: Partial<NodeObject>;
     }
-    function withPods(pods: readonly SystemPod[], { daemonSets = DAEMON_SETS, ...options }: Options = {}): Scene {
+    function withPods(
+        pods: readonly SystemPod[],
+        { daemonSets = DAEMON_SETS, ...options }: Options = {},
+    ): OperationFixture {
         const own = node("c3", { labels: { "kubernetes.io/os": "linux" }, ...options.node });
         const system = { podsOn: async () => pods, daemonSets: async () => daemonSets };
         const world = scene({ cluster: cluster({ nodes: [node("c1"), own] }), ...options });
         Object.assign(world.operation.cluster.kube, { system });
         return world;
     }
-    const wait = ({ operation }: Pick<Scene, "operation">): Promise<void> => waitForNode(withTimeouts(operation, 0));
+    const wait = ({ operation }: Pick<OperationFixture, "operation">): Promise<void> =>
+        waitForNode(withTimeouts(operation, 0));
 
     it("ends at once if they are Ready, without a warning about pods that are starting", async () => {
         const world = withPods(HEALTHY);

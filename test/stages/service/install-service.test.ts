@@ -15,28 +15,28 @@ import {
 import { blankHost, controllerHost, workerHost } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { JOIN_TOKEN } from "../../world/support/fake-host";
-import { type SceneOptions, type Scene, scene } from "../../world/support/fake-operation";
+import { type SceneOptions, type OperationFixture, scene } from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 
 const TOKEN_FILE = "/etc/k0s/k0stoken";
 const soon = (): Deadline => Deadline.after(5000);
 const failed = new Error("the join failed");
 
-const tokenOn = ({ files }: Scene): string => files.get(TOKEN_FILE) ?? "absent";
+const tokenOn = ({ files }: OperationFixture): string => files.get(TOKEN_FILE) ?? "absent";
 
-function isRetired(world: Scene): void {
+function isRetired(world: OperationFixture): void {
     assert.deepEqual(callsStartingWith(world.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
     assert.match(tokenOn(world), /^# used by pulumi-mke/);
 }
 
 /** The token is nowhere but in the file it was written to. */
-function isSecret({ calls, lines }: Scene, error: unknown = ""): void {
+function isSecret({ calls, lines }: OperationFixture, error: unknown = ""): void {
     const said = [...calls, ...lines, error instanceof Error ? `${error.message}${error.stack ?? ""}` : String(error)];
     assert.ok(!said.join("\n").includes(JOIN_TOKEN), said.join("\n"));
 }
 
 /** What the join fails with. */
-const failureOf = async (world: Scene, join: () => Promise<unknown>): Promise<unknown> => {
+const failureOf = async (world: OperationFixture, join: () => Promise<unknown>): Promise<unknown> => {
     try {
         await withJoinToken(world.operation, join);
     } catch (error) {
@@ -89,7 +89,7 @@ describe("a join token", () => {
 
     it("is invalid also when it could not be written to the host", async () => {
         let writes = 0;
-        const world: Scene = scene({
+        const world: OperationFixture = scene({
             target: {
                 writeFile: async (path, content) => {
                     writes += 1;
@@ -155,7 +155,11 @@ describe("a join token", () => {
 });
 
 describe("a join token that a killed join left behind", () => {
-    const blank = async (name: string, change: Partial<HostFacts>, k0s: Partial<K0sSource> = {}): Promise<Scene> => {
+    const blank = async (
+        name: string,
+        change: Partial<HostFacts>,
+        k0s: Partial<K0sSource> = {},
+    ): Promise<OperationFixture> => {
         const facts = name === "c3" ? controllerHost(name, change) : workerHost(name, change);
         const world = scene({ name, hostFacts: facts, inputs: { k0s: { installPath: "/usr/local/bin/k0s", ...k0s } } });
         world.files.set(TOKEN_FILE, JOIN_TOKEN);

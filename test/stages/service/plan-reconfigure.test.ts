@@ -16,13 +16,13 @@ import { requireReferencedFiles } from "../../../provider/stages/files/files-in-
 import { cluster, controllerHost, marker, record, unit, workerHost } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { fakeMke, mkeConfig } from "../../world/support/fake-mke";
-import { scene, type Scene, type SceneOptions } from "../../world/support/fake-operation";
+import { scene, type OperationFixture, type SceneOptions } from "../../world/support/fake-operation";
 
 const FILE = "/etc/systemd/system/k0sworker.service";
 const NOTHING: NodeSettings = { installFlags: [], taints: [] };
 const program = "/usr/local/bin/k0s";
 
-function worker(args: string, options: SceneOptions = {}, host: Partial<HostFacts> = {}): Scene {
+function worker(args: string, options: SceneOptions = {}, host: Partial<HostFacts> = {}): OperationFixture {
     const words = `${program} ${args}`.split(" ");
     const units = { controller: undefined, worker: unit(words) };
     const made = scene({ name: "w1", hostFacts: workerHost("w1", { units, ...host }), ...options });
@@ -30,7 +30,7 @@ function worker(args: string, options: SceneOptions = {}, host: Partial<HostFact
     return made;
 }
 
-const plan = ({ operation }: Scene, before = NOTHING): Promise<ReconfigurePlan | undefined> =>
+const plan = ({ operation }: OperationFixture, before = NOTHING): Promise<ReconfigurePlan | undefined> =>
     planReconfigure(operation, before, Deadline.afterSeconds(60));
 
 describe("planning a change of settings", () => {
@@ -148,7 +148,7 @@ describe("planning a change of settings", () => {
     });
 
     const inputs = { installFlags: ["--debug"] };
-    const refused: readonly [title: string, scene: () => Scene, says: RegExp][] = [
+    const refused: readonly [title: string, scene: () => OperationFixture, says: RegExp][] = [
         ["a drop-in has a command of its own", () => other("worker --theirs=1"), /does not contain the command/],
         [
             "a flag and its value are two words",
@@ -194,13 +194,13 @@ describe("planning a change of settings", () => {
         });
     }
 
-    function other(args: string): Scene {
+    function other(args: string): OperationFixture {
         const made = worker("worker", { inputs });
         made.files.set(FILE, `[Service]\nExecStart=${program} ${args}\n`);
         return made;
     }
 
-    function without(made: Scene): Scene {
+    function without(made: OperationFixture): OperationFixture {
         made.files.clear();
         return made;
     }
@@ -212,7 +212,7 @@ describe("validating changed settings with k0s", () => {
         installService: () =>
             Promise.reject(new CommandError({ stage: "", what: "k0s install failed", exitCode: 1, output })),
     });
-    const controller = (output: string, more: SceneOptions = {}): Scene => {
+    const controller = (output: string, more: SceneOptions = {}): OperationFixture => {
         const units = { controller: unit([program, "controller", "--config=/etc/k0s/k0s.yaml"]), worker: undefined };
         const hostFacts = controllerHost("c3", { units });
         const made = scene({ hostFacts, inputs: { k0sConfig }, target: says(output), ...more });
@@ -223,7 +223,7 @@ describe("validating changed settings with k0s", () => {
         made.files.set("/etc/k0s/audit.yaml", "rules: []");
         return made;
     };
-    const attempt = async (made: Scene): Promise<void> => {
+    const attempt = async (made: OperationFixture): Promise<void> => {
         const { k0sConfig: wanted } = made.operation.inputs;
         const found = await plan(made, wanted === undefined ? { ...NOTHING, k0sConfig } : NOTHING);
         assert.ok(found?.config !== undefined);
@@ -249,7 +249,7 @@ describe("validating changed settings with k0s", () => {
         assert.equal(made.files.has("/run/pulumi-mke-k0s.yaml"), false);
     });
 
-    const refusedAndUntouched = async (made: Scene, says: RegExp): Promise<void> => {
+    const refusedAndUntouched = async (made: OperationFixture, says: RegExp): Promise<void> => {
         const before = [...made.files];
         await assert.rejects(attempt(made), (error: Error) => {
             assert.match(error.message, says);

@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import type { Kube } from "../../../provider/adapters/kube";
 import { restartToRegisterNode, waitForService } from "../../../provider/stages/service/wait-for-service";
 import { address, cluster, controllerHost, stopped, workerHost } from "../../decide/build";
-import { type Scene, type SceneOptions, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
 import { withTimeouts } from "../../world/support/outcome";
 
 const sick = { isReady: async (): Promise<boolean> => false };
@@ -31,7 +31,7 @@ describe("waiting for k0s after a start", () => {
 });
 
 describe("the quorum while a controller restarts", () => {
-    const require_ = ({ operation }: Scene): Promise<unknown> => restartToRegisterNode(operation);
+    const require_ = ({ operation }: OperationFixture): Promise<unknown> => restartToRegisterNode(operation);
     const five = cluster({}, ["c1", "c2", "c3", "c4", "c5"]);
 
     it("must hold without that controller", async () => {

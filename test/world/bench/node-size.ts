@@ -1,3 +1,4 @@
+/** Gives simulated Nodes a realistic size and rate of status updates, for benchmarks of API traffic. */
 import { RESOURCES, type Simulation } from "../sim";
 import type { KubeObject } from "../sim/model/store";
 import { historyOf } from "../sim/servers/api-watch";
@@ -8,12 +9,12 @@ const OWNED_FIELDS = 120;
 const REPORT_SECONDS = 300;
 const REPORT_BATCHES = 60;
 
-/** Gives a Node a realistic size: the images that a long-running kubelet reports, and `managedFields`. */
+/** Pads a Node to a realistic size with the images that a long-running kubelet reports, and `managedFields`. */
 export function padNode(sim: Simulation, name: string): void {
     sim.cluster.store.update(RESOURCES.nodes, name, pad);
 }
 
-/** A simulated kubelet overwrites its Node's status when it restarts. */
+/** Pads Nodes after every change, because a restarting simulated kubelet overwrites the Node's status. */
 export function keepNodesPadded({ cluster }: Simulation): void {
     cluster.watchers.push((resource, object) => {
         if (resource === RESOURCES.nodes) pad(object);

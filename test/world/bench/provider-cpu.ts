@@ -4,7 +4,7 @@ import { Session } from "node:inspector/promises";
 
 const SAMPLING_MICROSECONDS = 2000;
 
-/** Milliseconds: the process's CPU time, times the provider's share of a sampling profile. */
+/** Returns the process's CPU time in milliseconds, multiplied by the provider's share of a sampling profile. */
 export async function providerCpu(work: () => Promise<void>): Promise<number> {
     const session = new Session();
     session.connect();
@@ -22,14 +22,16 @@ export async function providerCpu(work: () => Promise<void>): Promise<number> {
     }
 }
 
-/** A sample belongs to its innermost frame of this package. The garbage collector has none, so its time is left out. */
+/**
+ * Attributes each sample to its innermost frame in this package. Garbage collection has no such frame and is excluded.
+ */
 function providerShare({ nodes, samples = [] }: Profiler.Profile): number {
-    const owned = new Set<number>();
+    const providerFrames = new Set<number>();
     // Callers precede their callees.
     for (const { id, callFrame, children = [] } of nodes) {
-        if (callFrame.url.includes("/dist/provider/")) owned.add(id);
-        if (callFrame.url.includes("/dist/test/")) owned.delete(id);
-        if (owned.has(id)) for (const child of children) owned.add(child);
+        if (callFrame.url.includes("/dist/provider/")) providerFrames.add(id);
+        if (callFrame.url.includes("/dist/test/")) providerFrames.delete(id);
+        if (providerFrames.has(id)) for (const child of children) providerFrames.add(child);
     }
-    return samples.filter((id) => owned.has(id)).length / samples.length;
+    return samples.filter((id) => providerFrames.has(id)).length / samples.length;
 }

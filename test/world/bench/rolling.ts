@@ -1,4 +1,6 @@
-/** A process with the provider and a simulated cluster, on virtual time: a real rollout of 300 workers takes hours. */
+/**
+ * The child process of the rollout benchmark. It uses virtual time, because a real rollout of 300 workers takes hours.
+ */
 import assert from "node:assert/strict";
 import type { MkeWorkerPoolArgs } from "pulumi-mke";
 import { addSystemPods } from "../../scenes/rollout/harm";
@@ -26,7 +28,7 @@ const CHANGES = {
 export type Change = keyof typeof CHANGES;
 export type Rolling = typeof rolling;
 
-/** Per node. The bytes are the bodies of requests and responses, uncompressed. */
+/** The cost per node. The size counts the uncompressed bodies of requests and responses. */
 export type RolloutCost = Readonly<Record<"requests" | "kibibytes" | "cpuMilliseconds", number>>;
 
 let sim: Simulation;
@@ -36,7 +38,7 @@ let workers: string[];
 let successors: string[];
 
 const rolling = {
-    /** Creates the cluster, and a stack that has adopted it. */
+    /** Creates the cluster, and a stack that adopts its nodes. */
     async start(count: number): Promise<void> {
         sim = await startSimulation({ speed: 1, wobble: false });
         workers = Array.from({ length: count }, (_, at) => `w${at + 1}`);
@@ -60,7 +62,7 @@ const rolling = {
 
     async roll(change: Change): Promise<RolloutCost> {
         const up = await prepareUp(change === "replace" ? successors : workers, CHANGES[change]);
-        const before = interruptions(change);
+        const before = countDisruptions(change);
         let [requests, bytes] = [0, 0];
         sim.api.onResponse = (request, body) => {
             requests += 1;
@@ -68,13 +70,13 @@ const rolling = {
         };
         const cpu = await providerCpu(up);
         const { length } = workers;
-        assert.equal(interruptions(change) - before, length, `every worker must ${change} once`);
+        assert.equal(countDisruptions(change) - before, length, `every worker must ${change} once`);
         sim.assertInvariants();
         return { requests: requests / length, kibibytes: bytes / 1024 / length, cpuMilliseconds: cpu / length };
     },
 };
 
-/** Gives a group of workers its Deployments, and a StatefulSet with one local volume on each worker. */
+/** Creates the Deployments of a group of workers, and a StatefulSet with one local volume on each worker. */
 function deploy(group: string, firstIndex: number): void {
     const { apps } = sim.cluster;
     const groupOf = (names: readonly string[]): string[] => names.slice(firstIndex, firstIndex + REPLICAS);
@@ -84,13 +86,13 @@ function deploy(group: string, firstIndex: number): void {
     for (let at = 1; at < PODS_PER_NODE; at += 1) apps.add({ ...placement, name: `${group}-app-${at}` });
 }
 
-function interruptions(change: Change): number {
+function countDisruptions(change: Change): number {
     if (change === "restart") return sim.events.filter(isRestart).length;
     if (change === "reboot") return sim.hosts.reduce((sum, { bootCount: boots }) => sum + boots, 0);
     return workers.filter((name) => sim.cluster.store.get(RESOURCES.nodes, name) === undefined).length;
 }
 
-/** Runs the program, which is not the provider's work, and returns its `pulumi up`. */
+/** Runs the Pulumi program outside the measurement, and returns a function that performs `pulumi up`. */
 async function prepareUp(names: readonly string[], pool: Partial<MkeWorkerPoolArgs>): Promise<() => Promise<void>> {
     const hosts = { cp: CONTROLLERS.join(" "), pools: { pool: names.join(" ") } };
     const { program, dependencies } = await registerProgram(sim, stack, { ...hosts, args: { pool } });

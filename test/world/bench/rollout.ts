@@ -1,11 +1,12 @@
+/** Benchmarks how the cost per node of a rollout grows with the size of the cluster. */
 import { BenchProcess } from "./bench-process";
 import type { Change, RolloutCost, Rolling } from "./rolling";
 import { type Figure, ratio } from "./figures";
 
-/** How much the cost per node may grow from the smallest cluster to a larger one. */
+/** The factor by which the cost per node may grow from the smallest cluster to a larger cluster. */
 const GOAL = 1.5;
-/** The baseline if only one size is given. */
-const FEWEST_WORKERS = 2;
+/** The number of workers in the baseline cluster if only one size is given. */
+const BASELINE_WORKERS = 2;
 
 /** The changes of one group share a process and its cluster, which takes minutes to set up at 1,000 workers. */
 const GROUPS: readonly (readonly Change[])[] = [["restart", "reboot"], ["replace"]];
@@ -15,10 +16,10 @@ const COSTS = [
     ["cpuMilliseconds", "the provider's CPU time", "ms"],
 ] as const;
 
-/** A rolling restart of k0s, a rolling reboot with drains, and a replacement of all workers. */
+/** Measures a rolling restart of k0s, a rolling reboot with drains, and a replacement of all workers. */
 export async function rollOut(sizes: readonly number[]): Promise<Figure[]> {
-    const [smallest = FEWEST_WORKERS, ...larger] =
-        sizes.length > 1 ? sizes.toSorted((a, b) => a - b) : [FEWEST_WORKERS, ...sizes];
+    const [smallest = BASELINE_WORKERS, ...larger] =
+        sizes.length > 1 ? sizes.toSorted((a, b) => a - b) : [BASELINE_WORKERS, ...sizes];
     const figures: Figure[] = [];
     for (const changes of GROUPS) {
         const baseline = await measure(smallest, changes);

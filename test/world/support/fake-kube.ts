@@ -1,3 +1,4 @@
+/** A fake Kubernetes client for unit tests, backed by objects in memory. */
 import type { Annotations, Kube, LeaseObject, PodObject } from "../../../provider/adapters/kube";
 import { NODE_LEASE_NAMESPACE } from "../../../provider/cluster/cluster-view";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject } from "../../../provider/model/cluster";
@@ -5,33 +6,36 @@ import { CLUSTER_ID, NOW } from "../../decide/build";
 import { type Calls, recordCalls } from "./fake-calls";
 import { fakeMke, type MkeObjects } from "./fake-mke";
 
-/** What the API server has; a test may change it at any time. */
+/** The objects of the fake API server. A test may change the objects at any time. */
 export interface KubeObjects {
     nodes: NodeObject[];
     etcdMembers: EtcdMemberObject[];
     controlNodes: ControlNodeObject[];
     pods: PodObject[];
-    /** Of `kube-system`. */
+    /** The annotations of the `kube-system` namespace. */
     annotations?: Readonly<Record<string, string>>;
     readonly lease?: LeaseObject;
     readonly mke?: MkeObjects;
 }
 
-/** An API server that keeps its objects in memory. Evicted pods are gone at once. */
-export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Kube> = {}): Kube {
+/**
+ * Creates a client that records its calls. Evicted pods are deleted immediately. `overrides` replaces individual
+ * methods.
+ */
+export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<Kube> = {}): Kube {
     const without = <T extends { readonly uid: string }>(list: readonly T[], uid: string): T[] =>
         list.filter((object) => object.uid !== uid);
     const changeNode = (name: string, change: (node: NodeObject) => Partial<NodeObject>): void => {
         objects.nodes = objects.nodes.map((node) => (node.name === name ? { ...node, ...change(node) } : node));
     };
-    const none = async (): Promise<void> => undefined;
+    const noop = async (): Promise<void> => undefined;
     let renewals = 0;
-    /** Kubelets are alive: each reading of their Lease finds a later renewal. */
+    /** Simulates a running kubelet: each read of the node Lease returns a later renewal time. */
     const renewed = (lease: LeaseObject): LeaseObject => ({
         ...lease,
         renewTime: new Date(Date.parse(lease.renewTime) + renewals++).toISOString(),
     });
-    const own: Kube = {
+    const defaults: Kube = {
         clusterId: async () => CLUSTER_ID,
         clusterAnnotations: async () => objects.annotations ?? {},
         annotateCluster: async (annotations) => {
@@ -47,7 +51,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
             changeNode(name, (node) => ({ unschedulable, annotations: annotated(node, annotations) })),
         annotateNode: async (name, annotations) =>
             changeNode(name, (node) => ({ annotations: annotated(node, annotations) })),
-        labelNode: none,
+        labelNode: noop,
         taintNode: async (name, taints) => {
             changeNode(name, () => ({ taints }));
             return true;
@@ -77,7 +81,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
         storage: {
             attachmentsOn: async () => [],
             claim: async () => undefined,
-            deleteClaim: none,
+            deleteClaim: noop,
             volumes: async () => [],
         },
         workloads: {
@@ -91,9 +95,9 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
             podsOn: async () => [],
             podsByNode: async () => new Map(),
             daemonSets: async () => [],
-            createProbePod: none,
-            annotatePod: none,
-            deletePod: none,
+            createProbePod: noop,
+            annotatePod: noop,
+            deletePod: noop,
         },
         dynamicConfig: async () => undefined,
         hasMke: async () => false,
@@ -107,15 +111,15 @@ export function fakeKube(calls: Calls, objects: KubeObjects, answers: Partial<Ku
         deleteLease: async () => true,
         close: () => undefined,
     };
-    const kube = recordCalls("kube", calls, own, answers, {
+    const kube = recordCalls("kube", calls, defaults, overrides, {
         evict: ({ namespace, name }, grace) => `${namespace}/${name} ${grace ?? "as it says"}`,
         deletePod: ({ namespace, name }) => `${namespace}/${name}`,
         setUnschedulable: (name, unschedulable) => `${name} ${unschedulable}`,
         patchEtcdMember: (name, uid, { leave }) =>
             `${name} ${uid} ${leave === undefined ? "annotated" : `leave=${leave}`}`,
     });
-    // It asks nobody.
-    return { ...kube, now: () => (answers.now === undefined ? NOW : answers.now()) };
+    // `now` sends no request, so its calls are not recorded.
+    return { ...kube, now: () => (overrides.now === undefined ? NOW : overrides.now()) };
 }
 
 function annotated(node: NodeObject, annotations: Annotations): NodeObject["annotations"] {

@@ -1,3 +1,4 @@
+/** Builds an operation with fake hosts, clients and lock, for unit tests of stages and pipelines. */
 import { textLog } from "../../../provider/basics/log";
 import type { Etcd } from "../../../provider/adapters/etcd";
 import * as etcdClient from "../../../provider/adapters/etcd/client";
@@ -32,34 +33,37 @@ const LEASE: LeaseObject = {
     acquireTime: "2026-11-29T14:00:00.000000Z",
 };
 
-/** A test's whole world: one operation on one node, and everything it can touch. */
-export interface Scene {
+/** One operation on one node, with the state of every fake that the operation uses. */
+export interface OperationFixture {
     readonly operation: HostOperation;
-    /** Everything that was asked of anybody, in order. */
+    /** The calls to the fakes, in order. */
     readonly calls: Calls;
-    /** Lines of the log. */
+    /** The logged lines. */
     readonly lines: string[];
-    /** The same with their levels. */
+    /** The logged lines with their levels. */
     readonly told: LogEntry[];
-    /** What the cluster's API server and etcd have now. */
+    /** The current state of the cluster's API server and etcd. */
     readonly kube: KubeObjects;
     readonly etcd: EtcdState;
-    /** The target's files. */
+    /** The files on the target host. */
     readonly files: Files;
-    /** The helper's files. */
+    /** The files on the helper controller. */
     readonly helperFiles: Files;
-    /** Owners, users, labels and units of the two. */
+    /** The file owners, users, labels and units on the target host and on the helper controller. */
     readonly material: AssetState;
     readonly helperMaterial: AssetState;
-    /** From now on the lock is somebody else's. */
+    /** Simulates that another client has acquired the lock. */
     loseLock(): void;
 }
 
 export interface SceneOptions {
-    /** c3 (default) or w1. */
+    /** The node's name. A name that starts with "w" selects a worker. Default: c3. */
     readonly name?: string;
     readonly inputs?: Partial<NodeInputs>;
-    /** The facts the decision was made on; the servers have the same. Default: c1, c2 and c3, all healthy. */
+    /**
+     * The cluster facts of the operation, which are also the initial state of the fake servers. Default: c1, c2 and c3,
+     * all healthy.
+     */
     readonly cluster?: ClusterFacts;
     readonly hostFacts?: HostFacts;
     readonly config?: unknown;
@@ -70,11 +74,11 @@ export interface SceneOptions {
     readonly etcd?: Partial<Etcd>;
     readonly lock?: Partial<HeldLock>;
     readonly wasAlreadyChanged?: boolean;
-    /** API servers of the other controllers. */
+    /** Overrides for the API servers of the other controllers. */
     readonly others?: Partial<Kube> | ((address: string) => Partial<Kube>);
 }
 
-export function scene(options: SceneOptions = {}): Scene {
+export function scene(options: SceneOptions = {}): OperationFixture {
     const { name = "c3", cluster: clusterFacts = cluster(), hostFacts = blankHost(name) } = options;
     const kind = name.startsWith("w") ? "worker" : "controller";
     const calls: Calls = [];
@@ -169,8 +173,8 @@ export function scene(options: SceneOptions = {}): Scene {
     };
 }
 
-/** The target's own etcd and API server, which the stages dial; undone by what it answers. */
-export function ownServers({ operation, calls, etcd, kube }: Scene, own: OwnServers = {}): () => void {
+/** Fakes the etcd member and the API server on the target host. Returns a function that restores the real clients. */
+export function ownServers({ operation, calls, etcd, kube }: OperationFixture, own: OwnServers = {}): () => void {
     const state: EtcdState = {
         clusterId: own.clusterId ?? etcd.clusterId,
         memberId: own.memberId ?? 0xf03n,
@@ -178,20 +182,20 @@ export function ownServers({ operation, calls, etcd, kube }: Scene, own: OwnServ
         members: [],
     };
     const moveLeader = own.moveLeader ?? (async (to: bigint): Promise<void> => void (etcd.leaderId = to));
-    replace(etcdClient, "connectEtcd", async (host: Host) =>
+    replaceExport(etcdClient, "connectEtcd", async (host: Host) =>
         fakeEtcd(`etcd of ${nameOf(host)}`, calls, state, { moveLeader, ...own.etcd }),
     );
-    replace(kubeClient, "connectKube", async () => fakeKube([], kube, own.kube));
+    replaceExport(kubeClient, "connectKube", async () => fakeKube([], kube, own.kube));
     const nameOf = ({ address: at }: Host): string => (at === operation.target.address ? operation.nodeName : at);
     return restoreServers;
 }
 
-const real = { connectEtcd: etcdClient.connectEtcd, connectKube: kubeClient.connectKube };
+const realClients = { connectEtcd: etcdClient.connectEtcd, connectKube: kubeClient.connectKube };
 
-/** Called after every test, of whatever file: the next one meets the real ones. */
+/** Restores the real clients. Runs after every test in every file, so that no fake leaks into the next test. */
 export function restoreServers(): void {
-    replace(etcdClient, "connectEtcd", real.connectEtcd);
-    replace(kubeClient, "connectKube", real.connectKube);
+    replaceExport(etcdClient, "connectEtcd", realClients.connectEtcd);
+    replaceExport(kubeClient, "connectKube", realClients.connectKube);
 }
 
 export interface OwnServers {
@@ -202,12 +206,12 @@ export interface OwnServers {
     readonly kube?: Partial<Kube>;
 }
 
-/** The stages dial the target by these functions; a module's exports are properties that can be put back. */
-function replace(module: object, name: string, value: unknown): void {
+/** Replaces a module's export, which is a writable property. The stages connect to the target through such exports. */
+function replaceExport(module: object, name: string, value: unknown): void {
     Object.assign(module, { [name]: value });
 }
 
-/** Names of the stages that were started, in order. */
-export function stagesOf({ lines }: Scene): string[] {
+/** Returns the names of the stages that were started, in order. */
+export function stagesOf({ lines }: OperationFixture): string[] {
     return lines.filter((line) => line.endsWith(" …")).map((line) => line.slice(0, -2));
 }

@@ -1,3 +1,4 @@
+/** Runs a real kube-apiserver on the loopback interface for tests. */
 import { generateKeyPairSync } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,12 +13,12 @@ import { TestCa } from "./pki";
 import { findBinary, freePort, ServerProcess, temporaryFolder } from "./server-process";
 import { fixture } from "./fixtures";
 
-const START_LIMIT = 90_000;
+const START_TIMEOUT = 90_000;
 const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
 /** The binaries that `KubeServer` needs. */
 export const KUBE_SERVER_PARTS = ["etcd", "kube-apiserver"] as const;
-const kubeProgram = findBinary("kube-apiserver");
+const apiServerBinary = findBinary("kube-apiserver");
 
 /** A real kube-apiserver on a real etcd, with the CRDs of k0s, and an admin's credentials. */
 export class KubeServer {
@@ -65,12 +66,12 @@ export class KubeServer {
         });
     }
 
-    /** The provider's own client. */
+    /** Opens the provider's Kubernetes client for this server. */
     kube(timeout = 10_000): Kube {
         return openKube(loopbackHost({}), this.credentials, { server: this.address, timeout });
     }
 
-    /** Sends a raw request, for calls that the provider's client does not have. */
+    /** Sends a raw request, for calls that the provider's client does not implement. */
     async request(method: "GET" | "POST" | "PATCH" | "DELETE", path: string, body?: unknown): Promise<unknown> {
         const transport = new KubeTransport(loopbackHost({}), this.address, this.credentials, 10_000);
         try {
@@ -100,11 +101,11 @@ export class KubeServer {
     }
 
     private async startProcess(): Promise<ServerProcess> {
-        const process = new ServerProcess(kubeProgram ?? "kube-apiserver", this.flags);
+        const process = new ServerProcess(apiServerBinary ?? "kube-apiserver", this.flags);
         this.process = process;
         const kube = this.kube(2000);
         const ready = async (): Promise<boolean> => (await kube.isReady("/readyz")) && (await kube.clusterId()) !== "";
-        await process.waitUntil(ready, START_LIMIT).finally(() => kube.close());
+        await process.waitUntil(ready, START_TIMEOUT).finally(() => kube.close());
         return process;
     }
 
@@ -114,7 +115,7 @@ export class KubeServer {
         for (const name of ["crd-etcdmembers.json", "crd-controlnodes.json"]) {
             await this.request("POST", CRDS, fixture(name));
         }
-        await process.waitUntil(() => this.servesCrds(), START_LIMIT);
+        await process.waitUntil(() => this.servesCrds(), START_TIMEOUT);
     }
 
     private async servesCrds(): Promise<boolean> {

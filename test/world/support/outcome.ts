@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { LogLevel } from "../../../provider/basics/log-levels";
 import type { HostOperation } from "../../../provider/stages/operation";
 import { type Outcome, withWarning } from "../../../provider/stages/stage";
-import type { Scene } from "./fake-operation";
+import type { OperationFixture } from "./fake-operation";
 
 const WARNING_PREFIX = "warning: ";
 
@@ -16,7 +16,7 @@ export function warningOf(outcome: Outcome): string {
 
 /** Runs one stage, optionally with a timeout in seconds, and returns the outcome that it logged. */
 export async function stageOutcome(
-    { operation, told }: Pick<Scene, "operation" | "told">,
+    { operation, told }: Pick<OperationFixture, "operation" | "told">,
     run: (operation: HostOperation) => Promise<unknown>,
     seconds?: number,
 ): Promise<Outcome> {
@@ -47,6 +47,6 @@ export interface LogEntry {
 }
 
 /** Returns the log lines that mark neither the start nor the end of a stage. */
-export function notesOf({ lines }: Pick<Scene, "lines">): string[] {
+export function notesOf({ lines }: Pick<OperationFixture, "lines">): string[] {
     return lines.filter((line) => !/ …$| … .* after \d+\.\d s$/s.test(line));
 }

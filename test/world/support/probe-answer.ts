@@ -1,6 +1,10 @@
+/** Builds the output of `probe.sh` for unit tests. */
 export const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
-/** A host without k0s; single lines replaced, added (new key) or left out (undefined). */
+/**
+ * Returns the output for a host without k0s. Each entry of `changes` replaces or adds a key, or omits the key if
+ * undefined.
+ */
 export function answer(changes: Readonly<Record<string, string | readonly string[] | undefined>> = {}): string {
     const lines: Record<string, string | readonly string[] | undefined> = {
         format: "1",
@@ -30,6 +34,6 @@ export function answer(changes: Readonly<Record<string, string | readonly string
         ...changes,
     };
     return Object.entries(lines)
-        .flatMap(([key, value]) => [value ?? []].flat().map((one) => `${key}\t${one}`))
+        .flatMap(([key, value]) => [value ?? []].flat().map((item) => `${key}\t${item}`))
         .join("\n");
 }

@@ -1,3 +1,4 @@
+/** The in-memory store of a simulated cluster's Kubernetes objects. */
 import type { Random } from "./random";
 
 /** A Kubernetes object as JSON. */
@@ -25,7 +26,7 @@ export interface ObjectMeta {
     ownerReferences?: Record<string, unknown>[];
 }
 
-/** A kind of object the API serves. */
+/** A resource type that the API serves. */
 export interface Resource {
     /** "" for the core group. */
     readonly group: string;
@@ -33,7 +34,10 @@ export interface Resource {
     readonly plural: string;
     readonly kind: string;
     readonly namespaced: boolean;
-    /** Its kind is defined by a CustomResourceDefinition: a changed UID is "invalid", not a conflict. */
+    /**
+     * Set if a CustomResourceDefinition defines the resource. The API then rejects a changed UID as Invalid, not as
+     * Conflict.
+     */
     readonly custom?: true;
 }
 
@@ -102,7 +106,7 @@ export function apiVersionOf({ group, version }: Resource): string {
 
 export type StoreChange = "created" | "changed" | "deleted";
 
-/** The objects of one cluster, with one revision for all, as etcd has it. */
+/** The objects of one cluster. As in etcd, all objects share one revision counter. */
 export class ObjectStore {
     private readonly objects = new Map<string, KubeObject>();
     /** The same objects by kind, and by kind and namespace. */
@@ -113,7 +117,7 @@ export class ObjectStore {
 
     constructor(
         private readonly random: Random,
-        /** RFC 3339 in whole seconds. */
+        /** Returns the current time in RFC 3339 format, in whole seconds. */
         private readonly now: () => string,
         private readonly onChange: (resource: Resource, object: KubeObject, change: StoreChange) => void,
     ) {}
@@ -140,20 +144,20 @@ export class ObjectStore {
         return keys.sort().map((key) => this.objects.get(key) as KubeObject);
     }
 
-    /** As it is now, and stays. */
+    /** Returns a snapshot that later changes to this store do not affect. */
     copy(): ObjectStore {
         const copy = new ObjectStore(this.random, this.now, () => undefined);
         copy.load(this);
         return copy;
     }
 
-    /** Takes over the objects of another store, without reporting changes. */
+    /** Copies the objects of another store, without reporting changes. */
     load(other: ObjectStore): void {
         for (const [key, object] of other.objects) this.put(key, structuredClone(object));
         this.revision = other.revision;
     }
 
-    /** Every object of every kind. */
+    /** Returns all objects of all kinds. */
     all(): readonly KubeObject[] {
         return [...this.objects.values()];
     }
@@ -177,7 +181,7 @@ export class ObjectStore {
         return created;
     }
 
-    /** Puts other content into an existing object; what the server owns stays. */
+    /** Replaces the content of an existing object, and keeps the metadata that the server manages. */
     replace(resource: Resource, before: KubeObject, content: KubeObject): KubeObject {
         const { name, namespace, uid, creationTimestamp, deletionTimestamp, generation = 1 } = before.metadata;
         const specChanged = JSON.stringify(before.spec) !== JSON.stringify(content.spec);
@@ -201,7 +205,7 @@ export class ObjectStore {
         return changed;
     }
 
-    /** Changes an object by a function over a copy. */
+    /** Applies `change` to a copy of the object and stores the copy. Does nothing if the object does not exist. */
     update(resource: Resource, name: string, change: (object: KubeObject) => void, namespace?: string): void {
         const before = this.get(resource, name, namespace);
         if (before === undefined) return;
@@ -233,7 +237,7 @@ export class ObjectStore {
         return [this.objects, ...collections, ...byNode];
     }
 
-    /** Public for changes that are reported to watches without being stored. */
+    /** This method is public for changes that are reported to watches without being stored. */
     nextRevision(): string {
         this.revision += 1;
         return String(this.revision);

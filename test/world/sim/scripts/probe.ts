@@ -1,3 +1,4 @@
+/** Simulates `probe.sh`, the script that collects a host's facts. */
 import { createHash } from "node:crypto";
 import { ControllerDaemon } from "../k0s/controller";
 import { databasePath, etcdLogPath } from "../k0s/pki-files";
@@ -14,7 +15,7 @@ const LOCK_FILES = ["/run/lock/k0sctl", "/tmp/k0sctl.lock"];
 
 type Line = readonly [key: string, value: string | number];
 
-/** What `probe.sh` prints. */
+/** Returns the output that `probe.sh` would print on the host. */
 export const probe: ScriptHandler = (host, values) => {
     const lines: Line[] = [
         ["format", 1],
@@ -24,12 +25,12 @@ export const probe: ScriptHandler = (host, values) => {
         ...status(host),
         ...binary(host, values),
         ["run-lock", host.units.daemon === undefined ? "free" : "held"],
-        ...authorities(host, values),
+        ...certificates(host, values),
         ...data(host, values),
         ["token-file", tokenFile(host)],
         ...file(host, "marker-b64", values.get("MARKER")),
         ...environment(host),
-        ...programFiles(host, values.get("MARKER")),
+        ...managedFiles(host, values.get("MARKER")),
         ...file(host, "router-config-b64", ROUTER_CONFIG),
         ...host.gateways.map((gateway): Line => ["router-gateway", gateway]),
         ...host.routes.map((cidr): Line => ["router-route", cidr]),
@@ -60,14 +61,14 @@ function environment({ files, units }: SimHost): Line[] {
     return [["environment", createHash("sha256").update(content).digest("hex")]];
 }
 
-function programFiles({ files }: SimHost, marker: string): Line[] {
-    const { files: noted = {} } = JSON.parse(files.text(marker) ?? "{}") as { files?: Record<string, string> };
-    return Object.entries(noted).flatMap(([path, line]): Line[] => {
+function managedFiles({ files }: SimHost, marker: string): Line[] {
+    const { files: recorded = {} } = JSON.parse(files.text(marker) ?? "{}") as { files?: Record<string, string> };
+    return Object.entries(recorded).flatMap(([path, line]): Line[] => {
         const content = files.read(path);
         if (content === undefined) return [];
         const [sum = "", size] = line.split(" ");
-        const isAsNoted = line === `${sum} ${files.sizeAndMtime(path)}`;
-        const found = isAsNoted ? sum : createHash("sha256").update(content).digest("hex");
+        const matchesRecord = line === `${sum} ${files.sizeAndMtime(path)}`;
+        const found = matchesRecord ? sum : createHash("sha256").update(content).digest("hex");
         const { mode, user, group } = files.owner(path);
         const access = `${mode.toString(8)} ${user} 7 ${group} 7`;
         return [["file", `${Number(size) === content.length ? found : "changed"} ${access} ${path}`]];
@@ -123,16 +124,16 @@ function status(host: SimHost): Line[] {
 }
 
 function binary(host: SimHost, values: ScriptArguments): Line[] {
-    const ofService = host.units.installed?.args[0];
-    const path = [values.get("K0S"), ofService].find((one) => one !== undefined && host.files.isExecutable(one));
+    const serviceBinary = host.units.installed?.args[0];
+    const path = [values.get("K0S"), serviceBinary].find((one) => one !== undefined && host.files.isExecutable(one));
     if (path === undefined) return [];
     const { daemon } = host.units;
-    const told = daemon instanceof K0sDaemon && daemon.isStatusAvailable && path === ofService;
+    const isVersionInStatus = daemon instanceof K0sDaemon && daemon.isStatusAvailable && path === serviceBinary;
     const version = versionOfBinary(host.files.read(path)) ?? "";
-    return [["binary-path", path], ...(told ? [] : [["binary-version", version] as const])];
+    return [["binary-path", path], ...(isVersionInStatus ? [] : [["binary-version", version] as const])];
 }
 
-function authorities(host: SimHost, values: ScriptArguments): Line[] {
+function certificates(host: SimHost, values: ScriptArguments): Line[] {
     const dataDir = values.get("DATA_DIR");
     const inKubeconfig = kubeconfigCluster(host, dataDir)?.["certificate-authority-data"];
     return [
@@ -199,7 +200,7 @@ function tokenFile(host: SimHost): "absent" | "blank" | "token" {
     return found.some((text) => text.split("\n").some((line) => !/^\s*(#.*)?$/.test(line))) ? "token" : "blank";
 }
 
-/** k0sctl's lock; the file's content starts with its age in seconds and a blank. */
+/** Reports k0sctl's lock files. A simulated lock file starts with its age in seconds, followed by a space. */
 function lock({ files }: SimHost): Line[] {
     return LOCK_FILES.flatMap((path): Line[] => {
         const text = files.text(path);

@@ -1,4 +1,4 @@
-/** The resource lists of API groups, and the `scale` subresource that they announce. */
+/** Serves API discovery and the `scale` subresource for the simulated Kubernetes API. */
 import type { SimCluster } from "../k0s/cluster";
 import { type KubeObject, type Resource, RESOURCES } from "../model/store";
 import { type ApiResponse, resourceOf } from "./api-request";
@@ -10,7 +10,9 @@ interface ScalePaths {
 
 const SCALABLE: readonly Resource[] = [RESOURCES.deployments, RESOURCES.replicaSets, RESOURCES.statefulSets];
 
-/** Undefined unless the path names a group version that the cluster serves. */
+/**
+ * Returns the resource list of the group version in the path, or undefined if the cluster does not serve that version.
+ */
 export function discover(cluster: SimCluster, path: string): ApiResponse | undefined {
     const [, group = "", version] = /^\/(?:api|apis\/([^/]+))\/([^/]+)\/?$/.exec(path) ?? [];
     if (version === undefined) return undefined;
@@ -24,7 +26,7 @@ export function discover(cluster: SimCluster, path: string): ApiResponse | undef
     return { status: 200, content: { kind: "APIResourceList", apiVersion: "v1", groupVersion, resources } };
 }
 
-/** A `status` subresource has the kind of its resource, so a client cannot go by the kind alone. */
+/** A `status` subresource has the kind of its resource, so the kind alone does not identify an entry. */
 function entriesOf(cluster: SimCluster, resource: Resource): object[] {
     const { plural, kind, namespaced } = resource;
     const subresource = { singularName: "", namespaced, verbs: ["get", "patch", "update"] };
@@ -38,7 +40,7 @@ function entriesOf(cluster: SimCluster, resource: Resource): object[] {
     ];
 }
 
-/** Undefined if the resource has no `scale` subresource. The API omits a `spec.replicas` of 0. */
+/** Returns undefined if the resource has no `scale` subresource. The API omits a `spec.replicas` of 0. */
 export function scaleOf(cluster: SimCluster, resource: Resource, object: KubeObject): object | undefined {
     const paths = scalePathsOf(cluster, resource);
     if (paths === undefined) return undefined;

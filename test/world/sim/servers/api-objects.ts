@@ -1,3 +1,4 @@
+/** Implements get, list, create, update, patch, delete and eviction for the simulated Kubernetes API. */
 import { randomUUID } from "node:crypto";
 import { deleteClaim, deletePod } from "../apps/deletion";
 import type { SimCluster } from "../k0s/cluster";
@@ -49,23 +50,23 @@ export function serveObjects(cluster: SimCluster, target: ApiTarget, request: Ap
     }
 }
 
-/** What is left of lists that were read in part, by their tokens: all pages show one version. */
-const leftOf = new WeakMap<SimCluster, Map<string, Leftover>>();
+/** The remaining items of paginated lists, by continue token. All pages of a list have the same resourceVersion. */
+const paginatedLists = new WeakMap<SimCluster, Map<string, ListSnapshot>>();
 
-interface Leftover {
+interface ListSnapshot {
     readonly revision: string;
     readonly items: readonly KubeObject[];
 }
 
 function list(cluster: SimCluster, { resource, namespace }: ApiTarget, { query }: ApiRequest): ApiResponse {
-    const left = leftOf.get(cluster) ?? new Map<string, Leftover>();
-    leftOf.set(cluster, left);
+    const snapshots = paginatedLists.get(cluster) ?? new Map<string, ListSnapshot>();
+    paginatedLists.set(cluster, snapshots);
     const token = query.get("continue");
     const isWholeCollection = token === null && namespace === undefined && !query.has("fieldSelector");
     if (isWholeCollection) historyOf(cluster, resource);
     if (isWholeCollection && resource.plural === "nodes")
         nodeListings.set(cluster, (nodeListings.get(cluster) ?? 0) + 1);
-    const found = token === null ? listed(cluster, { resource, namespace }, query) : left.get(token);
+    const found = token === null ? takeSnapshot(cluster, { resource, namespace }, query) : snapshots.get(token);
     if (found === undefined) {
         const message = "The provided continue parameter is too old to display a consistent list result.";
         throw new StatusError(410, "Expired", message);
@@ -75,7 +76,7 @@ function list(cluster: SimCluster, { resource, namespace }: ApiTarget, { query }
     const metadata: { resourceVersion: string; continue?: string } = { resourceVersion: revision };
     if (limit < items.length) {
         metadata.continue = randomUUID();
-        left.set(metadata.continue, { revision, items: items.slice(limit) });
+        snapshots.set(metadata.continue, { revision, items: items.slice(limit) });
     }
     const kind = { apiVersion: apiVersionOf(resource), kind: `${resource.kind}List` };
     return { status: 200, content: { ...kind, metadata, items: items.slice(0, limit) } };
@@ -83,18 +84,18 @@ function list(cluster: SimCluster, { resource, namespace }: ApiTarget, { query }
 
 const nodeListings = new WeakMap<SimCluster, number>();
 
-/** How often clients have listed the Nodes since the previous call. All pages of a list count as one. */
+/** Returns the number of Node listings since the previous call. A paginated list counts once. */
 export function takeNodeListings(cluster: SimCluster): number {
     const count = nodeListings.get(cluster) ?? 0;
     nodeListings.delete(cluster);
     return count;
 }
 
-function listed(
+function takeSnapshot(
     { store: current, staleCache: store = current }: SimCluster,
     { resource, namespace }: Pick<ApiTarget, "resource" | "namespace">,
     query: URLSearchParams,
-): Leftover {
+): ListSnapshot {
     const nodeName = /^spec\.nodeName=([^,]+)$/.exec(query.get("fieldSelector") ?? "")?.[1];
     const isIndexed = resource === RESOURCES.pods && namespace === undefined && nodeName !== undefined;
     const matches = matcherOf(query);
@@ -138,7 +139,7 @@ function write(cluster: SimCluster, target: ApiTarget, before: KubeObject, after
     return { status: 200, content: cluster.store.replace(resource, before, content) };
 }
 
-/** The patch has a resourceVersion only where the client gave one. */
+/** Applies the request's patch. The resourceVersion is a precondition only if the patch specifies it. */
 function patched(object: KubeObject, { contentType, body }: ApiRequest): KubeObject {
     try {
         const result = applyPatch(contentType, object, body) as KubeObject;
@@ -170,7 +171,10 @@ function remove(
     return { status: 200, content: { kind: "Status", apiVersion: "v1", metadata: {}, status: "Success" } };
 }
 
-/** A pod that a disruption budget holds answers 429; others end after their grace period, while their kubelet lives. */
+/**
+ * Responds with 429 if a disruption budget blocks the eviction. Otherwise a running kubelet removes the pod after its
+ * grace period.
+ */
 function evict(cluster: SimCluster, pod: KubeObject, { body }: ApiRequest): ApiResponse {
     const { deleteOptions } = body as { deleteOptions?: DeleteOptions };
     const { uid } = deleteOptions?.preconditions ?? {};
@@ -197,10 +201,10 @@ function evict(cluster: SimCluster, pod: KubeObject, { body }: ApiRequest): ApiR
     return { status: 201, content: { kind: "Status", apiVersion: "v1", metadata: {}, status: "Success" } };
 }
 
-/** On a simulated pod: this admission webhook is to be asked about its eviction, and does not answer. */
+/** A pod annotation that names an unreachable admission webhook, which fails every eviction of the pod. */
 export const WEBHOOK_ANNOTATION = "simulation/failing-webhook";
 
-/** On a simulated pod: its disruption budget never lets it go. */
+/** A pod annotation that simulates a disruption budget which blocks every eviction of the pod. */
 export const BUDGET_ANNOTATION = "simulation/disruption-budget";
 
 function hasStatusSubresource({ resource }: ApiTarget): boolean {

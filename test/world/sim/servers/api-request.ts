@@ -1,3 +1,4 @@
+/** Request and response types of the simulated Kubernetes API, and parsers for paths and selectors. */
 import type { SimCluster } from "../k0s/cluster";
 import { type KubeObject, type Resource, RESOURCES } from "../model/store";
 
@@ -15,7 +16,7 @@ export interface ApiResponse {
     readonly content: object | string;
 }
 
-/** What a request is about. */
+/** The collection, object or subresource that a request's path identifies. */
 export interface ApiTarget {
     readonly resource: Resource;
     readonly namespace: string | undefined;
@@ -23,13 +24,13 @@ export interface ApiTarget {
     readonly subresource: string | undefined;
 }
 
-/** An answer that is a `Status` object. */
+/** An error that the API server returns as a `Status` object. */
 export class StatusError extends Error {
     constructor(
         readonly status: number,
         readonly reason: string,
         message: string,
-        /** Of the `Status` object. */
+        /** The `details` field of the `Status` object. */
         private readonly details?: object,
     ) {
         super(message);
@@ -44,7 +45,7 @@ export class StatusError extends Error {
     }
 }
 
-/** undefined: the API has no such kind (of this cluster's CRDs). */
+/** Returns undefined if the path names neither a built-in resource nor a custom resource of this cluster. */
 export function parseTarget(cluster: SimCluster, path: string): ApiTarget | undefined {
     const parts = /^\/(?:api\/(v1)|apis\/([^/]+)\/([^/]+))\/(.+)$/.exec(path);
     if (parts === null) return undefined;
@@ -57,8 +58,9 @@ export function parseTarget(cluster: SimCluster, path: string): ApiTarget | unde
 }
 
 export function resourceOf(cluster: SimCluster, group: string, version: string, plural: string): Resource | undefined {
-    const isIt = (one: Resource): boolean => one.group === group && one.version === version && one.plural === plural;
-    const known = Object.values(RESOURCES).find(isIt);
+    const isRequested = (resource: Resource): boolean =>
+        resource.group === group && resource.version === version && resource.plural === plural;
+    const known = Object.values(RESOURCES).find(isRequested);
     if (known !== undefined && !("custom" in known)) return known;
     const definition = cluster.store.get(RESOURCES.crds, `${plural}.${group}`);
     return definition && (known ?? customResource(definition, group, version, plural));

@@ -1,3 +1,4 @@
+/** The simulated kube-apiserver: authentication, health endpoints and request routing. */
 import type { Duplex } from "node:stream";
 import { TIMING } from "../timing";
 import { ControllerDaemon } from "../k0s/controller";
@@ -13,11 +14,11 @@ import type { HttpRequest, HttpResponse } from "./in-memory/http";
 import { withRenewals } from "./kubelet-leases";
 import { type ApiRequest, type ApiResponse, parseTarget, StatusError } from "./api-request";
 
-/** Times that the simulation stores in simulated time; clients compare their age with real clocks. */
+/** These fields are stored in simulated time. Responses convert them, because clients compare them with real clocks. */
 const TIME_FIELDS =
     /("(?:creationTimestamp|deletionTimestamp|lastTransitionTime|lastHeartbeatTime|startTime|startedAt)":")([^"]*)/g;
 
-/** The Kubernetes API over HTTPS, for all simulated controllers. It never listens: connections are handed to it. */
+/** The HTTPS servers of all simulated controllers. No port is opened: callers pass connections to `accept`. */
 export class ApiServers {
     /** Receives each request with the uncompressed body of its response. */
     onResponse: ((request: HttpRequest, body: string) => void) | undefined;
@@ -45,13 +46,13 @@ export class ApiServers {
         const { cert, key } = pki.otherApiServers[(position - 1) % pki.otherApiServers.length] ?? pki.apiServer;
         const server = new HttpsServer({
             identity: { cert, key, ca: pki.ca },
-            answer: (request) => this.answer(host, daemon, request),
+            answer: (request) => this.handleRequest(host, daemon, request),
         });
         this.servers.set(host, { daemon, server });
         return server;
     }
 
-    private async answer(
+    private async handleRequest(
         host: SimHost,
         daemon: ControllerDaemon,
         incoming: HttpRequest,
@@ -64,7 +65,7 @@ export class ApiServers {
             const body = isText ? content : this.render(content);
             const headers = {
                 "content-type": isText ? "text/plain" : "application/json",
-                date: new Date(this.wall(Date.now())).toUTCString(),
+                date: new Date(this.toHostTime(Date.now())).toUTCString(),
             };
             this.onResponse?.(incoming, body);
             return { status, headers, body };
@@ -93,7 +94,7 @@ export class ApiServers {
         if (request.path === "/version") return { status: 200, content: versionOf(daemon) };
         try {
             cluster.beforeRequest?.(request.method);
-            await this.etcdAnswers(daemon);
+            await this.waitForEtcd(daemon);
             if (request.query.has("watch")) await this.world().clock.wait(BOOKMARK_SECONDS);
             return this.world().runAtomically(() => this.serve(host, cluster, request));
         } catch (error) {
@@ -120,40 +121,42 @@ export class ApiServers {
         }
         const response = serveObjects(cluster, target, request);
         const { clock } = this.world();
-        return withRenewals(cluster, target, response, (second) => this.wall(clock.toEpochMs(second) + clock.drift));
+        return withRenewals(cluster, target, response, (second) =>
+            this.toHostTime(clock.toEpochMs(second) + clock.drift),
+        );
     }
 
-    /** `/readyz/etcd` with a hung etcd: 500 after 2.0 s (observed.md 6). */
+    /** If etcd hangs, `/readyz/etcd` responds with 500 after 2.0 s (observed.md 6). */
     private async health(daemon: ControllerDaemon, path: string): Promise<ApiResponse> {
         const { cluster, member } = daemon;
-        const works =
+        const isHealthy =
             cluster !== undefined && member !== undefined && daemon.alive && cluster.etcd.hasQuorum(member.id);
-        if (path === "/livez" || works) return { status: 200, content: "ok" };
+        if (path === "/livez" || isHealthy) return { status: 200, content: "ok" };
         await this.world().clock.wait(TIMING.readyzEtcd);
         const content = "internal server error: error getting data from etcd: context deadline exceeded\n";
         return { status: 500, content };
     }
 
-    private async etcdAnswers({ alive, cluster, member }: ControllerDaemon): Promise<void> {
+    private async waitForEtcd({ alive, cluster, member }: ControllerDaemon): Promise<void> {
         if (alive && cluster !== undefined && member !== undefined) return cluster.etcd.waitForCommit(member.id);
         await this.world().clock.wait(TIMING.etcdRequest);
         throw new EtcdError(14, "request timed out");
     }
 
-    /** What the machines' clocks say at a moment of this process's. */
-    private wall(milliseconds: number): number {
+    /** Converts a time of this process to the time on the simulated hosts' clocks. */
+    private toHostTime(milliseconds: number): number {
         return milliseconds + this.world().clockSkew * 1000;
     }
 
     private render(content: object): string {
         const { drift } = this.world().clock;
-        if (Math.abs(this.wall(drift)) < 1) return JSON.stringify(content);
-        const shown = (time: string): Date => new Date(this.wall(Date.parse(time) + drift));
+        if (Math.abs(this.toHostTime(drift)) < 1) return JSON.stringify(content);
+        const toServedTime = (time: string): Date => new Date(this.toHostTime(Date.parse(time) + drift));
         return JSON.stringify(content).replace(
             TIME_FIELDS,
             (_, key: string, time: string) =>
                 key +
-                shown(time)
+                toServedTime(time)
                     .toISOString()
                     .replace(/\.\d+Z$/, "Z"),
         );

@@ -1,3 +1,4 @@
+/** An HTTPS server for simulated services, which does not listen on a port. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { createServer, type Server } from "node:https";
 import type { Duplex } from "node:stream";
@@ -8,10 +9,10 @@ import { MemoryChannel } from "./in-memory/channel";
 import type { HttpsService } from "./in-memory/http";
 import { peek } from "./peek";
 
-/** kube-apiserver compresses responses of this size if the client accepts it (`APIResponseCompression`). */
-const PACKED_FROM = 128 * 1024;
+/** kube-apiserver compresses responses of at least this size if the client accepts it (`APIResponseCompression`). */
+const MIN_COMPRESSED_SIZE = 128 * 1024;
 
-/** Serves the connections that it is handed, on the wire or in memory. */
+/** Serves the connections that are passed to `accept`, with real TLS or in memory. */
 export class HttpsServer {
     private readonly channels = new Set<MemoryChannel>();
     private server: Server | undefined;
@@ -19,10 +20,10 @@ export class HttpsServer {
     constructor(private readonly service: HttpsService) {}
 
     accept(stream: Duplex): void {
-        if (!(stream instanceof MemoryChannel)) return this.acceptWire(stream);
+        if (!(stream instanceof MemoryChannel)) return this.acceptTls(stream);
         this.channels.add(stream.once("close", () => this.channels.delete(stream)));
         stream.https = this.service;
-        peek(stream, () => this.acceptWire(stream));
+        peek(stream, () => this.acceptTls(stream));
     }
 
     closeAllConnections(): void {
@@ -30,15 +31,15 @@ export class HttpsServer {
         for (const channel of this.channels) channel.destroy();
     }
 
-    private acceptWire(stream: Duplex): void {
+    private acceptTls(stream: Duplex): void {
         const options = { ...this.service.identity, requestCert: true, rejectUnauthorized: false };
         this.server ??= createServer(options, (request, response) => {
-            this.answer(request, response).catch(() => request.socket.destroy());
+            this.handleRequest(request, response).catch(() => request.socket.destroy());
         }).on("tlsClientError", () => undefined);
         this.server.emit("connection", stream);
     }
 
-    private async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    private async handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
         const { method = "GET", url = "/", headers, socket } = request;
         const isAuthorized = socket instanceof TLSSocket && socket.authorized;
         const answer = await this.service.answer({
@@ -50,8 +51,8 @@ export class HttpsServer {
         });
         if (answer === undefined) return void socket.destroy();
         const { status, body } = answer;
-        const isPacked = body.length >= PACKED_FROM && headers["accept-encoding"] === "gzip";
-        response.writeHead(status, { ...answer.headers, ...(isPacked && { "content-encoding": "gzip" }) });
-        response.end(isPacked ? gzipSync(body, { level: 1 }) : body);
+        const isCompressed = body.length >= MIN_COMPRESSED_SIZE && headers["accept-encoding"] === "gzip";
+        response.writeHead(status, { ...answer.headers, ...(isCompressed && { "content-encoding": "gzip" }) });
+        response.end(isCompressed ? gzipSync(body, { level: 1 }) : body);
     }
 }

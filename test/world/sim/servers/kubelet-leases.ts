@@ -1,9 +1,13 @@
+/** Computes the renewal times of node Leases when a client reads the Leases. */
 import type { SimCluster } from "../k0s/cluster";
 import { type Kubelet, NODE_LEASES } from "../k0s/kubelet";
 import { type KubeObject, RESOURCES } from "../model/store";
 import type { ApiResponse, ApiTarget } from "./api-request";
 
-/** Fills in when kubelets and controllers last renewed their Leases: `timeOf` makes a time of a simulated second. */
+/**
+ * Sets `renewTime` on the Leases of kubelets and controllers. `timeOf` converts a simulated second to epoch
+ * milliseconds.
+ */
 export function withRenewals(
     cluster: SimCluster,
     { resource, namespace }: ApiTarget,
@@ -29,7 +33,10 @@ export function withRenewals(
 
 const lastServed = new WeakMap<Kubelet, { readonly second: number; readonly time: number }>();
 
-/** Timestamps show simulated ages, which grow faster than real time. Without this, a renewal could seem older than the one before. */
+/**
+ * Keeps renewal times in order. Simulated ages grow faster than real time, so a renewal could otherwise predate the
+ * previous renewal.
+ */
 function monotonic(kubelet: Kubelet, second: number, shifted: number): number {
     const last = lastServed.get(kubelet);
     const time = last === undefined ? shifted : Math.max(shifted, last.time + (second > last.second ? 1 : 0));

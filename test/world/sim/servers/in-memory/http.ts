@@ -1,3 +1,4 @@
+/** Passes HTTP requests from the provider to simulated services in memory, without serialising them. */
 import { EventEmitter } from "node:events";
 import http from "node:http";
 import type { Duplex } from "node:stream";
@@ -20,11 +21,11 @@ export interface HttpResponse {
 
 export interface HttpsService {
     readonly identity: Identity;
-    /** Resolves to undefined if the server hangs up. */
+    /** Resolves to undefined if the server closes the connection without a response. */
     readonly answer: (request: HttpRequest) => Promise<HttpResponse | undefined>;
 }
 
-/** What the provider's Kubernetes transport passes. */
+/** The request options that the provider's Kubernetes transport passes. */
 interface Options {
     readonly agent: http.Agent & { readonly options: http.AgentOptions };
     readonly method: string;
@@ -36,7 +37,7 @@ interface Options {
 const { request } = http;
 const pools = new WeakMap<http.Agent, Pool>();
 
-/** `http.request`. */
+/** Replaces `http.request`. Only requests through a `TunnelAgent` with in-memory connections are served in memory. */
 export function startRequest(
     options: http.RequestOptions,
     ...rest: [onResponse: (response: object) => void]
@@ -45,12 +46,12 @@ export function startRequest(
     if (!(agent instanceof http.Agent) || agent.constructor.name !== "TunnelAgent") return request(options, ...rest);
     const pool = pools.get(agent) ?? new Pool(agent as Options["agent"]);
     pools.set(agent, pool);
-    return pool.isOnWire ? request(options, ...rest) : new MemoryRequest(pool, options as Options, ...rest);
+    return pool.usesRealTls ? request(options, ...rest) : new MemoryRequest(pool, options as Options, ...rest);
 }
 
 /** An agent's keep-alive connections. */
 class Pool {
-    isOnWire = false;
+    usesRealTls = false;
     private readonly open = new Set<MemoryTls>();
     private readonly idle = new Map<MemoryTls, NodeJS.Timeout>();
 
@@ -64,7 +65,7 @@ class Pool {
 
     takeIdle(): MemoryTls | undefined {
         const socket = [...this.idle.keys()].findLast(({ destroyed }) => !destroyed);
-        if (socket !== undefined) this.endIdle(socket);
+        if (socket !== undefined) this.removeFromIdle(socket);
         return socket;
     }
 
@@ -79,14 +80,14 @@ class Pool {
                 this.open.add(socket);
                 socket.once("close", () => {
                     this.open.delete(socket);
-                    this.endIdle(socket);
+                    this.removeFromIdle(socket);
                 });
-            } else this.isOnWire = true;
+            } else this.usesRealTls = true;
             done(socket);
         });
     }
 
-    private endIdle(socket: MemoryTls): void {
+    private removeFromIdle(socket: MemoryTls): void {
         clearTimeout(this.idle.get(socket));
         this.idle.delete(socket);
     }
