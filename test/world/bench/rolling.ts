@@ -17,6 +17,8 @@ const CONTROLLERS = ["c1", "c2", "c3"];
 const PODS_PER_NODE = 30;
 /** Each group of this many workers has its own Deployments, so that workloads have the same size in every cluster. */
 const REPLICAS = 5;
+/** Pulumi's default `--parallel` on a machine with 16 cores. */
+const PARALLEL = 64;
 const CONFIG = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
 
 const CHANGES = {
@@ -97,7 +99,7 @@ async function prepareUp(names: readonly string[], pool: Partial<MkeWorkerPoolAr
     const hosts = { cp: CONTROLLERS.join(" "), pools: { pool: names.join(" ") } };
     const { program, dependencies } = await registerProgram(sim, stack, { ...hosts, args: { pool } });
     return async () => {
-        for (const { error } of await stack.up(program, { dependencies })) if (error) throw error;
+        for (const { error } of await stack.up(program, { dependencies, parallel: PARALLEL })) if (error) throw error;
     };
 }
 

@@ -1,4 +1,5 @@
 /** One `pulumi up` or `pulumi refresh`. Each command has a new provider process, which remembers nothing of earlier commands. */
+import { Queue } from "../../../provider/basics/queue";
 import { ProviderProcess } from "./provider-process";
 import type { Patch } from "./simulated-process";
 
@@ -20,6 +21,8 @@ export interface UpOptions {
     readonly continueOnError?: boolean;
     /** As `--target`: the provider receives no call for other resources. */
     readonly targets?: readonly string[];
+    /** As `--parallel`: the maximum number of steps that run at once. Default: unlimited. */
+    readonly parallel?: number;
     /** Resources whose machine fails to be created. The engine skips them without a `check`. */
     readonly withoutMachine?: readonly string[];
     /** Called when a step has failed. */
@@ -35,6 +38,7 @@ export class Command {
     readonly end: Promise<void>;
     isKilled = false;
     isCancelled = false;
+    private readonly stepQueue: Queue | undefined;
     private stop: () => void = () => undefined;
     private planning: Promise<unknown> = Promise.resolve();
 
@@ -43,7 +47,13 @@ export class Command {
         readonly options: UpOptions,
     ) {
         this.process = new ProviderProcess(patches, options.env, options.onOutput);
+        this.stepQueue = options.parallel === undefined ? undefined : new Queue(options.parallel);
         this.end = new Promise((resolve) => (this.stop = resolve));
+    }
+
+    /** Runs a create, read, update or delete within the limit of `parallel`. */
+    runStep<T>(action: () => Promise<T>): Promise<T> {
+        return this.stepQueue?.run(action) ?? action();
     }
 
     kill(): void {

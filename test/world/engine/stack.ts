@@ -237,7 +237,7 @@ export class Stack {
         let error: Error | undefined;
         let after = before;
         try {
-            after = await action();
+            after = await command.runStep(action);
         } catch (thrown) {
             error = thrown as Error;
             const { id, properties } = thrown as { readonly id?: string; readonly properties?: RawObject };
