@@ -1,4 +1,7 @@
-/** Defines the lab clusters that the benchmarks bootstrap and upgrade, and boots their machines. */
+/**
+ * Defines the clusters that the benchmarks bootstrap and upgrade, and boots their machines. They run real k0s in the
+ * lab, a set of test machines on this host (see test/world/lab/README.md).
+ */
 import { join } from "node:path";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { Document } from "yaml";
@@ -99,6 +102,7 @@ export async function onBlankMachines<T>({ layout, boot }: BenchCluster, action:
     const { controllers, workers } = layout;
     await destroyLab();
     for (const machine of [...controllers, ...workers]) await boot(machine);
+    // `GATEWAY` is this host's address on the machines' network.
     const balancers = await Promise.all(
         [6443, 9443].map((port) =>
             startBalancer({ host: GATEWAY, port }, () => controllers.map(({ address }) => ({ host: address, port }))),

@@ -62,6 +62,7 @@ async function compareWithScp(sshd: TestSshd, folder: string): Promise<Figure> {
     });
     const copyWithProvider = (target: Host): Promise<void> => {
         const deadline = Deadline.afterSeconds(600);
+        // The provider calls the source the "helper": an existing controller from which new nodes get their binary.
         return copyFromHelper(
             countingSource,
             binary,

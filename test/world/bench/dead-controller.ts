@@ -8,14 +8,17 @@ import { replaceNode, type StoredResource } from "../support/replacement";
 import { secondsOf, startStopwatch } from "./measure";
 import type { Figure } from "./figures";
 
-/** The replacement may take this multiple of a plain join, plus `DEAD_HOST_WAIT_SECONDS`. */
+/** The replacement may take this multiple of a plain join, plus the wait for the dead host below. */
 const JOIN_FACTOR = 1.5;
 /** How long a run may wait for a host that the cluster reports as dead. */
 const DEAD_HOST_WAIT_SECONDS = 30;
 /** How much time an unreachable controller may add to each update after the first. */
 const UPDATE_MARGIN_SECONDS = 1;
 
-/** The simulation runs in real time, and all timeouts are the defaults. */
+/**
+ * The simulation runs in real time, and all timeouts are the defaults. `wobble: false` keeps new Nodes Ready; by
+ * default, each briefly turns NotReady about a minute after it registers.
+ */
 export async function benchDeadController(): Promise<Figure[]> {
     const sim = await startSimulation({ speed: 1, wobble: false });
     try {
@@ -34,6 +37,7 @@ export async function benchDeadController(): Promise<Figure[]> {
             },
             owner: `organization/project/stack/${name}`,
         });
+        // Only the second update of a Pulumi run is timed, because the first may wait for the dead controller.
         const timeSecondUpdate = async ({ id, outs }: StoredResource): Promise<number> => {
             newRun();
             const inputs = await checkedInputs(controller, { ...argsOf("c2"), labels: { zone: "a" } });

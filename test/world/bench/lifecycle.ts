@@ -1,4 +1,7 @@
-/** Compares a bootstrap and an upgrade of a lab cluster with a baseline tool, and the upgrade with its floor. */
+/**
+ * Compares a bootstrap and an upgrade of a lab cluster with a baseline tool. Also compares the upgrade with its
+ * "floor": the time that k0s and the pods need with any tool (see upgrade-floor.ts).
+ */
 import { loadavg } from "node:os";
 import { LOG_VARIABLE } from "../../../provider/basics/log";
 import { Clients } from "../lab/client";
@@ -27,7 +30,7 @@ const K0SCTL_GOALS: Readonly<Record<ClusterKind, Goals>> = {
     default: { bootstrap: 1.1, upgrade: 1.5, longestGap: 1 },
 };
 const SCRIPT_GOALS: Goals = { bootstrap: 1.2, upgrade: 1.2, longestGap: 1.2 };
-/** The highest acceptable multiple of an upgrade's floor, which upgrade-floor.ts defines. */
+/** The highest acceptable multiple of an upgrade's floor. */
 const FLOOR_GOAL = 1.15;
 
 /** The times are in seconds. */
@@ -49,6 +52,7 @@ interface Baseline {
 
 /** In each run, the baseline and then Pulumi bootstrap and upgrade blank machines. Reports the medians of the runs. */
 export async function benchLifecycle(kind: ClusterKind, runs: number): Promise<Figure[]> {
+    // Each *_BINARY variable is a path. The cluster is upgraded from K0S_BINARY to K0S_UPGRADE_BINARY.
     const [from, to, cli] = [binaryIn("K0S_BINARY"), binaryIn("K0S_UPGRADE_BINARY"), findPulumi()];
     const { K0SCTL_BINARY: k0sctl, KUBE_ROUTER_BINARY: router } = process.env;
     const part = `bootstrap and upgrade of the ${kind} cluster`;
@@ -58,7 +62,7 @@ export async function benchLifecycle(kind: ClusterKind, runs: number): Promise<F
     // Only the debug log has a line for every stage, which the table of stages needs.
     process.env[LOG_VARIABLE] = "debug";
     return withLab(async (folder) => {
-        // The script cannot set up node-local load balancing.
+        // Without k0sctl, the baseline is a script, which cannot set up node-local load balancing.
         const cluster = await (kind === "default" ? defaultCluster() : minimalCluster(folder, k0sctl !== undefined));
         const baseline = baselineFor(kind, cluster, k0sctl);
         const releases = [await cluster.releaseOf(from), await cluster.releaseOf(to)] as const;
@@ -142,6 +146,7 @@ async function measure(installer: Installer, cluster: BenchCluster, from: Releas
     const floor = upgradeFloor(recording);
     const [, fiveMinuteLoad = NaN] = loadavg();
     console.log(`${installer.name}, at a load average of ${fiveMinuteLoad.toFixed(1)}:\n${floorTable(floor)}\n`);
+    // `refusedByAll` counts the times that a write failed on every API server in turn.
     const { writes, refusedByAll, longestGap } = writer.stats;
     const clientRequests = await clients.requests();
     const unserved = clientRequests.filter(({ isServed }) => !isServed);

@@ -1,4 +1,7 @@
-/** Measures controller removals and membership backups on a running lab cluster of three controllers. */
+/**
+ * Measures controller removals on a running lab cluster of three controllers, and the "membership backup" that the
+ * provider takes before it changes etcd's members.
+ */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
@@ -10,8 +13,9 @@ import type { Engine } from "../support/engine";
 import { secondsOf } from "./measure";
 import { type Figure, median, ratio } from "./figures";
 
+/** A large image bundle. Membership backups omit bundles, so it must hardly slow them down. */
 const BUNDLE = "/var/lib/k0s/images/bench.tar";
-/** The highest acceptable multiple of the simpler case. */
+/** The highest acceptable ratio of `backupWithBundle` to `backup`, and of `twoToOne` to `threeToTwo`. */
 const GOAL = 1.5;
 
 /** All values are in seconds. */
@@ -22,7 +26,10 @@ export interface MembershipTimings {
     readonly twoToOne: number;
 }
 
-/** Removes two controllers, and then backs up the third. k0s's leader is removed last, because that is the slow case. */
+/**
+ * Removes two controllers, and then backs up the third. The second removal is the slow case: it removes the controller
+ * that holds k0s's leader Lease.
+ */
 export async function measureMembership(layout: Layout, engine: Engine, k0s: K0sBinary): Promise<MembershipTimings> {
     const leader = await findK0sLeader(layout.controllers);
     const survivor =
@@ -68,7 +75,10 @@ async function findK0sLeader(controllers: Layout["controllers"]): Promise<Machin
     return controllers[holders.indexOf(leader)] ?? assert.fail("k0s has no leader");
 }
 
-/** Times the second of two backups. The first one hashes new bundles, which an upload through `files` normally does. */
+/**
+ * Times the second of two backups. The first also hashes the new bundle, which is normally hashed earlier, when the
+ * `files` input uploads it.
+ */
 async function timeBackup(machine: Machine): Promise<number> {
     const { connection } = completeInputs("controller", { connection: { user: "root", privateKey: await labKey() } });
     const machineId = (await runOn(machine, "cat /etc/machine-id")).trim();

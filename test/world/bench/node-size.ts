@@ -22,8 +22,9 @@ export function keepNodesPadded({ cluster }: Simulation): void {
 }
 
 /**
- * A kubelet rewrites its Node's status every five minutes even if nothing has changed, and each watch receives the whole
- * Node. The store is bypassed, because every write would wake the simulated controllers.
+ * Reports the status of one batch of Nodes to all watches, and schedules the next batch. A kubelet rewrites its Node's
+ * status every five minutes even if nothing has changed, and each watch receives the whole Node. The events bypass the
+ * simulated object store, because every write there would wake the simulated Kubernetes controllers.
  */
 export function sendStatusReports({ cluster }: Pick<Simulation, "cluster">, batch = 0): void {
     const nodes = cluster.store.list(RESOURCES.nodes).filter((_, index) => index % REPORT_BATCHES === batch);

@@ -1,4 +1,8 @@
-/** Measures how much faster the default cluster bootstraps because the joins of controllers overlap (safety.md 14). */
+/**
+ * Measures how much faster the default cluster bootstraps because the joins of controllers overlap. Controllers join
+ * etcd one at a time, under a cluster-wide lock (see docs/safety.md 14). A controller that has joined etcd may release
+ * that lock before its Node is Ready, so that the next join starts sooner.
+ */
 import { join } from "node:path";
 import { binaryIn } from "../lab/from-blank";
 import { findPulumi } from "../support/find-pulumi";

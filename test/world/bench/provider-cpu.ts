@@ -23,7 +23,8 @@ export async function providerCpu(work: () => Promise<void>): Promise<number> {
 }
 
 /**
- * Attributes each sample to its innermost frame in this package. Garbage collection has no such frame and is excluded.
+ * Returns the fraction of samples whose innermost frame from this package is provider code rather than test code.
+ * Samples without such a frame, such as garbage collection, do not count as the provider's.
  */
 function providerShare({ nodes, samples = [] }: Profiler.Profile): number {
     const providerFrames = new Set<number>();

@@ -63,7 +63,7 @@ const methods = {
 
     sdkLoadSeconds: () => SDK_LOAD_SECONDS,
 
-    /** Closes all connections and clears the cluster snapshot, so that the next call cannot reuse them. */
+    /** Closes all SSH connections and clears the cached cluster state, so that the next call cannot reuse them. */
     disconnect(): void {
         closeAll();
         clearSnapshotCache();

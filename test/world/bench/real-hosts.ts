@@ -25,7 +25,10 @@ import { type Figure, median, notMeasured, ratio, withoutBaseline } from "./figu
 /** The names differ from those in the lab's tests, because another lab may run at the same time. */
 const [c1, c2, w1] = [machineAt("bench-c1", 31), machineAt("bench-c2", 32), machineAt("bench-w1", 41)];
 
-/** How many times faster than k0sctl's dry run a refresh must be. A new process is not charged for loading the SDK. */
+/**
+ * How many times faster than k0sctl's dry run a refresh must be, in a provider process that is reused and in a new one.
+ * The time to load Pulumi's SDK is subtracted for the new process.
+ */
 const REFRESH_GOALS = { warmProcess: 4, newProcess: 2 };
 /** Multiples of the time to copy k0s and join a controller manually. The removed controller has no pods to drain. */
 const GOALS = { join: 1.15, removal: 0.5 };
@@ -96,7 +99,8 @@ function declareNode({ name, address: host }: Machine, privateKey: string): Decl
         cluster: { controllers: [c1, c2].map(({ address }) => ({ host: address, connection })) },
         preflight: { cgroupV2: false, minDiskMiB: false },
         installFlags: isWorker ? WORKER_FLAGS : CONTROLLER_FLAGS,
-        // This cluster has no load balancer, so the worker depends on the controller that issued its join token.
+        // Without a load balancer, the worker depends on the controller that issued its join token. By default, the
+        // provider refuses to remove such a controller.
         ...(!isWorker && { allowStrandedWorkers: true }),
     };
     return { kind: isWorker ? "worker" : "controller", args };

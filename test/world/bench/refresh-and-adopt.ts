@@ -1,4 +1,7 @@
-/** Compares refreshing and adopting many simulated workers with probing the same hosts through ssh2 alone. */
+/**
+ * Compares refreshing and adopting many simulated workers with a baseline that only runs the provider's probe script on
+ * the same hosts, through the bare ssh2 library.
+ */
 import { check } from "../../../provider/inputs/check";
 import type { NodeInputs } from "../../../provider/model/inputs";
 import { encodeOutputs, buildNodeOutputs } from "../../../provider/state/outputs";

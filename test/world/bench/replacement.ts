@@ -16,6 +16,7 @@ import { secondsOf } from "./measure";
 import { withEngine } from "./setup";
 import { type Figure, medianRatio, notMeasured } from "./figures";
 
+/** The resources are keyed by position, so Pulumi replaces each controller with the machine that takes its place. */
 const BEFORE: Layout = { controllers: [c1, c2, c3], workers: [w1], isKeyedByPosition: true };
 const AFTER: Layout = { ...BEFORE, controllers: [c4, c5, machineAt("c6", 16)] };
 const BOTH: Layout = { ...BEFORE, controllers: [...BEFORE.controllers, ...AFTER.controllers] };

@@ -21,6 +21,7 @@ const REPLICAS = 5;
 const PARALLEL = 64;
 const CONFIG = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
 
+/** The worker pool's inputs for each kind of rollout. For `replace`, the pool also gets new hosts. */
 const CHANGES = {
     restart: { restartTriggers: [1] },
     reboot: { maintenance: { id: "bench", reboot: "always" } },
@@ -56,6 +57,7 @@ const rolling = {
         keepNodesPadded(sim);
         sendStatusReports(sim);
         addSystemPods(sim);
+        // `Stack` simulates the Pulumi engine. Its provider reaches the simulated hosts through this SSH bastion.
         stack = new Stack("bench", await sim.addBastion(), []);
         const adopt = await prepareUp(workers, {});
         await adopt();

@@ -45,7 +45,10 @@ const methods = {
         };
     },
 
-    /** Writes the host markers and Node annotations that record which resource owns each worker. */
+    /**
+     * Records which Pulumi resource owns each worker, as `create` does: in a file on the host (the "marker") and in
+     * Node annotations. `token` is the ID of that `create`, not a join token.
+     */
     markAsOwned(workers: readonly SimulatedWorker[]): void {
         for (const { owner, outputs } of workers) {
             const { token, nodeName, clusterId = "", machineId = "" } = outputs;

@@ -1,4 +1,7 @@
-/** Summarises the provider's debug log as a table of the seconds that each node spent in each stage. */
+/**
+ * Summarises the provider's debug log as a table of the seconds that each node spent in each stage. A stage is one
+ * logged step of an operation, such as "joining etcd".
+ */
 import { markdownTable } from "./figures";
 
 /** Matches the line that ends a stage. The diagnostics at the end of `pulumi up` indent these lines. */

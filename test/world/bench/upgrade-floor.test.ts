@@ -1,4 +1,7 @@
-/** Tests the computation of an upgrade's floor with small recordings. Times in this file are seconds since 1970. */
+/**
+ * Tests the computation of an upgrade's floor, the time that k0s and the pods need with any tool. Times in this file
+ * are seconds since 1970.
+ */
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { upgradeFloor, type UpgradeFloor } from "./upgrade-floor";
@@ -38,7 +41,7 @@ function bundleImport(file: string, startedAt: number, loadedAt: number): Journa
     ];
 }
 
-/** The events arrive 1 s after the renewals. */
+/** Returns the watch events for renewals of a Node's Lease. Each event arrives 1 s after its renewal. */
 function renewals(name: string, ...times: number[]): WatchEvent[] {
     return times.map((time) => ({
         time: (time + 1) * 1000,

@@ -160,7 +160,7 @@ function notReadyIntervals(history: History): Interval[] {
     });
 }
 
-/** True for the Node itself and for its pods. The probe pod is left out, because it is a check of the provider's. */
+/** True for the Node itself and for its pods, except the probe pod that the provider starts to check pod networking. */
 function belongsToNode(history: History, nodeName: string): boolean {
     const { kind, metadata } = history[0].object;
     if (kind === "Node") return metadata.name === nodeName;

@@ -10,7 +10,7 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 /**
  * Runs a script in its own process group and temporary folder, and returns its exit code. In the terminal's group, the
  * Pulumi CLI would receive Ctrl-C twice, from the terminal and from the script, and exit without stopping its plugins.
- * A signal to this process closes the IPC channel instead, which aborts the script's `stopSignal`.
+ * So this process receives the signal alone and closes the IPC channel, which the script notices through `stopSignal`.
  */
 export async function runInProcessGroup(script: string, onStop: () => void): Promise<number> {
     const folder = mkdtempSync(join(tmpdir(), "pulumi-mke-demo-"));

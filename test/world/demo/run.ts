@@ -7,6 +7,7 @@ import { HOW_TO_GET_PULUMI, obtainPulumi } from "./pulumi-cli";
 import { differences, takeSnapshot } from "./snapshot";
 import { measureTraffic, type RequestLog } from "./traffic";
 
+/** With this drain setting, the provider refuses any removal that would lose a volume or a Ready replica. */
 const STRICT = { protection: "strict" } as const;
 
 async function adopt(cluster: DemoCluster, engine: Engine): Promise<void> {
@@ -84,6 +85,7 @@ function reasonOf(error: unknown): string {
     return error.name === "CommandError" ? "pulumi failed, see above" : error.message;
 }
 
+// This file runs twice: npm starts it without an IPC channel, and it restarts itself with one, in a new process group.
 if (process.connected) void main();
 else
     void runInProcessGroup(__filename, () => console.log("\ndemo: stopping")).then((code) => (process.exitCode = code));

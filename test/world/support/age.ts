@@ -5,9 +5,7 @@ import { join } from "node:path";
 import { temporaryFolder } from "./server-process";
 import { describeMissing } from "./prerequisites";
 
-/**
- * Decrypts a file with the age CLI. If the CLI is missing, uses the age library and returns the reason as `skipped`.
- */
+/** Decrypts a file with the age CLI. Without the CLI or `script`, uses the age library, and `skipped` says why. */
 export async function decryptWithAge(
     path: string,
     passphrase: string,

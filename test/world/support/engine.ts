@@ -38,11 +38,17 @@ export interface EngineOptions {
     readonly signal?: AbortSignal;
     /** Files that Node.js loads first in each provider process. */
     readonly preload?: readonly string[];
-    /** Starts the CLI and the provider with less CPU time. Benchmarks, the demo and the lab leave it off, to run them as users do. */
+    /**
+     * Starts the CLI and the provider with less CPU time (see fast-start/ and key-service.ts). Benchmarks, the demo and
+     * tests on real k0s leave it off, to run Pulumi as users do.
+     */
     readonly fastStart?: boolean;
 }
 
-/** The CLI collects less garbage, and Node.js 20 does not parse extra CAs at every start: simulated clusters bring their own. */
+/**
+ * Makes the CLI collect garbage less often, and keeps Node.js 20 from parsing extra CA certificates at every start.
+ * Simulated clusters have their own CAs.
+ */
 export const FAST_START_ENV = { GOGC: "400", NODE_EXTRA_CA_CERTS: "" } as const;
 
 /** A Pulumi stack with its own file backend, which `close` deletes. */
@@ -291,11 +297,13 @@ async function createStack(
                 ...(verbose && { PULUMI_DEBUG_GRPC: grpcLogIn(folder) }),
                 ...(fastStart && FAST_START_ENV),
                 ...(required.length > 0 && { NODE_OPTIONS: required.map((file) => `--require=${file}`).join(" ") }),
+                // A simulation without sockets is reachable only from this process, so the provider must run here.
                 ...(currentTransport() === "memory" && preload.length === 0 && (await hostProviders())),
             },
         },
     );
-    // After each run, the API starts the CLI three more times to fetch these. That costs a second of CPU time, and few
+    // After each run, the Automation API starts the CLI three more times to fetch the outputs and the run's summary.
+    // That costs a second of CPU time, and few tests need them.
     // tests need them.
     stack.outputs = () => Promise.resolve({});
     stack.info = () => Promise.resolve(undefined);

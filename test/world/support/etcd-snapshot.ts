@@ -1,4 +1,4 @@
-/** Builds etcd snapshot files for tests. */
+/** Builds etcd snapshot files for tests. A snapshot is a bbolt database followed by its SHA-256. */
 import { createHash } from "node:crypto";
 import { buildLeafPage, type KeyValuePair } from "../../../provider/adapters/backup/bolt";
 
@@ -13,12 +13,14 @@ export interface SnapshotContent {
 
 /** Builds a minimal snapshot. `test/adapters/backup/snapshot.test.ts` also reads a snapshot of a real etcd. */
 export function etcdSnapshot({ clusterId, members, keys = [] }: SnapshotContent): Buffer {
+    // The cluster ID is the UID of the kube-system Namespace, which Kubernetes stores as protobuf (`metadata.uid`).
     const namespace = Buffer.concat([
         Buffer.from("k8s\0"),
         protobufField(2, protobufField(1, protobufField(5, clusterId))),
     ]);
     const revisions = [["/registry/namespaces/kube-system", namespace] as const, ...keys].map(
         ([key, value], index): KeyValuePair => {
+            // A bbolt key is the revision (written over "12345678"), "_", the sub-revision, and "t" for a deletion.
             const revision = Buffer.from(`12345678_\0\0\0\0\0\0\0\0${value === undefined ? "t" : ""}`);
             revision.writeBigUInt64BE(BigInt(index + 2));
             return [revision, Buffer.concat([protobufField(1, key), protobufField(5, value ?? "")])];
@@ -40,6 +42,7 @@ export function etcdSnapshot({ clusterId, members, keys = [] }: SnapshotContent)
         2n,
         PAGE_SIZE,
     );
+    // The fields of bbolt's meta page: the magic number, the page size, the root page and the number of pages.
     const meta = Buffer.alloc(2 * PAGE_SIZE);
     meta.writeUInt32LE(0xed0cdaed, 16);
     meta.writeUInt32LE(PAGE_SIZE, 24);

@@ -10,14 +10,15 @@ import { emptyAssetState, fakeAssets, type AssetState } from "./fake-assets";
 export const JOIN_TOKEN = "H4sIAAAA-the-join-token";
 /** The size and modification time that `putFile` returns for every file. */
 export const FILE_STAMP = "7 1700000000";
+/** The k0s version of every fake host, including the existing ("helper") controller from which new nodes copy k0s. */
 export const HELPER_VERSION = "v1.36.3+k0s.2";
 
 /** File contents by path. */
 export type Files = Map<string, string>;
 
 /**
- * Creates a fake host. Its files are a map, its service is always running, and every port is open. An installed k0s
- * binary has the version `HELPER_VERSION`.
+ * Creates a fake host. Its files are a map, its service is always running, and every port is open. `material` holds its
+ * file owners, accounts, SELinux rules and systemd units. `answers` replaces individual methods.
  */
 export function fakeHost(
     name: string,

@@ -1,4 +1,8 @@
-/** Builds an operation with fake hosts, clients and lock, for unit tests of stages and pipelines. */
+/**
+ * Builds an operation with fake hosts, clients and cluster lock, for unit tests of its steps ("stages"). The "target"
+ * is the host of the node that the operation changes. The "helper" is c1, an existing controller through which the
+ * provider reaches the Kubernetes API and etcd.
+ */
 import { textLog } from "../../../provider/basics/log";
 import type { Etcd } from "../../../provider/adapters/etcd";
 import * as etcdClient from "../../../provider/adapters/etcd/client";
@@ -20,6 +24,7 @@ import { fakeKube, type KubeObjects } from "./fake-kube";
 import { checkedInputs } from "./node-builders";
 import type { LogEntry } from "./outcome";
 
+/** The Lease that serves as the lock for control plane changes. The operation holds it. */
 const LEASE: LeaseObject = {
     namespace: "kube-system",
     name: "pulumi-mke-control-plane",
@@ -49,7 +54,7 @@ export interface OperationFixture {
     readonly files: Files;
     /** The files on the helper controller. */
     readonly helperFiles: Files;
-    /** The file owners, users, labels and units on the target host and on the helper controller. */
+    /** The file owners, accounts, SELinux rules and systemd units on the target host and on the helper controller. */
     readonly material: AssetState;
     readonly helperMaterial: AssetState;
     /** Simulates that another client has acquired the lock. */
@@ -66,8 +71,10 @@ export interface SceneOptions {
      */
     readonly cluster?: ClusterFacts;
     readonly hostFacts?: HostFacts;
+    /** The cluster's k0s configuration. */
     readonly config?: unknown;
     readonly apiPort?: number;
+    /** This option and the next four replace individual methods of the fakes. */
     readonly target?: Partial<Host>;
     readonly helper?: Partial<Host>;
     readonly kube?: Partial<Kube>;

@@ -25,14 +25,15 @@ let clusterCount = 0;
 
 /** A simulated cluster with the machines c1, c2, c3 and w1, and methods that call the provider as Pulumi does. */
 export class TestCluster {
-    /** Set after a kill. Until then, all clusters of a test share one run. */
+    /** The provider's memory of one Pulumi command. Set after a kill; until then, a test's clusters share one run. */
     private run: Run | undefined;
 
     private constructor(readonly sim: Simulation) {}
 
     /**
-     * Bootstraps c1 and joins the machines in `settled`; the other machines stay blank. `clockSkew` is how many seconds
-     * the machines' clocks are ahead of this process. `k0s` is the version on all machines.
+     * Bootstraps c1 and joins the machines in `settled`; the other machines stay blank. `speed` is in simulated seconds
+     * per real second. `clockSkew` is how many seconds the machines' clocks are ahead of this process. `k0s` is the
+     * version on all machines.
      */
     static async start(settled: readonly string[], speed = 40, clockSkew = 0, k0s?: string): Promise<TestCluster> {
         const number = (clusterCount += 1);
@@ -52,7 +53,7 @@ export class TestCluster {
         return name.startsWith("w") ? worker : controller;
     }
 
-    /** Deletes a node in a run of its own, because a run in which an operation has failed erases nothing. */
+    /** Deletes a node in a new run, because after a failed operation a run refuses to remove healthy nodes. */
     static remove(name: string, { id, outs }: { id: string; outs: RawObject }): Promise<void> {
         return createNodeProvider(roleOf(name), new Run()).delete(id, outs);
     }
@@ -164,6 +165,7 @@ function namesOf(objects: readonly { readonly metadata: { readonly name: string 
 
 function hostSnapshot(host: SimHost): object {
     const { files, units } = host;
+    // The marker file records the resource that owns the host, any unfinished operation, and the installed files.
     const marker = files.text("/etc/pulumi-mke/node.json");
     const { operation, put } = JSON.parse(marker ?? "{}") as Partial<HostMarker>;
     const { name, active, enabled, args = [], command } = units.installed ?? {};
@@ -228,6 +230,7 @@ export class ChangeRecorder {
         if (what !== this.killAt?.what || nth !== this.killAt.nth) return;
         this.hasKilled = true;
         this.sim.onEvent(undefined);
+        // All of the provider's connections pass through the bastion, so blocking it looks like a kill to the cluster.
         // The current change takes effect, but the provider does not receive the response.
         this.sim.setBastionBlocked(true);
         // Use the simulated clock, because much simulated time can pass in one tick on a busy machine.
@@ -251,6 +254,7 @@ const SUBNET = /\b10\.\d+\.\d+\.(?=\d)/g;
 
 const CHANGES: readonly SimEvent["kind"][] = ["stream", "api-write", "etcd-write", "etcd", "object", "node"];
 
+/** A "program" event is a provider script that ran on a host. `what` is then the script's name. */
 function isChange({ kind, what }: SimEvent): boolean {
     return CHANGES.includes(kind) || (kind === "program" && !READ_ONLY_SCRIPTS.has(what));
 }
@@ -265,7 +269,10 @@ function describeEvent({ kind, host, what, values }: SimEvent): string {
         .replace(SUBNET, "10.77.0.");
 }
 
-/** Runs an action that will be killed, and returns its error. The lock stays held, as after a real kill. */
+/**
+ * Runs an action that a `ChangeRecorder` will kill, and returns its error. The provider cannot release its lock (a
+ * Lease in the cluster), so the lock stays held, as after a real kill.
+ */
 export async function runUntilKilled(cluster: TestCluster, action: () => Promise<unknown>): Promise<unknown> {
     try {
         return await action().then(

@@ -1,6 +1,7 @@
 /**
- * Stands in for Vault's transit engine as a stack's secrets provider, because deriving a key from a passphrase costs every CLI
- * command a second of CPU time. It only wraps the stack's data key: Pulumi still encrypts each secret itself.
+ * Stands in for Vault's transit engine as a stack's secrets provider, because deriving a key from a passphrase costs
+ * every CLI command a second of CPU time. Pulumi sends it only the stack's data key, which it returns unencrypted.
+ * Pulumi still encrypts each secret with that key.
  */
 import { once } from "node:events";
 import { createServer } from "node:http";

@@ -5,6 +5,7 @@ export const MKE_CRDS = [
     definition("autopilot.k0sproject.io", "v1beta2", "Plan", "Cluster"),
 ] as const;
 
+/** The Plan of the system-upgrade-controller. */
 export const NODE_PLAN_CRD = definition("upgrade.cattle.io", "v1", "Plan", "Namespaced");
 
 export const MKE_CONFIG_PATH = "/apis/mke.mirantis.com/v1alpha1/namespaces/mke/mkeconfigs/mke";

@@ -1,10 +1,14 @@
 /**
- * The flags and files with which mkectl installs nodes, according to k0sproject/k0sctl#986 and the MKE 4 documentation.
+ * The flags and files with which mkectl, MKE's own installer, installs nodes. The sources are k0sproject/k0sctl#986 and
+ * the MKE 4 documentation.
  */
 
 export const KUBELET_ROOT = "/var/lib/kubelet";
 export const PROFILES = { controller: "mke-default-manager", worker: "mke-default-worker" } as const;
-/** Writable by the API server. Current MKE versions use /var/log/k0s/audit; inside the data directory, a reset has to preserve it. */
+/**
+ * The API server's audit log directory. Current MKE versions use /var/log/k0s/audit. This path is the harder case: it
+ * is inside k0s's data directory, so a reset of the host must take care to preserve it.
+ */
 export const AUDIT_DIR = "/var/lib/k0s/audit";
 export const ENCRYPTION_CONFIG = "/var/lib/k0s/encryption.cfg";
 

@@ -1,4 +1,4 @@
-/** Runs the provider's host scripts for real, inside private mount and PID namespaces. */
+/** Runs the shell scripts that the provider sends to hosts ("host scripts") in private mount and PID namespaces. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { after, before, describe, type Context } from "mocha";
@@ -49,7 +49,8 @@ const STEP_SEPARATOR = "\n===== next\n";
 const STDERR_SEPARATOR = "\n===== stderr\n";
 
 /**
- * Runs the shell commands `prepare`, the host script, and the shell commands `inspect`, whose output lines are returned as `seen`.
+ * Runs the shell commands `prepare`, the host script, and the shell commands `inspect`. Returns the script's result,
+ * and the output lines of `inspect` as `seen`.
  */
 export function runInNamespace(
     name: ScriptName,

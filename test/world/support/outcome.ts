@@ -1,4 +1,4 @@
-/** Runs a single stage and reads its outcome from the log. */
+/** Runs one step ("stage") of an operation, and reads its outcome from the log line "STAGE … OUTCOME after 1.2 s". */
 import assert from "node:assert/strict";
 import type { LogLevel } from "../../../provider/basics/log-levels";
 import type { HostOperation } from "../../../provider/stages/operation";

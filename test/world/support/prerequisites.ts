@@ -10,6 +10,7 @@ import { findBinary, isExecutable } from "./server-process";
 import { root } from "./root";
 import { isOpenSshAtLeast, NEWEST_SSHD, SSHD } from "./sshd-version";
 
+/** LAB_BIN is a folder that tests search for binaries before PATH. */
 const COMPONENTS_HINT = "run test/world/lab/components.sh, and set LAB_BIN to its folder";
 
 const hasBinary = (name: string) => (): boolean => findBinary(name) !== undefined;

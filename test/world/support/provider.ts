@@ -1,4 +1,7 @@
-/** The controller and worker providers that tests share. Both delegate to the current run. */
+/**
+ * The controller and worker providers that tests share. Both delegate to the current run, which is the provider's
+ * memory of one Pulumi command.
+ */
 import type { NodeProvider } from "../../../provider";
 import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";

@@ -9,7 +9,10 @@ import { newRun } from "./provider";
 import { isCi, missingInCi } from "./prerequisites";
 import { root } from "./root";
 
-/** Files that repeat operations on many simulated clusters. All others use real SSH, TLS and gRPC, and real provider processes. */
+/**
+ * These files repeat operations on many simulated clusters, so they reach them in memory, which is faster. All other
+ * files use the "wire" transport: real SSH, TLS and gRPC, and real provider processes.
+ */
 const IN_MEMORY = [
     /^scenes\/e2e\/(adopti|advice|aliases|combined-|components|controllers-in-state|dead-machines|declared-cluster|drift)/,
     /^scenes\/e2e\/(failed-create|fixed-addresses|in-place|listed-hosts|many-nodes|options|outside|pool)/,
@@ -23,8 +26,8 @@ const IN_MEMORY = [
 export const mochaHooks = { beforeAll: selectTransport, afterEach: resetProcessState, afterAll: resetProcessState };
 
 /**
- * Resets shared state, because the next simulation reuses the same addresses. Tests that share a simulation keep its
- * connections and its run.
+ * Resets shared state, because the next simulation reuses the same addresses. While a simulation is still open, its
+ * tests keep the SSH connections and the provider's memory (the "run").
  */
 function resetProcessState(): void {
     restoreServers();

@@ -8,7 +8,7 @@ import { delimiter, join } from "node:path";
 const MAX_OUTPUT_LENGTH = 20_000;
 const STOP_TIMEOUT_MS = 5000;
 
-/** Searches LAB_BIN, then PATH, for an executable. */
+/** Searches for an executable in LAB_BIN, the folder that test/world/lab/components.sh fills, and then in PATH. */
 export function findBinary(name: string): string | undefined {
     const folders = [process.env["LAB_BIN"] ?? "", ...(process.env["PATH"] ?? "").split(delimiter)];
     return folders

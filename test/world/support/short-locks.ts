@@ -1,4 +1,7 @@
-/** Preloaded into provider processes to shorten the lock's timing, so that the lock of a killed run expires quickly. */
+/**
+ * Preloaded into provider processes. The provider's locks are Kubernetes Leases, and this shortens their timing so that
+ * the locks of a killed run expire quickly.
+ */
 import { DEFAULT_TIMING } from "../../../provider/lock/timing";
 
 const SHORT_TIMING = {

@@ -1,4 +1,6 @@
-/** Serializes the provider stubs in the same way as Pulumi. */
+/**
+ * Serializes the provider stubs as Pulumi does. A stub is a dynamic provider that forwards to `pulumi-mke/provider`.
+ */
 import * as pulumi from "@pulumi/pulumi";
 import { bootstrapStub, controllerStub, workerStub } from "../../../sdk/stub";
 

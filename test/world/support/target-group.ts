@@ -1,7 +1,7 @@
-/** The target group of a network load balancer, for the lab and the simulation. */
+/** Models the target group of a cloud's network load balancer, for tests on real and on simulated machines. */
 
 export const CHECK_INTERVAL_SECONDS = 10;
-/** Consecutive results that change a target's state. */
+/** The number of consecutive health check results that changes a target's state. */
 const THRESHOLD = 2;
 
 /** Routes only to registered targets, detects health changes with a delay, and never retries a connection. */
@@ -37,7 +37,10 @@ export class TargetGroup<T> {
         return this.targets.filter((target) => this.states.get(target)?.state === state);
     }
 
-    /** The target of a new connection, or undefined if it is lost. Without a healthy target, the group fails open. */
+    /**
+     * Returns the target of a new connection, or undefined if the connection is lost. Without a healthy target, the
+     * group fails open and uses the unhealthy targets.
+     */
     pick(source: T | undefined): T | undefined {
         const targets = this.inState(this.inState("healthy").length > 0 ? "healthy" : "unhealthy");
         const target = targets[this.nextIndex++ % targets.length];

@@ -5,6 +5,7 @@ import { K0sDaemon } from "../sim/k0s/daemon";
 /** A patch release after the simulation's default version. */
 export const NEXT_PATCH = "v1.36.4+k0s.0";
 export const DROP_IN = "/etc/k0s/containerd.d/runtime.toml";
+/** The content of a containerd drop-in in the format of containerd 1. */
 export const LEGACY_DROP_IN = "version = 2\n";
 
 /** Publishes the version in the simulation, and returns the inputs that upgrade to it. */

@@ -65,6 +65,8 @@ describe(".ci/run", () => {
         });
     }
 
+    // A job is "KIND COMMAND". `tests` counts the command's summary line, and `one` counts as one test. `measure`
+    // counts only if it fails, and `report` never counts. A job that passes is added to each case.
     for (const [job, last, status] of [
         ["tests echo '9 passed, 0 failed, 7 skipped'", "10 passed, 0 failed, 7 skipped", 0],
         ["tests echo '9 passed, 2 failed'; exit 1", "10 passed, 2 failed", 1],

@@ -10,7 +10,9 @@ import { root } from "../root";
 type Compile = (this: Module, source: string, file: string, format?: string) => unknown;
 
 const FOLDER = join(root, "dist", ".code-cache");
-/** Milliseconds. The cache also holds the functions that have run by then. */
+/**
+ * Milliseconds until a script's code is saved. V8 compiles lazily, so waiting adds the functions that ran meanwhile.
+ */
 const SAVE_AFTER = 1500;
 /** A cached script can have no shebang, no dynamic import and no ES module syntax. */
 const UNCACHEABLE = /^(#!|import |export )|\bimport\(/m;

@@ -1,6 +1,7 @@
 /**
- * Runs the real engine's providers in the test's process, where they reach the simulation in memory. Each run loads the SDK's
- * provider server and this package's modules again, with the arguments and the environment that the engine gave it.
+ * Runs the real engine's providers in the test's process, where they reach the simulation without sockets. The process
+ * that the engine starts only connects here and relays the output (see relay.ts). For each connection, the SDK's
+ * provider server and this package's modules are loaded again, with that process's arguments and environment.
  */
 import childProcess from "node:child_process";
 import { Console } from "node:console";
@@ -35,6 +36,8 @@ async function listen(): Promise<number> {
 }
 
 function runProvider({ argv, env, cwd }: Launch, relay: Socket): void {
+    // The provider normally detects Ctrl-C by watching its process's servers for the engine's Cancel call. Here several
+    // providers share a process, so each gRPC server notifies only its own provider.
     const cancelListeners: (() => void)[] = [];
     class Server extends grpc.Server {
         override addService(
@@ -81,6 +84,7 @@ function runProvider({ argv, env, cwd }: Launch, relay: Socket): void {
     provider.moduleAt(argv[1] ?? "");
 }
 
+/** Evaluates the serialised provider from Pulumi's state, so that it loads its modules in the simulated process. */
 function evaluate(stub: string, provider: SimulatedProcess): object {
     const exported = {};
     Reflect.apply(compileFunction(stub, ["exports", "require"]), undefined, [

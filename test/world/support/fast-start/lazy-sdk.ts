@@ -5,7 +5,8 @@ type Exports = Record<string | symbol, (...args: readonly unknown[]) => unknown>
 type Load = (request: string, ...more: readonly unknown[]) => Exports;
 
 /**
- * The SDK re-exports these modules' functions at load time. The modules load npm's libraries and enable the debugger.
+ * The modules of the SDK's closure serializer, which load npm's libraries and enable the debugger. The SDK re-exports
+ * their functions at load time, so reading an export must not load the module; only calling it does.
  */
 const CLOSURES = new Set(["./closure/serializeClosure", "./closure/codePaths"]);
 const TYPESCRIPT = "../../typescript-shim";

@@ -1,6 +1,6 @@
 /**
- * Preloaded into a provider process, which then only relays for a provider in the test's process
- * (`hosted-providers.ts`).
+ * Preloaded into the provider process that the engine starts. Instead of running the provider, the process asks the
+ * test's process at PROVIDER_HOST_PORT to run it (see hosted-providers.ts), and relays the output to the engine.
  */
 import Module from "node:module";
 import { connect } from "node:net";
