@@ -13,6 +13,7 @@ import type { Connection } from "../../../provider/model/inputs";
 import { K0S_VERSION, type Simulation, startSimulation } from ".";
 
 const PATHS = { dataDir: "/var/lib/k0s", k0sPath: "/usr/local/bin/k0s" };
+/** The SSH command that runs a script from standard input. */
 const { line: SCRIPT_COMMAND } = buildCommandLine({ kind: "program" }, "root", "");
 /** A simulated age that is far longer than the real duration of a test. */
 const NODE_AGE_SECONDS = 100_000;

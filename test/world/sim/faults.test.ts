@@ -65,6 +65,7 @@ describe("a simulated cluster under faults", () => {
     it("commits nothing without a quorum, and resumes when the quorum is restored", async () => {
         growToThreeControllers();
         sim.getHost("c2").powerOff();
+        // The only violation so far is that c2's member is a ghost: it has no running controller.
         sim.assertInvariants(/ghost/);
         sim.getHost("c3").powerOff();
         sim.advance(TIMING.writeGap);

@@ -25,6 +25,7 @@ export function splitBrainViolations({ clusters }: SimWorld): string[] {
     return sharesKeys ? ["two clusters serve with the same keys"] : [];
 }
 
+/** The text of the event that model/etcd.ts logs when the quorum is lost. */
 export const NO_QUORUM = "etcd has no quorum";
 
 /** Reports etcd members without a running controller (ghosts), EtcdMember objects without a member, and a lost quorum. */

@@ -17,6 +17,7 @@ describe("a simulated kubelet's Lease", () => {
             const { clock } = sim.cluster.world;
             const target = { resource: RESOURCES.leases, namespace: NODE_LEASES } as ApiTarget;
             const response = { status: 200, content: { metadata: { name: "c1" } } };
+            // The kubelet renews every 10 s, so each read finds a new renewal, with an age that grows by 1 s.
             const times = [11, 11, 11, 11].map((seconds) => {
                 clock.advance(seconds);
                 const { content } = withRenewals(

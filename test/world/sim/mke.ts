@@ -1,4 +1,7 @@
-/** Simulates MKE 4 on a cluster: the MkeConfig resource, its operator and its admission webhook. */
+/**
+ * Simulates Mirantis Kubernetes Engine (MKE) 4, which its installer mkectl sets up on k0s: the MkeConfig resource that
+ * lists the hosts, its operator and its admission webhook.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { MKE_CRDS } from "../support/mke-crds";
 import type { SimCluster } from "./k0s/cluster";
@@ -13,14 +16,17 @@ const MKE_RELEASES = resource("mkereleases", "MkeRelease", false);
 const CONTROLLER_ROLES = /^(controller\+worker|single)$/;
 
 /**
- * Simulated delays: the operator's reaction, a Deployment's rollout, and the time that the release is not Ready after a
- * membership change.
+ * Simulated delays: the operator's reaction, a Deployment's rollout, and the time for which the MkeRelease object is
+ * not Ready after a change of etcd's membership.
  */
 const RECONCILE_SECONDS = 3;
 const ROLLOUT_SECONDS = 8;
 const RELEASE_UNREADY_SECONDS = 5;
 
-/** Returns an entry of `spec.hosts` as an administrator might write it, including fields that the provider does not know. */
+/**
+ * Returns an entry of MkeConfig's `spec.hosts` as an administrator might write it, including fields that the provider
+ * does not know.
+ */
 export function hostEntry(address: string, role = "controller+worker"): Record<string, unknown> {
     return {
         role,

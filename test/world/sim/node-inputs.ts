@@ -4,7 +4,10 @@ import type { NodeProvider } from "../../../provider";
 import type { RawObject } from "../../../provider/model/raw-object";
 import type { Simulation } from "./simulation";
 
-/** Returns the inputs for a node on the named host. They list every installed controller, and connect through the bastion. */
+/**
+ * Returns the inputs for a node on the named host. The inputs list every installed controller, and connect through the
+ * simulation's SSH bastion.
+ */
 export function nodeInputsFor(sim: Simulation, name: string, overrides: RawObject = {}): RawObject {
     const controllers = sim.hosts.filter((host) => host.units.get("k0scontroller") !== undefined);
     return {

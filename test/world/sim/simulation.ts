@@ -213,7 +213,7 @@ export class Simulation {
         this.world.runAtomically(() => startJoin(this.getHost(name), role, this.getHost(via), config));
     }
 
-    /** Sets `spec.leave` of an EtcdMember, as an API client would. */
+    /** Sets `spec.leave` of an EtcdMember, which asks k0s to remove that controller from etcd. */
     requestLeave(name: string): void {
         this.world.runAtomically(() =>
             this.cluster.store.update(RESOURCES.etcdMembers, name, (object) => (object.spec = { leave: true })),
@@ -279,7 +279,10 @@ export class Simulation {
         );
     }
 
-    /** Adds a network load balancer without targets. The balancer checks the health of its targets on the join API's port. */
+    /**
+     * Adds a network load balancer without targets, which checks the health of its targets on port 9443 (k0s's join
+     * API). Without `hasHairpin`, a connection that is routed back to its own source is lost.
+     */
     addNetworkLoadBalancer(address: string, hasHairpin = true): TargetGroup<SimHost> {
         const { network, clock } = this.world;
         const group = new TargetGroup<SimHost>(hasHairpin);
@@ -320,7 +323,10 @@ export class Simulation {
         }
     }
 
-    /** Throws on a lost quorum, a ghost member, a second cluster or an unknown script. `except` matches the expected violations. */
+    /**
+     * Throws on a lost quorum, an etcd member without a running controller, a second cluster, an unknown script or
+     * another violation (see invariants.ts). `except` matches the expected violations.
+     */
     assertInvariants(except?: RegExp): void {
         const violations = invariantViolations(this.world).filter((violation) => except?.test(violation) !== true);
         if (violations.length > 0) throw new Error(`invariants were violated:\n${violations.join("\n")}`);

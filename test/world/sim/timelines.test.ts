@@ -8,8 +8,9 @@ import { type RecordedSample, readRecording, record, type Transition, transition
 const TOLERANCE_SECONDS = 1.6;
 /** A recording may have missed a state that lasted less than this. */
 const SAMPLING_GAP_SECONDS = 2;
-/** The k0s leader reconciles members every 10 s, at an arbitrary phase. */
+/** The controller that k0s has elected as its leader reconciles members every 10 s, at an arbitrary phase. */
 const RESYNC_SECONDS = 10;
+/** A Node becomes NotReady 40–50 s after its kubelet exits. */
 const NOT_READY_TOLERANCE = 10;
 
 interface Expectation {
@@ -35,6 +36,7 @@ describe("the simulation matches the recorded timeline of k0s 1.36.3 when", () =
         sim.advance(25);
     }
 
+    // A learner is promoted at the leader's next reconciliation. #1 and #2 stand for the host's member IDs.
     const promotion = { "#1, started": RESYNC_SECONDS, "#2, started": RESYNC_SECONDS };
 
     it("a second controller joins", () => {

@@ -21,9 +21,15 @@ export const TIMING = {
     memberStarts: [0.5, 0.7],
     /** A joining controller exits if it is not promoted within this time (k0s source). */
     joinTimeout: 120,
-    /** The interval at which the k0s leader reconciles all members. A change of an EtcdMember also triggers a reconciliation. */
+    /**
+     * The interval at which the k0s leader (the controller that k0s elects, independently of etcd's leader) reconciles
+     * all members. A change of an EtcdMember also triggers a reconciliation.
+     */
     resync: 10,
-    /** From the promotion until the API server and the status socket respond (11–12 s after the start). */
+    /**
+     * From the learner's promotion to voter until the API server and k0s's status socket respond (11–12 s after the
+     * start).
+     */
     apiAfterPromotion: 2.8,
     statusAfterPromotion: 3,
     /** From the promotion until the EtcdMember exists, and from then until it has a status. */
@@ -56,7 +62,10 @@ export const TIMING = {
     workerRegisters: [1, 2],
     workerReady: 1,
     workerStatus: 4,
-    /** From `spec.leave` until the kubelet and API server stop, and until the member is removed. */
+    /**
+     * From the leave request (`spec.leave` of the EtcdMember) until the kubelet and API server stop, and until the
+     * member is removed.
+     */
     leaveStops: 0.6,
     leaveRemoves: 1.3,
     /**
@@ -66,7 +75,10 @@ export const TIMING = {
     leaseRenew: 5,
     leaseValid: 60,
     deadMember: 300,
-    /** A leaving leader gives up leadership for this long, so that another controller can remove it (k0s source). */
+    /**
+     * A k0s leader that is asked to leave gives up leadership for this long, so that another controller can process the
+     * leave (k0s source).
+     */
     yieldLeadership: 30,
     /** The time until another controller becomes k0s leader, after a clean release and after a crash (k0s source). */
     leaderReleased: 5,
@@ -89,8 +101,8 @@ export const TIMING = {
     bootstrapEtcdMember: 10,
     bootstrapNode: 39,
     /**
-     * After the loss of the etcd leader: the time in which no write completes, and the time until a new leader is
-     * elected (not recorded).
+     * After the loss of the etcd leader: the time in which no write completes (see docs/development/observed.md 4), and
+     * the time until a new leader is elected (not recorded).
      */
     writeGap: 7,
     election: 1.5,

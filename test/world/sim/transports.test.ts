@@ -1,4 +1,7 @@
-/** Tests that the in-memory transport and the real protocols behave the same, especially on errors. */
+/**
+ * Tests that the simulation behaves the same over real SSH, TLS and gRPC ("wire") as over their in-memory replacements
+ * ("memory"), especially on errors.
+ */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { afterEach, beforeEach, describe, it } from "mocha";

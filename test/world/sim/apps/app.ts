@@ -74,7 +74,7 @@ export class App {
         return `${this.resource.kind} ${this.namespace}/${this.options.name}`;
     }
 
-    /** The number of pods that could respond to a request, regardless of what the API reports. */
+    /** The number of pods that could respond to a request, regardless of the readiness that the API reports. */
     get serving(): number {
         return this.pods.filter(({ isServing: serves }) => serves).length;
     }

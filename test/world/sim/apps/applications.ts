@@ -18,8 +18,8 @@ export class Applications {
     driverSeconds = 0;
     private readonly nodeMetadata: NodeMetadata;
     /**
-     * Idle applications with their Node names. The loop skips them until something changes, because a large cluster has
-     * thousands.
+     * Idle applications with their Node names. The loop skips these until one of their objects or Nodes changes,
+     * because a large cluster has thousands of applications.
      */
     private readonly settled = new Map<App, readonly string[]>();
     private readonly byName = new Map<string, App[]>();

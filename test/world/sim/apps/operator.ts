@@ -1,4 +1,4 @@
-/** The controller of a custom resource that owns pods. `AppOptions.owner` describes each behaviour. */
+/** The controller of a custom resource that owns pods. `AppOptions.owner` in manifests.ts describes each mode. */
 import type { SimCluster } from "../k0s/cluster";
 import type { KubeObject } from "../model/store";
 import { TIMING } from "../timing";

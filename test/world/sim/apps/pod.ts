@@ -25,6 +25,7 @@ export class AppPod {
     isStandby = false;
     private times: PodTimes = {};
     private container: { readonly host: SimHost; readonly boots: number; readonly readyAt: number } | undefined;
+    /** The simulated time since which each condition of `hasLasted` has held. */
     private readonly conditionStarts = new Map<string, number>();
 
     /** `Applications` keeps `object` up to date. */
@@ -58,7 +59,7 @@ export class AppPod {
         );
     }
 
-    /** A container outlives a restart of k0s, but not a reboot or a reset. */
+    /** A container outlives a restart of k0s, but not a reboot or a `k0s reset`, which clears `host.kubeletName`. */
     get isRunning(): boolean {
         const { host, boots } = this.container ?? {};
         return (

@@ -56,12 +56,12 @@ export class SimCluster {
     admission: ((resource: Resource, before: KubeObject, after: KubeObject) => void) | undefined;
     /** Called before an API write reads the object, so that a test can inject a concurrent write. */
     beforeWrite: ((resource: Resource) => void) | undefined;
-    /** Additional controllers, which are notified of every object change. */
+    /** Callbacks for every object change, with which simulated Kubernetes controllers and operators watch the store. */
     readonly watchers: ((resource: Resource, object: KubeObject, change: StoreChange) => void)[] = [];
     /** The controller Leases, by name. */
     private readonly leases = new Map<string, ControllerLease>();
 
-    /** If `backup` is given, the cluster is restored from those objects and becomes the simulation's primary cluster. */
+    /** If `backup` is given, the cluster is restored from those objects and becomes `Simulation.cluster`. */
     constructor(
         readonly world: SimWorld,
         readonly pki: ClusterPki,
@@ -182,6 +182,7 @@ export class SimCluster {
         const { name } = object.metadata;
         if (resource === RESOURCES.etcdMembers) {
             events.add("object", change === "deleted" ? `EtcdMember ${name} deleted` : describeEtcdMember(object));
+            // The k0s leader asks a controller to shut down by setting this label to that process's invocation ID.
             const shutdownTarget = object.metadata.labels?.[LABELS.shutdown];
             for (const daemon of [...this.daemons]) {
                 if (daemon.invocationId === shutdownTarget && change !== "deleted") daemon.onShutdownRequested(object);

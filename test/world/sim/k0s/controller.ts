@@ -42,7 +42,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         return this.isEtcdRunning && this.host.powered && !this.host.etcdHung;
     }
 
-    /** Only a voting member with a running API server can become the k0s leader. */
+    /** Only a voter with a running API server can become the k0s leader, which reconciles EtcdMembers (leader.ts). */
     get canLead(): boolean {
         return this.isApiRunning && this.isEtcdRunning && !this.leaving && this.member?.learner === false;
     }
@@ -65,6 +65,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         if (port === 2379 && fromItself && this.isEtcdRunning) return (stream) => servers.etcd(this.host, stream);
         if (port === 2380 && this.isEtcdRunning) return (stream) => this.discardInput(stream);
         if (port === joinPort && this.isApiRunning) return (stream) => this.discardInput(stream);
+        // 8132 is the port of the konnectivity server.
         if (port === 8132 && this.isApiRunning) return (stream) => this.discardInput(stream);
         if (port === 10250 && this.kubelet?.running === true) return (stream) => this.discardInput(stream);
         return undefined;
@@ -118,7 +119,10 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         );
     }
 
-    /** Retries until etcd reaches a peer. Until then, the host has only an empty database (observed.md 1). */
+    /**
+     * Retries until etcd reaches a peer, or until k0s times out and exits. Until etcd has reached a peer, the host has
+     * an empty database and no write-ahead log (see docs/development/observed.md 1).
+     */
     private startJoiningEtcd(cluster: SimCluster, member: EtcdMember, secondsLeft: number): void {
         if (cluster.etcd.member(member.id) === undefined) return this.crashSoon("etcd: the member was removed");
         if ([...cluster.daemons].some((other) => other.alive && this.reaches(other))) {
@@ -135,8 +139,9 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     }
 
     /**
-     * k0s treats an empty database as existing membership and skips the join. Without a log, etcd then bootstraps a new
-     * cluster.
+     * k0s treats an empty database as existing membership and skips the join. Without a write-ahead log, etcd then
+     * bootstraps a second cluster. The provider's systemd drop-in at `JOIN_GUARD_PATH` prevents this by failing the
+     * start.
      */
     private startWithEmptyDatabase(): void {
         if (this.host.files.text(JOIN_GUARD_PATH) === undefined) return this.bootstrap();
@@ -155,7 +160,11 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         this.schedule(this.randomDelay(TIMING.etcdMemberAfterPromotion), () => this.publish());
     }
 
-    /** Handles a shutdown request from the k0s leader. k0s honours the request only for a leave (observed.md 2). */
+    /**
+     * Handles the k0s leader's request to shut down, which k0s honours only if the EtcdMember has `spec.leave`. The
+     * controller stops its kubelet and API server, then removes its own etcd member (see docs/development/observed.md
+     * 2).
+     */
     onShutdownRequested(object: KubeObject): void {
         if (this.leaving || object.spec?.["leave"] !== true) return;
         this.leaving = true;
@@ -195,8 +204,8 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     }
 
     /**
-     * Handles removal by another client: etcd exits and restarts in a loop, while the other components keep running
-     * (observed.md 2).
+     * Handles the member's removal by another etcd client: etcd exits and restarts in a loop, while the other
+     * components keep running (see docs/development/observed.md 2).
      */
     private onMemberRemoved(): void {
         this.isEtcdRunning = false;
@@ -210,7 +219,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
             return this.schedule(TIMING.etcdStartTimeout, () => this.unit.crash("Error: Etcd health-check timed out"));
         }
         this.cluster = cluster;
-        // k0s reissues its certificates and admin.conf at each start.
+        // k0s reissues its certificates and admin.conf at each start. Only a restored cluster simulates this.
         if (cluster.backup !== undefined) this.writePki(cluster);
         this.schedule(TIMING.restartEtcd, () => {
             this.startEtcd(cluster, memberId);
@@ -218,7 +227,10 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         });
     }
 
-    /** Waits for a quorum. If none forms in time, k0s exits and systemd restarts it (observed.md 5). */
+    /**
+     * Waits for a quorum. If none forms in time, k0s exits and systemd restarts it (see docs/development/observed.md
+     * 5).
+     */
     private waitForQuorum(cluster: SimCluster, memberId: bigint, secondsLeft: number, onQuorum: () => void): void {
         if (cluster.etcd.hasQuorum(memberId)) return onQuorum();
         if (secondsLeft <= 0) return this.unit.crash("Error: Etcd health-check timed out");
@@ -286,6 +298,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         this.cluster?.acquireLease(this);
     }
 
+    /** Publishes the EtcdMember and ControlNode, and starts the kubelet, if enabled, after `nodeAfter` seconds. */
     private publish(nodeAfter: number = this.randomDelay(TIMING.nodeAfterEtcdMember)): void {
         const { cluster } = this;
         if (cluster === undefined || !this.isEtcdRunning) return;

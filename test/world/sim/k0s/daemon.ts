@@ -52,7 +52,8 @@ export abstract class K0sDaemon implements Daemon {
 
     start(): void {
         this.writeRuntimeFiles();
-        // These are k0s's own pre-flight checks (observed.md 1).
+        // If one of k0s's pre-flight checks fails, k0s exits and logs the reason only to the journal (see
+        // docs/development/observed.md 1).
         const isRejected = this.host.options.cgroup === 1 && !/^v1\.3[0-4]\./.test(this.config.version);
         if (isRejected && this.config.enableWorker && !this.config.ignorePreflight) {
             return this.crashSoon("Error: pre-flight checks failed: Rejected: cgroup v1 is not supported");
@@ -76,6 +77,7 @@ export abstract class K0sDaemon implements Daemon {
         if (how === "clean") this.host.files.remove("/run/k0s/k0s.yaml");
     }
 
+    /** From 1.36, k0s rejects containerd drop-in files that use version 2 of the configuration format. */
     private rejectsDropIn(): boolean {
         const { files } = this.host;
         const isLegacy = (name: string): boolean =>

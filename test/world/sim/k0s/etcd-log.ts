@@ -10,6 +10,7 @@ export function etcdLog(memberId: bigint, clusterId: bigint): Buffer {
     ]);
 }
 
+/** Prefixes a protobuf record with its length, and pads the record to a multiple of 8 bytes. */
 function frame(record: readonly number[]): Buffer {
     const padding = (8 - (record.length % 8)) % 8;
     const length = Buffer.alloc(8);

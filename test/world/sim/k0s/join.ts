@@ -1,4 +1,7 @@
-/** The join protocol of a k0s controller, with k0s's own retries (observed.md 1). */
+/**
+ * The join protocol of a k0s controller, with k0s's own retries. The joiner becomes an etcd member before its etcd
+ * starts (see docs/development/observed.md 1).
+ */
 import { httpsUrl } from "../model/address";
 import { EtcdError } from "../model/etcd";
 import { TIMING } from "../timing";

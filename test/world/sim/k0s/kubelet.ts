@@ -89,6 +89,7 @@ export class Kubelet {
         });
     }
 
+    /** Every new Node of a real cluster briefly becomes NotReady about a minute after it registers. */
     private flap(): void {
         this.setReady("unknown");
         this.schedule(this.randomDelay(TIMING.flapDuration), () => this.setReady(true));

@@ -1,4 +1,8 @@
-/** The k0s leader election, and the leader's reconciliation of EtcdMember objects (observed.md 3). */
+/**
+ * The k0s leader: the controller that k0s elects, independently of etcd's leader, to promote learners and reconcile
+ * EtcdMember objects. Setting `spec.leave` on an EtcdMember asks the leader to have that member removed from etcd (see
+ * docs/development/observed.md 3).
+ */
 import { TIMING } from "../timing";
 import type { SimTimer } from "../model/clock";
 import { EtcdError } from "../model/etcd";
@@ -100,7 +104,11 @@ export class K0sLeader {
         this.release(TIMING.leaderReleased);
     }
 
-    /** The leader first asks the member to leave by itself. The leader removes the member only after a long time offline. */
+    /**
+     * Returns true if the leader may remove the member itself. A running controller is instead asked, through a label,
+     * to shut down and remove its own member. The leader takes over only after `TIMING.deadMember` without a renewal of
+     * that controller's Lease, or at once if the EtcdMember lacks the `shutdown-on-leave` label.
+     */
     private mayRemove(object: KubeObject): boolean {
         const labels = object.metadata.labels ?? {};
         const shutdownTarget = labels[LABELS.shutdownOnLeave];

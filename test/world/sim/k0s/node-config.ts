@@ -26,6 +26,7 @@ export interface RawConfig {
     } | null;
 }
 
+/** The settings of k0s's control plane load balancing (CPLB). */
 export interface CplbConfig {
     readonly enabled?: boolean;
     readonly keepalived?: {

@@ -6,7 +6,7 @@ import { type ClusterPki, kubeconfig } from "../model/pki";
 /** A placeholder for keys that a real controller has but the simulation never reads. */
 const PLACEHOLDER_KEY = "-----BEGIN PRIVATE KEY-----\nc2ltdWxhdGVk\n-----END PRIVATE KEY-----\n";
 
-/** Writes the cluster's CA and the certificates that k0s issues before it joins etcd (recording `rejoin-wiped-host.txt`). */
+/** Writes the cluster's CA and the certificates that k0s issues before it joins etcd. */
 export function writeKubernetesPki(host: SimHost, dataDir: string, pki: ClusterPki, localApi: string): void {
     const write = (name: string, content: string): void => host.files.write(`${dataDir}/pki/${name}`, content, 0o640);
     write("ca.crt", pki.ca);
@@ -30,7 +30,7 @@ export function writeEtcdPki(host: SimHost, dataDir: string, pki: ClusterPki): v
     write("apiserver-etcd-client.key", pki.etcdClient.key);
 }
 
-/** The identity that etcd stores on disk. */
+/** The content of a simulated etcd database, with which a restarted controller finds its cluster and member. */
 export interface EtcdData {
     readonly clusterId: string;
     /** The member ID in hexadecimal. */

@@ -47,7 +47,10 @@ function addPod(host: SimHost): string | undefined {
     return undefined;
 }
 
-/** Publishes the pause image, without which the provider starts no pod, and lets the kubelets start sandboxes for new pods. */
+/**
+ * Lets the kubelets start sandboxes for new pods. Also publishes the pause image in the worker profile's ConfigMap,
+ * because the provider runs that image in the pods that it creates.
+ */
 export function enableSandboxes(cluster: SimCluster): void {
     const metadata = { name: "worker-config-default-1.36", namespace: NAMESPACE };
     const data = { pauseImage: JSON.stringify({ image: "registry.test/pause", version: "3.10" }) };

@@ -18,7 +18,9 @@ export interface JoinToken {
 
 const USERS = { controller: "controller-bootstrap", worker: "kubelet-bootstrap" } as const;
 
-/** Encodes a token as `k0s token create` prints it: a gzipped kubeconfig in base64 (observed.md 8). */
+/**
+ * Encodes a token as `k0s token create` prints it: a gzipped kubeconfig in base64 (see docs/development/observed.md 8).
+ */
 export function encodeToken({ role, host, port, ca, id, secret }: JoinToken): string {
     const text = stringify(
         {

@@ -13,7 +13,10 @@ import { decodeToken } from "./token";
 
 const RETRY_SECONDS = 5;
 const POD_RETRY_SECONDS = 12;
-/** The kubelet's kubeconfig with node-local load balancing. k0s 1.36.3 leaves kubelet.conf unchanged in that case. */
+/**
+ * The kubelet's kubeconfig with node-local load balancing (NLLB), in which a proxy pod on each worker forwards to the
+ * API servers. k0s 1.36.3 leaves kubelet.conf unchanged in that case.
+ */
 export const NLLB_KUBECONFIG = "/run/k0s/nllb/kubeconfig.yaml";
 const NODE_LOCAL_URL = "https://127.0.0.1:7443";
 
@@ -78,7 +81,10 @@ export class WorkerDaemon extends K0sDaemon {
         this.schedule(TIMING.workerReady + TIMING.workerStatus, () => (this.isStatusAvailable = true));
     }
 
-    /** A kubelet that reaches no API server through a network load balancer stops renewing its Lease. */
+    /**
+     * If `server` is a network load balancer, checks periodically whether the balancer leads to an API server. While it
+     * does not, the kubelet is stopped, which simulates a kubelet that cannot renew its Lease.
+     */
     private watchBalancer(server: string): void {
         const { host, port } = serverOf(server);
         const { network } = this.world;

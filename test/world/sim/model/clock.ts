@@ -17,6 +17,7 @@ export class SimClock {
     private readonly queue: ScheduledAction[] = [];
     private readonly startedAt = performance.now();
     private readonly epoch = Date.now();
+    /** The total seconds that `advance` has added. */
     private skipped = 0;
     private current = 0;
     private isRunningAction = false;
@@ -35,7 +36,10 @@ export class SimClock {
         return this.epoch + seconds * 1000;
     }
 
-    /** The milliseconds by which real time is ahead of simulated time. Adding this offset to a timestamp preserves its age. */
+    /**
+     * The milliseconds by which real time is ahead of simulated time. Adding this offset to a simulated timestamp gives
+     * a real timestamp of the same age.
+     */
     get drift(): number {
         return Date.now() - this.toEpochMs(this.now);
     }

@@ -161,7 +161,11 @@ export class EtcdCluster {
         this.onMemberChanged(member);
     }
 
-    /** Removes a member after etcd's safety checks (observed.md 6). Callers check the quorum with `waitForCommit`. */
+    /**
+     * Removes a member. As in etcd, a learner can always be removed, but the removal of a voter must leave a quorum of
+     * started voters and, if that voter is alive, of live voters (see docs/development/observed.md 6). Callers must
+     * check separately that the current quorum can commit the removal.
+     */
     remove(id: bigint): void {
         const member = this.membersById.get(id);
         if (member === undefined) throw new EtcdError(GRPC.notFound, "member not found");
@@ -224,7 +228,10 @@ export class EtcdCluster {
         if (this.isAlive(member.id) && alive < needed) throw new EtcdError(GRPC.unavailable, "unhealthy cluster");
     }
 
-    /** During an election, the first request fails and the others complete afterwards (observed.md 4: one write returned 500). */
+    /**
+     * After the loss of the leader, requests wait until writes resume. The first request then fails and the others
+     * complete, as on a real cluster (see docs/development/observed.md 4).
+     */
     private async waitForNewLeader(from: bigint): Promise<void> {
         const first = !this.hasFailedWrite;
         this.hasFailedWrite = true;

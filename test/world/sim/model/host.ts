@@ -66,15 +66,24 @@ export class SimHost {
     hostKey = newSshKey();
     /** The Node name in the kubelet's certificate. The first registration sets the name, and a reset clears it. */
     kubeletName: string | undefined;
-    /** If true, k0s is killed before it completes its next leave (k0s#8141). */
+    /**
+     * If true, k0s is killed during its next leave (the removal of its etcd member that `spec.leave` of its EtcdMember
+     * requests). The restarted k0s clears that request, so the member stays (k0s issue 8141).
+     */
     revokesNextLeave = false;
-    /** If true, k0s creates its EtcdMember but fails to write the status, and only logs that failure (observed.md 3). */
+    /**
+     * If true, k0s creates its EtcdMember, but the second API call, which writes the status, fails. k0s before 1.34.4
+     * only logs that failure, so the status stays empty (see docs/development/observed.md 3).
+     */
     losesMemberStatus = false;
     /** If true, etcd does not respond, as after SIGSTOP. */
     etcdHung = false;
     /** Maps the name of each script that must fail to its stderr output. */
     readonly failingScripts = new Map<string, string>();
-    /** The pods whose image is missing and cannot be pulled: `nllb`, or the name of a DaemonSet or application. */
+    /**
+     * The pods whose image is missing and cannot be pulled: `nllb` (k0s's node-local load balancer), or the name of a
+     * DaemonSet or application.
+     */
     readonly missingImages = new Set<string>();
     /** If set, the CNI plugin fails with this message. */
     cniError: string | undefined;
@@ -88,7 +97,10 @@ export class SimHost {
     hasDiskPressure = false;
     /** Whether the host has a tool that reports whether a reboot is required. */
     reportsReboots = true;
-    /** The simulated time until which a command from an earlier connection holds the command lock. */
+    /**
+     * The simulated time until which a user's hook command is still running. Until then, the script `run-command`
+     * reports `busy`, because the real script holds a lock file while its command runs.
+     */
     commandRunsUntil = 0;
     /** The ports on which the host rejects new connections from other hosts. */
     rejectedPorts: readonly number[] = [];

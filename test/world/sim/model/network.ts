@@ -4,7 +4,10 @@ import type { TargetGroup } from "../../support/target-group";
 import { canonicalAddress } from "./address";
 import type { SimHost } from "./host";
 
-/** The result of a connection attempt. `host` is the machine that the address leads to. */
+/**
+ * The result of a connection attempt: `refused` fails at once, whereas `blocked` gets no response. `host` is the
+ * machine that the address leads to.
+ */
 export type Route =
     | { readonly verdict: "open"; readonly host: SimHost; readonly accept: (stream: Duplex) => void }
     | { readonly verdict: "refused" | "blocked"; readonly host: SimHost | undefined };
@@ -49,7 +52,10 @@ export class Network {
         this.balancers.set(canonicalAddress(address), { hosts, ports, nextIndex: isFailover ? undefined : 0 });
     }
 
-    /** Swaps the addresses of two machines for external clients. Traffic between machines is unaffected. */
+    /**
+     * Swaps the addresses of two machines for external clients, as when floating IPs are reassigned. Traffic between
+     * machines is unaffected.
+     */
     swapPublicAddresses(first: SimHost, second: SimHost): void {
         for (const address of this.addressAndNamesOf(first)) this.movedAddresses.set(address, second);
         for (const address of this.addressAndNamesOf(second)) this.movedAddresses.set(address, first);

@@ -1,6 +1,6 @@
 /** A seeded pseudo-random number generator. */
 
-/** A duration from the timing table: a fixed value or a range. */
+/** A duration in `TIMING` (../timing.ts): a fixed value or a range. */
 export type Range = number | readonly [from: number, to: number];
 
 /** The same seed produces the same sequence, and therefore the same cluster. */

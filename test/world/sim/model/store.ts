@@ -237,7 +237,7 @@ export class ObjectStore {
         return [this.objects, ...collections, ...byNode];
     }
 
-    /** This method is public for changes that are reported to watches without being stored. */
+    /** Increments the revision. Public, so that a benchmark can report changes to watches without storing them. */
     nextRevision(): string {
         this.revision += 1;
         return String(this.revision);

@@ -9,9 +9,11 @@ export type UnitName = "k0scontroller" | "k0sworker";
 
 /** A running k0s process. */
 export interface Daemon {
+    /** The random ID that k0s generates at each start. */
     readonly invocationId: string;
-    /** Whether the status socket responds. */
+    /** Whether k0s's status socket, which `k0s status` queries, responds. */
     readonly isStatusAvailable: boolean;
+    /** Returns the handler that listens on the port, if any. `to` is the connection's destination address. */
     listener(port: number, fromItself: boolean, to: string): ((stream: Duplex) => void) | undefined;
     /** Writes the files that k0s creates at every start. */
     prepare(): void;

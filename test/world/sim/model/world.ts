@@ -28,6 +28,7 @@ export interface SimWorld {
         etcd(host: SimHost, stream: Duplex): void;
     };
     newDaemon(unit: Unit): Daemon;
+    /** Runs the timers that are due, then runs the action with the clock stopped. */
     runAtomically<T>(action: () => T): T;
     /** Re-evaluates etcd's quorum after a change of power, firewall or process state. */
     connectivityChanged(): void;

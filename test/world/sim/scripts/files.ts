@@ -62,6 +62,7 @@ export const sha256: ScriptHandler = ({ files }, values) => {
     return content === undefined ? "absent" : `${sha256Hex(content)}\n`;
 };
 
+/** Creates an empty temporary file and prints its path. The provider streams the content into that file. */
 export const uploadBegin: ScriptHandler = (host, values) => {
     const path = values.get("FILE");
     rejectDirectory(host, path);
@@ -77,6 +78,7 @@ export function removeUploads(files: FileSystem, directory: string): void {
     for (const name of files.list(directory)) if (name.startsWith(UPLOAD_PREFIX)) files.remove(`${directory}/${name}`);
 }
 
+/** Verifies the temporary file of an upload and moves it to its destination. */
 export const uploadFinish: ScriptHandler = (host, values) => {
     const temporary = values.get("TEMPORARY");
     const content = host.files.read(temporary) ?? Buffer.alloc(0);
@@ -114,8 +116,9 @@ export const download: ScriptHandler = (host, values) => {
 };
 
 /**
- * Supports the commands that tests use in hooks: `echo`, a single `touch`, `exit`, `sleep`, and `iptables -I` or `-D`
- * for a port.
+ * Runs a user's hook command, and prints its exit code and output, or `busy` while an earlier command is still running.
+ * Supports only the commands that tests use: `echo`, a single `touch`, `exit`, `sleep`, and `iptables -I` or `-D` for a
+ * port.
  */
 export const runCommand: ScriptHandler = (host, values) => {
     const { files, world } = host;

@@ -1,10 +1,17 @@
-/** Simulates the machine identity check that precedes each mutating script. */
+/**
+ * Simulates the identity check that precedes each mutating script, in case the host's address now leads to another
+ * machine or node. The check compares the machine ID, and the token in the marker: the file on the host in which the
+ * provider records which node the host is. This token is unrelated to k0s's join tokens.
+ */
 import { isReadOnlyScript, type ScriptName } from "../../../../provider/adapters/host/script-protocol";
 import type { SimHost } from "../model/host";
 import type { DecodedScript } from "../servers/command-decoder";
 import type { ScriptOutput } from "./handler";
 
-/** The variables of `on_machine` in `provider/adapters/host/scripts/prelude.sh`. */
+/**
+ * The variables of `on_machine` in `provider/adapters/host/scripts/prelude.sh`: the marker's path, the expected machine
+ * ID, and one line `=<token>` for each accepted token. An empty ID or token list is not compared.
+ */
 const GUARD_VARIABLES = ["ON_MARKER", "ON_MACHINE", "ON_TOKENS"] as const;
 const REFUSED_EXIT_CODE = 86;
 

@@ -13,7 +13,7 @@ import { type ScriptHandler, ScriptFailure } from "./handler";
 import { K0S_USERS, requireK0sBinary } from "./service";
 
 const UNIT_NAMES = ["k0scontroller", "k0sworker"] as const;
-/** Every `k0s reset` prints this line on stderr (recording `reset-after-leave.txt`). */
+/** Every `k0s reset` prints this line on stderr. */
 const REBOOT_ADVICE = 'level=warning msg="To ensure a full reset, a node reboot is recommended."';
 const CNI_FILES = ["10-kuberouter.conflist", "10-calico.conflist", "calico-kubeconfig"];
 
@@ -33,6 +33,7 @@ export const tokenInvalidate: ScriptHandler = async (host, values) => {
     return `token ${values.get("ID")} deleted successfully\n`;
 };
 
+/** Keeps the newest `KEEP` archives and the archive `SPARE`. With a `KEEP` of 0, the archive is only for download. */
 export const backup: ScriptHandler = async (host, values) => {
     requireK0sBinary(host, values.get("K0S"));
     const daemon = await requireHealthyController(host);
@@ -72,6 +73,7 @@ export const reset: ScriptHandler = (host, values) => {
     return `${report}0\n${REBOOT_ADVICE}`;
 };
 
+/** Resets the host without `k0s reset`, and also removes the configuration and logs that a reset leaves behind. */
 export const cleanUp: ScriptHandler = (host, values) => {
     if (host.units.daemon !== undefined) throw new ScriptFailure("k0s is still running");
     const { files } = host;

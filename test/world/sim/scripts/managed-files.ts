@@ -75,6 +75,7 @@ export const unknownNames: ScriptHandler = (host, values) => {
     return [...unknown("user", values.lines("USER_NAMES")), ...unknown("group", values.lines("GROUP_NAMES"))].join("");
 };
 
+/** Removes the given files, interrupted uploads next to them, and those of the given directories that are empty. */
 export const removeMaterial: ScriptHandler = ({ files }, values) => {
     for (const path of values.lines("FILES")) {
         files.remove(path);

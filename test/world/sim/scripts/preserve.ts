@@ -2,7 +2,10 @@
 import type { SimHost } from "../model/host";
 import type { ScriptHandler, ScriptArguments } from "./handler";
 
-/** Returns the paths to save: the encryption keys, and all unknown entries of the data and kubelet directories. */
+/**
+ * Returns the paths to save: the encryption keys (`KEYS`), and each entry of the data and kubelet directories that
+ * neither k0s nor the kubelet created (`DATA_ENTRIES`, `KUBELET_ENTRIES`) and that is not `DISPOSABLE`.
+ */
 function pathsToPreserve({ files }: SimHost, values: ScriptArguments): string[] {
     const data = values.get("DATA_DIR");
     const kubelet = values.get("KUBELET_ROOT_DIR") || `${data}/kubelet`;
@@ -32,7 +35,10 @@ export const checkReset: ScriptHandler = (host, values) => {
     return reportOf(paths) + (isBlocked ? `unpreservable\t${store} is not a directory\n` : "");
 };
 
-/** Saves the files and returns the report lines. */
+/**
+ * Moves the files below `PRESERVE_DIR` and returns the report lines. Keys are only copied, so that k0s can still start
+ * if the reset is interrupted.
+ */
 export function preserveFiles(host: SimHost, values: ScriptArguments): string {
     const { files } = host;
     const paths = pathsToPreserve(host, values);

@@ -15,7 +15,10 @@ const LOCK_FILES = ["/run/lock/k0sctl", "/tmp/k0sctl.lock"];
 
 type Line = readonly [key: string, value: string | number];
 
-/** Returns the output that `probe.sh` would print on the host. */
+/**
+ * Returns the output that `probe.sh` would print on the host. `MARKER` is the path of the JSON file in which the
+ * provider records the host's node and the files that it has uploaded.
+ */
 export const probe: ScriptHandler = (host, values) => {
     const lines: Line[] = [
         ["format", 1],
@@ -61,6 +64,7 @@ function environment({ files, units }: SimHost): Line[] {
     return [["environment", createHash("sha256").update(content).digest("hex")]];
 }
 
+/** Reports each uploaded file. The recorded checksum is reused if the file's size and mtime match the record. */
 function managedFiles({ files }: SimHost, marker: string): Line[] {
     const { files: recorded = {} } = JSON.parse(files.text(marker) ?? "{}") as { files?: Record<string, string> };
     return Object.entries(recorded).flatMap(([path, line]): Line[] => {
@@ -70,6 +74,7 @@ function managedFiles({ files }: SimHost, marker: string): Line[] {
         const matchesRecord = line === `${sum} ${files.sizeAndMtime(path)}`;
         const found = matchesRecord ? sum : createHash("sha256").update(content).digest("hex");
         const { mode, user, group } = files.owner(path);
+        // Each 7 is an arbitrary numeric ID of the user or group.
         const access = `${mode.toString(8)} ${user} 7 ${group} 7`;
         return [["file", `${Number(size) === content.length ? found : "changed"} ${access} ${path}`]];
     });

@@ -1,4 +1,4 @@
-/** Simulates backup archives and the provider's scripts that restore a cluster and fence old controllers. */
+/** Simulates backup archives, and the provider's scripts that restore a cluster and disable its old controllers. */
 import { posix } from "node:path";
 import { parse } from "yaml";
 import { type TarEntry, packTarGz } from "../../../../provider/adapters/backup/tar";
@@ -88,6 +88,7 @@ export const restore: ScriptHandler = async (host, values) => {
     return "";
 };
 
+/** Makes a stopped controller unable to serve its old cluster: removes the unit and moves the etcd data away. */
 export const fence: ScriptHandler = ({ files, units }, values) => {
     if (units.daemon !== undefined) throw new ScriptFailure("k0s is still running");
     units.remove("k0scontroller");

@@ -11,9 +11,11 @@ const SHUTDOWN_SECONDS = 3;
 const KUBELET_PORT = 10250;
 /** The users that `k0s install controller` creates and `k0s reset` deletes. */
 export const K0S_USERS = ["etcd", "kube-apiserver", "konnectivity-server", "kube-scheduler"];
+/** Matches journal lines that may contain a secret, which the script `journal` omits. */
 const SECRET_LINE =
     /[A-Za-z0-9+/=]{200}|(^|[^a-z0-9])[a-z0-9]{6}\.[a-z0-9]{16}([^a-z0-9]|$)|password|private key|bearer /i;
 
+/** The simulated k0s accepts every flag that does not start with `--unknown`. */
 function flagError(flags: readonly string[]): string | undefined {
     const unknown = flags.find((flag) => flag.startsWith("--unknown"));
     return unknown && `Error: unknown flag: ${unknown}`;
@@ -102,6 +104,7 @@ function applyAction(unit: Unit, action: string): void {
     switch (action) {
         case "start":
             return unit.start();
+        // The real `end` also kills the API server of a controller that has left etcd, to stop sooner.
         case "stop":
         case "end":
             return unit.stop();
@@ -131,6 +134,7 @@ function checkConfig(host: SimHost, path: string): void {
     }
 }
 
+/** Rejects new connections from other hosts to `PORTS` for `DURATION` seconds. A duration of 0 lifts the rules. */
 export const rejectConnections: ScriptHandler = (host, values) => {
     host.rejectedPorts = values.get("DURATION") === "0" ? [] : values.get("PORTS").split(" ").map(Number);
     host.world.clock.after(Number(values.get("DURATION")), () => (host.rejectedPorts = []));

@@ -63,6 +63,7 @@ function list(cluster: SimCluster, { resource, namespace }: ApiTarget, { query }
     paginatedLists.set(cluster, snapshots);
     const token = query.get("continue");
     const isWholeCollection = token === null && namespace === undefined && !query.has("fieldSelector");
+    // Start recording changes, because the client may watch from the revision of this list.
     if (isWholeCollection) historyOf(cluster, resource);
     if (isWholeCollection && resource.plural === "nodes")
         nodeListings.set(cluster, (nodeListings.get(cluster) ?? 0) + 1);

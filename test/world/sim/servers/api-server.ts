@@ -42,6 +42,7 @@ export class ApiServers {
         const known = this.servers.get(host);
         if (known?.daemon === daemon) return known.server;
         known?.server.closeAllConnections();
+        // Each host presents its own certificate. The first host to be contacted falls back to `pki.apiServer`.
         const position = known === undefined ? this.servers.size : [...this.servers.keys()].indexOf(host);
         const { cert, key } = pki.otherApiServers[(position - 1) % pki.otherApiServers.length] ?? pki.apiServer;
         const server = new HttpsServer({
@@ -126,7 +127,10 @@ export class ApiServers {
         );
     }
 
-    /** If etcd hangs, `/readyz/etcd` responds with 500 after 2.0 s (observed.md 6). */
+    /**
+     * If etcd hangs or has no quorum, every health endpoint except `/livez` responds with 500 after 2 s, as the real
+     * `/readyz/etcd` does when etcd hangs (see docs/development/observed.md 6).
+     */
     private async health(daemon: ControllerDaemon, path: string): Promise<ApiResponse> {
         const { cluster, member } = daemon;
         const isHealthy =

@@ -3,7 +3,10 @@ import type { SimCluster } from "../k0s/cluster";
 import type { KubeObject, Resource, StoreChange } from "../model/store";
 import { StatusError } from "./api-request";
 
-/** The delay of the bookmark in a watch with a timeout of 3 s (observed.md 7). */
+/**
+ * kube-apiserver sends a bookmark about 2 s before a watch times out. With a timeout of 3 s, the bookmark arrives after
+ * 1–2 s (see docs/development/observed.md 7).
+ */
 export const BOOKMARK_SECONDS = 1.25;
 /** kube-apiserver keeps at least this many events, and at least those of this many seconds. */
 const KEPT = { events: 100, seconds: 75 };

@@ -6,9 +6,12 @@ import { buildCommandLine, type RemoteTask, type RootAccess } from "../../../../
 import { SCRIPT_HEADER_PREFIX, type ScriptVariables } from "../../../../provider/adapters/host/script-protocol";
 
 export interface DecodedCommand {
+    /** `program` runs a script from standard input, `send` prints a file, and `take` writes a file. */
     readonly task: RemoteTask;
     readonly access: RootAccess;
+    /** The line that the command prints once it runs as root. */
     readonly ready: string | undefined;
+    /** The password prompt that sudo is told to use. */
     readonly prompt: string | undefined;
 }
 

@@ -25,6 +25,7 @@ interface RequestContext {
     readonly member: EtcdMember;
 }
 
+/** The first byte of a TLS connection. Any other byte indicates the in-memory transport (in-memory/etcd.ts). */
 const TLS_HANDSHAKE = 0x16;
 const PROTO = join(root, "node_modules", "etcd3", "proto", "rpc.proto");
 const SHUT_DOWN = new EtcdError(GRPC.unavailable, "server stopped");

@@ -34,8 +34,8 @@ export function withRenewals(
 const lastServed = new WeakMap<Kubelet, { readonly second: number; readonly time: number }>();
 
 /**
- * Keeps renewal times in order. Simulated ages grow faster than real time, so a renewal could otherwise predate the
- * previous renewal.
+ * Keeps renewal times in order. A served time is the real time minus the renewal's simulated age. That age can grow
+ * faster than real time, so a later renewal could otherwise get an earlier time than the previous one.
  */
 function monotonic(kubelet: Kubelet, second: number, shifted: number): number {
     const last = lastServed.get(kubelet);

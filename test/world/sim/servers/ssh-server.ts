@@ -96,6 +96,7 @@ export class SshServer {
             return;
         }
         host.world.events.add("stream", `${task.kind} ${task.path}`, { host: host.name });
+        // `take` is an upload into a file that an earlier script has created. The remaining kind is a download.
         if (task.kind === "take") {
             const content = await input.rest();
             const exists = host.files.isFile(task.path);

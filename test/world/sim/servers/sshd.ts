@@ -19,7 +19,7 @@ export interface ChannelRequest {
     readonly refuse: (reason: number, text: string) => void;
 }
 
-/** The behaviour of a simulated SSH server, which is the same on the wire and in memory. */
+/** The behaviour of a simulated SSH server, for both the real protocol and its in-memory replacement. */
 export interface Sshd {
     readonly hostKey: ParsedKey;
     readonly userKey: ParsedKey;

@@ -8,7 +8,7 @@ export interface Identity {
     readonly key: string;
 }
 
-/** OpenSSL ignores virtual time, so validity is checked against the real clock. */
+/** Saved before a test replaces `Date.now` with a virtual clock, because OpenSSL would use the real clock. */
 const realNow = Date.now;
 
 export function trustEachOther(client: Identity, server: Identity): boolean {

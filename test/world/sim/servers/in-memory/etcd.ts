@@ -1,4 +1,7 @@
-/** In-memory etcd transport: each call is one line of text, without gRPC or TLS, and still passes through the provider's tunnel. */
+/**
+ * The in-memory etcd transport: each call is one line of text, without gRPC or TLS. Calls still pass through the local
+ * port that the provider forwards over SSH.
+ */
 import { connect, type Socket } from "node:net";
 import { createInterface } from "node:readline";
 import type { Duplex } from "node:stream";

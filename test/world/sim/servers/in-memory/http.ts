@@ -37,7 +37,10 @@ interface Options {
 const { request } = http;
 const pools = new WeakMap<http.Agent, Pool>();
 
-/** Replaces `http.request`. Only requests through a `TunnelAgent` with in-memory connections are served in memory. */
+/**
+ * Replaces `http.request`. A request is served in memory only if it uses `TunnelAgent`, the provider's agent for
+ * connections through SSH, and that agent's connections are in memory.
+ */
 export function startRequest(
     options: http.RequestOptions,
     ...rest: [onResponse: (response: object) => void]

@@ -34,7 +34,10 @@ export function currentTransport(): Transport {
     return current;
 }
 
-/** Selects the transport; no connection may be open. The default is "wire", which `TEST_TRANSPORT=wire` enforces. */
+/**
+ * Selects the transport; no connection may be open. The default is "wire". If the environment variable `TEST_TRANSPORT`
+ * is `wire`, the call does nothing.
+ */
 export function useTransport(transport: Transport): void {
     if (process.env["TEST_TRANSPORT"] === "wire") return;
     current = transport;

@@ -7,7 +7,10 @@ export interface Carrier {
 
 /** Carries both directions of one connection within this process. */
 export class Link implements Carrier {
-    /** Counts the deliveries of all links, which the event loop's own metrics do not include. */
+    /**
+     * Counts the deliveries of all links. The virtual clock (engine/virtual-time.ts) uses the count to detect activity
+     * that the event loop's own metrics do not include.
+     */
     static deliveries = 0;
 
     private readonly queue: (() => void)[] = [];
