@@ -35,6 +35,7 @@ export interface UpOptions {
 export class Command {
     readonly process: ProviderProcess;
     readonly outcomes: Outcome[] = [];
+    /** Resolves when the command is killed. */
     readonly end: Promise<void>;
     isKilled = false;
     isCancelled = false;
@@ -65,7 +66,10 @@ export class Command {
         return this.options.targets?.includes(name) ?? true;
     }
 
-    /** The engine checks and diffs one resource at a time, while the steps of others run. Returns undefined once the run is aborted. */
+    /**
+     * Queues a resource's `check` and `diff`, which the engine runs for one resource at a time while the steps of
+     * others run. Returns undefined once the run is aborted.
+     */
     inTurn<T>(plan: () => Promise<T>): Promise<T | undefined> {
         const result = this.planning.then(() => (this.isAborted ? undefined : plan()));
         this.planning = result;

@@ -4,7 +4,7 @@ import { isReady } from "../sim/k0s/kubelet";
 import type { KubeObject } from "../sim/model/store";
 import { isCordoned } from "./queries";
 
-/** Lists how the cluster differs from one of exactly these machines, all healthy. Controller names start with `c`. */
+/** Lists the differences from a healthy cluster of exactly these machines. Controller names start with `c`. */
 export function differences(sim: Simulation, machines: readonly string[]): string[] {
     const { etcd, store } = sim.cluster;
     const hosts = machines.map((name) => sim.getHost(name));

@@ -7,7 +7,10 @@ export type Matcher = (event: SimEvent) => boolean;
 
 const listeners = new WeakMap<Simulation, Set<Listener>>();
 
-/** Adds a listener, whereas `Simulation.onEvent` replaces all listeners. Returns a function that removes the listener. */
+/**
+ * Adds a listener and returns a function that removes it. A direct call of `Simulation.onEvent` disconnects these
+ * listeners.
+ */
 export function subscribe(sim: Simulation, listener: Listener): () => void {
     const all = listeners.get(sim) ?? new Set();
     listeners.set(sim, all.add(listener));

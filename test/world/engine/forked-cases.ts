@@ -30,7 +30,7 @@ export class ForkedCases {
 /** Call this in the child process. It receives the index of a case, and responds with the failure or "". */
 export function serveCases(run: (index: number) => Promise<void>): void {
     useVirtualTime();
-    // Each simulated provider process adds a listener.
+    // Each simulated provider process adds a listener to these streams, which would trigger Node.js's leak warning.
     for (const stream of [process.stdout, process.stderr]) stream.setMaxListeners(0);
     process.on("disconnect", () => process.exit());
     process.on("message", (index: number) => {

@@ -10,6 +10,7 @@ import { type Patch, PROVIDER, SimulatedProcess } from "./simulated-process";
 const SHORTEST_POLL_MS = 2000;
 
 export class ProviderProcess extends SimulatedProcess {
+    /** The provider's memory of the current command, which its resources share. */
     readonly run: Run;
     readonly providers: Readonly<Record<NodeKind, NodeProvider>>;
 

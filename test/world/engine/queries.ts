@@ -25,7 +25,7 @@ export function runsK0s({ powered, units }: SimHost): boolean {
     return powered && units.installed?.active === "active";
 }
 
-/** Returns the file in which the provider records the host's owner and current operation, or "". */
+/** Returns the marker, the JSON file in which the provider records the host's owner and current operation, or "". */
 export function markerText({ files }: SimHost): string {
     return files.text(MARKER_PATH) ?? "";
 }

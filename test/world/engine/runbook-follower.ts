@@ -11,7 +11,7 @@ import { dataDirOf, memberAt, runsK0s, serverOf } from "./queries";
 import type { Outcome } from "./stack";
 
 const TOPIC = /Runbook: \S+#(\S+)/;
-/** These topics are caused by another node than the one that failed. */
+/** A topic is the anchor of a runbook section. In these topics, a node other than the failed one needs the repair. */
 const BYSTANDER_TOPICS = ["unhealthy-bystander", "quorum"];
 const KINDS = {
     node: RESOURCES.nodes,
@@ -24,6 +24,7 @@ const KINDS = {
 interface HostFacts {
     readonly host: SimHost;
     readonly isAlive: boolean;
+    /** etcd has a member with the host's address. */
     readonly isListed: boolean;
     readonly hasK0s: boolean;
     readonly hasData: boolean;
@@ -35,7 +36,10 @@ interface HostFacts {
     readonly isRemoved: boolean;
 }
 
-/** Maps the comment above a command, such as `# host, if it is alive`, to its condition. Other commands are skipped. */
+/**
+ * Maps the runbook's comment above a command, such as `# host, if it is alive`, to its condition. `helper` means a
+ * healthy controller. A command whose comment has no entry is skipped.
+ */
 const CONDITIONS: readonly (readonly [RegExp, (facts: HostFacts) => boolean])[] = [
     [/^(host|helper|the broken host|each worker|helper: tell this package)$/, () => true],
     [/if it is alive$/, ({ isAlive }) => isAlive],
@@ -57,6 +61,7 @@ const CONDITIONS: readonly (readonly [RegExp, (facts: HostFacts) => boolean])[] 
 
 type Effect = (sim: Simulation, host: SimHost, argument: string) => void;
 
+/** The simulated effect of each shell command. `argument` is the pattern's first capture group. */
 const COMMANDS: readonly (readonly [RegExp, Effect])[] = [
     [/^mv (\S+\.toml) \/root\/\S+$/, (_sim, { files }, path) => files.remove(path)],
     [
@@ -191,6 +196,7 @@ export class RunbookFollower {
         const stale = objects.length > 1 ? objects.find((name) => name !== host.hostName) : undefined;
         const names = replacementsForNode({ name: host.name, address: host.address, ...omitUndefined({ memberId }) });
         const helper = this.liveController(serverOf(host));
+        // The keys are the placeholders and example values that the runbook's commands use.
         const others = {
             ...omitUndefined({ LEASE: lease }),
             w1: host.name,
@@ -224,7 +230,7 @@ export class RunbookFollower {
         );
     }
 
-    /** Returns the address of a live controller, if possible another than the worker's `current` server. */
+    /** Returns the address of a live controller, preferably not the worker's `current` API server. */
     private liveController(current: string): string {
         const { etcd } = this.sim.cluster;
         const alive = etcd.voters.filter(({ id }) => etcd.isAlive(id)).map(({ peerAddress }) => peerAddress);

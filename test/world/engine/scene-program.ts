@@ -8,10 +8,14 @@ import type { Stack } from "./stack";
 
 export type SharedInputs = Partial<Omit<MkeControlPlaneArgs & MkeWorkerPoolArgs, "hosts" | "cluster">>;
 
-/** A control plane `cp` and its pools. Hosts are names such as `"c1 c2"`; their keys are `n1`, `n2`, and `-` skips a key. */
+/**
+ * A control plane `cp` and its worker pools. Hosts are listed by name, such as `"c1 c2"`. A host's position gives its
+ * key in the `hosts` input (`n1`, `n2`, …), and `-` leaves a key unused.
+ */
 export interface SceneProgram {
     readonly cp: string;
     readonly pools?: Readonly<Record<string, string>>;
+    /** Inputs for every component. */
     readonly all?: SharedInputs;
     readonly plane?: Partial<MkeControlPlaneArgs>;
     /** Inputs by pool. */

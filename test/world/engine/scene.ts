@@ -13,7 +13,9 @@ import type { Outcome, Stack, UpOptions } from "./stack";
 
 export { isCordon, isEviction, isReset, ran } from "./events";
 
+/** The address of the load balancer in front of the controllers. */
 export const ADDRESS = "192.0.2.200";
+// These commands block and unblock k0s's join API, the port that the balancer's health checks probe.
 export const CLOSE = "iptables -I INPUT -p tcp --dport 9443 -j REJECT";
 export const OPEN = "iptables -D INPUT -p tcp --dport 9443 -j REJECT";
 /** As in the EC2 example: a controller fails the balancer's health checks before it stops. */
@@ -24,7 +26,11 @@ const WORKERS = "w1 w2 w3 w4 w5 w6";
 const TIMEOUTS = { ready: 60, api: 70 };
 
 export interface SceneStart extends SceneProgram {
-    /** Default: node-local load balancing. A function sets up another balancer and returns the external address. */
+    /**
+     * Default: node-local load balancing. `nlb` has health checks; with `nlb-no-hairpin`, a target cannot reach itself
+     * through it. `spread` is round-robin, and `failover` uses the first open target. A function sets up another
+     * balancer and returns the external address.
+     */
     readonly balancer?: "nlb" | "nlb-no-hairpin" | "failover" | "spread" | "none" | ((sim: Simulation) => string);
     /** The balancer's targets. Default: c1 to c7. */
     readonly targets?: string;

@@ -19,7 +19,7 @@ export async function withSimulation<T>(
     }
 }
 
-/** Each stack has its own bastion, so that suspending one stack does not block the connections of another. */
+/** Each stack has its own SSH bastion, so that suspending one stack does not block the connections of another. */
 export async function addStack(sim: Simulation, name: string, patches: readonly Patch[] = []): Promise<Stack> {
     return new Stack(name, await sim.addBastion(), patches);
 }

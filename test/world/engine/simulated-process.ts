@@ -53,7 +53,7 @@ export class SimulatedProcess {
         });
     }
 
-    /** Stops all timers, like SIGSTOP. The caller must also hold the connections at the bastion. */
+    /** Stops all timers, like SIGSTOP. The caller must also pause the SSH connections (`Bastion.pauseConnections`). */
     suspend(): void {
         this.deferred ??= [];
     }
@@ -103,7 +103,10 @@ export class SimulatedProcess {
         return Object.assign(load, { resolve: real.resolve });
     }
 
-    /** ssh2's keepalive timers still fire during a suspension, so the provider reconnects. Such a connection must not pass the bastion. */
+    /**
+     * ssh2's own keepalive timers still fire during a suspension, so the provider may reconnect. The new connection's
+     * `ready` event is deferred until the process resumes, so that the provider cannot use the connection.
+     */
     private suspendable(ssh2: typeof Ssh2): typeof Ssh2 {
         const whenRunning = this.whenRunning.bind(this);
         class Client extends ssh2.Client {

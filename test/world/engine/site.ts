@@ -13,6 +13,7 @@ import { register } from "./sdk-program";
 import { addStack, connectionVia, withSimulation } from "./setup";
 import type { Outcome, Stack } from "./stack";
 
+/** The name of the resource whose random ID, the ticket, permits one bootstrap (see docs/safety.md 27). */
 export const TICKET = "cp-bootstrap";
 const MACHINES = ["c1", "c2", "c3", "c4", "c5", "c6"];
 const WORKERS = ["w1", "w2"];
@@ -128,6 +129,7 @@ export class Site {
         return this.sim.events.filter(isChange).length;
     }
 
+    /** Returns the marker: the file in which the provider records the host's owner, cluster and current operation. */
     markerOn(name: string): HostMarker | undefined {
         const text = markerText(this.sim.getHost(name));
         return text === "" ? undefined : (JSON.parse(text) as HostMarker);
@@ -141,6 +143,7 @@ export class Site {
             const { units, files } = this.sim.getHost(name);
             const { clusterId, operation } = this.markerOn(name) ?? {};
             assert.deepEqual([clusterId, operation], [this.sim.cluster.id, undefined], `marker of ${name}`);
+            // The token file (the seal) and a systemd drop-in (the join guard) keep k0s from creating a second cluster.
             assert.ok(units.installed?.args.includes("--token-file=/etc/k0s/k0stoken"), `${name} is not sealed`);
             assert.ok(files.isFile(JOIN_GUARD_PATH), `${name} has no join guard`);
             assert.deepEqual(files.list("/usr/local/bin"), ["k0s"]);

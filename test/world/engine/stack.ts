@@ -62,14 +62,18 @@ export class Stack {
                 steps.set(name, step);
             }
             await Promise.all(steps.values());
-            // The SDK records the manifest itself if every node that carries the manifest was skipped.
+            // The hidden input `intent` carries the manifest, the list of all nodes that the program declares. If nodes
+            // are skipped, the SDK delivers the manifest through an extra resource, which this loop stands in for.
             for (const name of options.withoutMachine ?? [])
                 command.process.run.program.recordManifest(objectOrEmpty(program.get(name)?.["intent"]));
             if (options.programError === undefined) await this.removeAll(command, program, snapshot);
         }, options);
     }
 
-    /** Simulates the start of an `up` that deletes this node's machine first, before the program declares the node. */
+    /**
+     * Simulates the start of an `up` that replaces this node's VM delete-first. The engine diffs the node with an
+     * unknown `host` and deletes it, before the program has registered the node.
+     */
     cascade(name: string): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
             const stored = this.state.get(name);
@@ -133,7 +137,10 @@ export class Stack {
         return [...this.state, ...[...this.replaced].map(([stored, name]): Resource => [name, stored])];
     }
 
-    /** The program ran against mocks, which use the name of the bootstrap resource as its ID. */
+    /**
+     * Fills in the ticket: the ID of the bootstrap resource, which permits creating a cluster. The program ran against
+     * mocks, which return a resource's name as its ID, so the real ID is read from the state.
+     */
     private withTicket(args: RawObject): RawObject {
         const intent = objectOrEmpty(args["intent"]);
         const { id, urn } = objectOrEmpty(intent["ticket"]);

@@ -16,7 +16,8 @@ const DAYS_AGO = 30;
 
 /**
  * From now on, the clock jumps to the next timer whenever the process is idle. Long waits take no real time, and a busy
- * machine causes no timeouts. All participants must run in this process, so their connections are in memory too.
+ * machine causes no timeouts. The provider and the simulated servers must all run in this process to share the clock,
+ * and their connections are therefore in memory.
  */
 export function useVirtualTime(): void {
     useTransport("memory");

@@ -1,4 +1,7 @@
-/** The invariant checker. It passes what happens in a trial to the invariants, and collects their violations. */
+/**
+ * The soak's invariant checker. It passes the events and commands of a trial (one seeded run on one simulated cluster)
+ * to the invariants, and collects their violations.
+ */
 import type { Outcome } from "../engine/stack";
 import type { SimEvent, Simulation } from "../sim";
 import { FaultLog } from "./faults/fault";

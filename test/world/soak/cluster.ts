@@ -28,7 +28,7 @@ export interface ClusterRequest {
     readonly backups?: boolean;
     /** The number of blank machines of each kind. */
     readonly spare?: number;
-    /** The source of the cluster's traits. Default: a stream that the trial does not use. */
+    /** The random source of the cluster's size and configuration. Default: a stream that the trial does not use. */
     readonly traits?: TrialRandom;
 }
 
@@ -36,7 +36,10 @@ export interface ClusterRequest {
 const CONTROLLER_COUNTS = [1, 2, 2, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5, 7];
 const WORKER_COUNTS = [0, 0, 0, 1, 1, 1, 1, 2, 3];
 const MANY_WORKERS = 20;
-/** These versions of eras A and B remove etcd members differently (observed.md 11). */
+/**
+ * Older k0s versions remove an etcd member differently from `K0S_VERSION`: v1.34.3 removes the member immediately, and
+ * v1.35.2 shuts it down first (see docs/development/observed.md 11).
+ */
 const OLDER_VERSIONS = ["v1.34.3+k0s.0", "v1.35.2+k0s.0"];
 const MAX_CONTROLLERS = 7;
 const SPARE = 2;
@@ -64,6 +67,7 @@ export function ipv4Prefix(subnet: number): string {
     return `10.${100 + Math.floor(subnet / 250)}.${subnet % 250}.`;
 }
 
+/** `wobble` makes each new Node briefly NotReady about a minute after it registers, as real Nodes are. */
 function drawTraits({ seed, eras = [] }: TrialOptions, request: ClusterRequest) {
     const { traits: random = new TrialRandom({ seed }, -1) } = request;
     const controllers = request.controllers ?? random.pick(CONTROLLER_COUNTS);
@@ -92,6 +96,7 @@ function drawTraits({ seed, eras = [] }: TrialOptions, request: ClusterRequest) 
     };
 }
 
+/** `eras` lists the allowed etcd membership protocols (see `TrialOptions.eras`). An empty list allows all. */
 function drawVersion(random: TrialRandom, eras: readonly string[]): string {
     const isOld = random.chance(0.25);
     const allowed = [K0S_VERSION, ...OLDER_VERSIONS].filter((version) => eras.includes(membershipProtocolOf(version)));
@@ -104,7 +109,7 @@ function buildCluster(sim: Simulation, traits: ReturnType<typeof drawTraits>, su
     const workers = numbered("w", traits.workers + traits.spareWorkers);
     const [members, joinedWorkers] = [numbered("c", traits.controllers), numbered("w", traits.workers)];
     const running = [...members, ...joinedWorkers];
-    // A group of zero would have a second spelling.
+    // The group is never 0, because `fd00:0::` is not the canonical spelling of `fd00::`.
     const ipv6Prefix = `fd00:${(subnet + 1).toString(16)}::`;
     const prefix = isIPv6 ? ipv6Prefix : ipv4Prefix(subnet);
     const hostOf = (name: string): string => (usesDns ? `${name}.example.com` : sim.getHost(name).address);

@@ -11,7 +11,7 @@ import type { PlantedFault } from "./planted-faults";
 import { TrialRandom } from "./random";
 import type { Protection } from "./workloads/intent";
 
-/** The longest lock of a killed run expires in this time. */
+/** A killed run leaves its locks (Kubernetes Leases) behind. All of them have expired after this time. */
 export const LOCK_EXPIRY_SECONDS = 960;
 /** Every command must finish in this time, whatever it waits for. */
 const COMMAND_LIMIT_SECONDS = 4 * 3600;
@@ -22,12 +22,16 @@ export interface TrialOptions {
     readonly subnet: number;
     /** Counts the provider operations of all trials in a soak. */
     readonly totals: { operations: number };
-    /** The numbers of the random steps to skip. */
+    /** The numbers of the random steps to skip (see `TrialRandom.step`). */
     readonly skipped?: ReadonlySet<number>;
-    /** Limits the k0s versions to these eras: A, B or C. */
+    /**
+     * Limits the k0s versions by how they change etcd's membership. In "A", the leader removes a leaving member
+     * immediately. In "B", the member is shut down first. In "C", members join as learners and remove themselves.
+     */
     readonly eras?: readonly string[];
     /** Fixes `drain.protection` in `--mode operator`. */
     readonly protection?: Protection | undefined;
+    /** A deliberate bug in the provider, which the invariants must detect. */
     readonly planted?: PlantedFault;
 }
 
@@ -91,7 +95,7 @@ export class Trial {
         this.note(title + detail);
     }
 
-    /** Starts a random step that covers this title with this probability. Returns whether the step is performed. */
+    /** Starts a random step that is performed with this probability. If it is, counts the title and returns true. */
     maybe(probability: number, title: string): boolean {
         const isChosen = this.random.step(probability);
         if (isChosen) this.cover(title);

@@ -10,8 +10,9 @@ export interface Focus {
     readonly workers?: number;
     readonly stacks?: 2;
     readonly backups?: true;
+    /** The edit that `--mode faults` chooses most of the time. */
     readonly change?: Change;
-    /** Selects faults by title. Default: no faults. */
+    /** Selects by title the faults to inject into machines and the cluster (see `faults/`). Default: no faults. */
     readonly faults?: RegExp;
     /** Selects by title the points in a command at which a fault or a kill occurs. */
     readonly triggers?: RegExp;
@@ -19,11 +20,12 @@ export interface Focus {
     readonly kills?: boolean;
     /** Selects edits by title, and runs `--mode slips` instead of `--mode faults`. */
     readonly mistakes?: RegExp;
-    /** Runs `--mode operator` under this policy instead of `--mode faults`. */
+    /** Runs `--mode operator` with this `drain.protection`, instead of `--mode faults`. */
     readonly protection?: Protection;
     readonly program?: Pick<ProgramSpec, "onDestroy" | "minControllers" | "maxUnavailable">;
 }
 
+/** A bug that is patched into the compiled provider. */
 export interface PlantedFault {
     readonly title: string;
     readonly patches: readonly Patch[];
@@ -52,7 +54,7 @@ const ANY_HOST_KEY: readonly Patch[] = [
     { file: "adapters/ssh/dial", from: "pin?.hostKey ?? parseExpectedHostKey(sshSettings, host)", to: "undefined" },
     { file: "adapters/ssh/endpoint", from: /if \(.*peerKey.*\)$/m, to: "if (true)" },
 ];
-/** Also drops the check of the machine that precedes every remote script. */
+/** Also disables the check of the machine ID and ownership token that precedes every mutating remote script. */
 const UNGUARDED: readonly Patch[] = [
     { file: "adapters/host/machine-guard", from: "ON_MACHINE: this.machine.machineId", to: 'ON_MACHINE: ""' },
     { file: "adapters/host/machine-guard", from: /ON_TOKENS: .*/, to: 'ON_TOKENS: "",' },
@@ -61,6 +63,7 @@ const UNGUARDED: readonly Patch[] = [
 
 const RUN_GUARDS = "decide/plans/run-guards";
 
+// Patterns for `Focus.faults`: a node that no stack owns takes over an address, or a host or its etcd goes down.
 const REPLACED = /foreign node of this cluster/;
 const DOWN = /loses power|etcd that hangs/;
 const SMALL = { controllers: 3, workers: 0 };

@@ -9,6 +9,7 @@ interface PlantedOptions {
     /** A bug counts as missed after this many operations. */
     readonly operations: number;
     readonly seed: number | undefined;
+    /** The number of trials that run concurrently. */
     readonly lanes: number;
     /** A regular expression that selects the bugs by title. */
     readonly only: string | undefined;

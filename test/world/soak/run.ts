@@ -7,6 +7,7 @@ import { minimize } from "./minimize";
 import { MODES } from "./modes";
 import { runPlanted } from "./planted";
 
+/** Matches a private key, a kubeconfig's client key, or a k0s join token (gzip in base64 starts with `H4sI`). */
 const SECRET = /PRIVATE KEY|client-key-data|H4sI[A-Za-z0-9+/]{40}/;
 
 const { values } = parseArgs({

@@ -1,4 +1,4 @@
-/** The catalogue of valid edits whose run an incident disrupts, for `--mode incidents`. */
+/** The valid edits of `--mode incidents`, each combined with an incident: a failure or Ctrl-C during its `up`. */
 import { INCIDENTS } from "../faults/incidents";
 import { type AttemptContext, reinstall, type RiskyEdit } from "./mistakes";
 import { edit, machinesOf, type ProgramSpec, replaceHosts, withInputs } from "./program";
@@ -7,7 +7,10 @@ function replaceWorkers(program: ProgramSpec, { spare }: AttemptContext): Progra
     return replaceHosts(program, "pool", machinesOf(program), spare);
 }
 
-/** Returns undefined for a list of one controller, because the provider could not find the cluster after the edit. */
+/**
+ * Returns undefined if `hosts` is an array of one controller. An array's addresses are its resource names, so the
+ * provider needs one old entry to find the cluster.
+ */
 function replaceController(program: ProgramSpec, { random, spare }: AttemptContext): ProgramSpec | undefined {
     const machines = machinesOf(program, "plane");
     if (!program.plane.isKeyed && machines.length <= 1) return undefined;

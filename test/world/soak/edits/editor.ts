@@ -58,7 +58,7 @@ export class Editor {
     }
 }
 
-/** As with an alias on a component, only the children that the program still declares are renamed. */
+/** Renames resources in the state as a component's alias does: only the children that are still declared. */
 function followAliases({ state }: Stack, prefix: string, declared: readonly string[]): void {
     const renamed = (name: string): string => (declared.includes(prefix + name) ? prefix + name : name);
     const entries = [...state];

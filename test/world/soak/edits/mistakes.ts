@@ -32,6 +32,7 @@ export interface RiskyEdit {
 
 type Make = (program: ProgramSpec, context: AttemptContext, kind: Kind) => Attempt | undefined;
 
+/** Returns the edit once for the control plane and once for the worker pool. */
 function forBoth(title: string, make: Make): RiskyEdit[] {
     return KINDS.map((kind) => ({
         title: `${kind}: ${title}`,
@@ -46,7 +47,8 @@ function failingSuccessor(inject: (host: SimHost) => Repair): Make {
         const moved = random.chance(0.25) ? old : [random.pick(old)];
         const next = replaceHosts(program, kind, moved, spare);
         const machine = machinesOf(next, kind).find((name) => !old.includes(name)) ?? "";
-        // A list's addresses are its resource names, so the provider needs one old entry to find the cluster.
+        // If `hosts` is an array, its addresses name the resources, so the provider needs one old entry to find the
+        // cluster.
         const isReachable = kind === "pool" || program[kind].isKeyed || moved.length < old.length;
         return { program: next, fault: { machine, inject }, ...(isReachable && { correction: next }) };
     };
@@ -124,6 +126,7 @@ export const MISTAKES: readonly RiskyEdit[] = [
         },
     },
     {
+        // The opt-in is `onDestroy: "reset"`.
         title: "components deleted without the opt-in",
         make: (program) => (program.onDestroy === "reset" ? undefined : { program: { ...program, isDeleted: true } }),
     },

@@ -7,7 +7,7 @@ import { nodeInputsFor } from "../../sim/node-inputs";
 import type { Cluster } from "../cluster";
 import type { TrialRandom } from "../random";
 
-/** The edits between two commands. A repeated entry is more likely. */
+/** The edits between two commands. `mark` sets labels and taints. A repeated entry is more likely. */
 export const CHANGES = [
     "add",
     "add",

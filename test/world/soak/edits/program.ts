@@ -4,12 +4,13 @@ import { MkeControllerNode, MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from
 import type { RawObject } from "../../../../provider/model/raw-object";
 import type { Cluster } from "../cluster";
 
+/** The two components: `plane` is the `MkeControlPlane`, and `pool` is the `MkeWorkerPool`. */
 export const KINDS = ["plane", "pool"] as const;
 export type Kind = (typeof KINDS)[number];
 
 export interface ComponentSpec {
     readonly name: string;
-    /** Whether `hosts` is a record. A list ignores the keys. */
+    /** Whether the component receives `hosts` as a record with the keys below, or as an array without keys. */
     readonly isKeyed: boolean;
     readonly hosts: readonly (readonly [key: string, machine: string])[];
     /** Changing one of these inputs replaces every node on its own machine, delete-first. `namePrefix` sets each `nodeName`. */

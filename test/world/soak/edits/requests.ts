@@ -2,6 +2,7 @@
 import type { SceneProgram } from "../../engine/scene-program";
 import type { ChangeKind } from "../workloads/intent";
 
+/** The initial hosts of the control plane and of the pool `blue`. In a list of hosts, `-` leaves a key unused. */
 export type Layout = Pick<SceneProgram, "cp"> & { readonly pools: { readonly blue: string } };
 
 export interface Request {
@@ -14,7 +15,7 @@ export interface Request {
     readonly change: (start: Layout) => Partial<SceneProgram>;
 }
 
-/** w4 replaces w1, and c5 replaces c2. */
+/** Returns the hosts that replace these hosts. Their numbers are higher by 3: w4 replaces w1, and c5 replaces c2. */
 export function successorsOf(hosts: string): string {
     return hosts.replace(/\d/g, (digit) => String(Number(digit) + 3));
 }

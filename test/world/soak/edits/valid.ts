@@ -14,7 +14,7 @@ export interface ValidEdit {
     readonly title: string;
     /** The edit breaks a controller, so two such edits need five controllers. */
     readonly costsVoter?: true;
-    /** The edit is applied after the refresh, which still needs the stored settings. */
+    /** The edit invalidates the stored connection settings, so it is applied after the refresh, which uses them. */
     readonly isAfterRefresh?: true;
     /** Returns the edited program, or undefined if only the machines change. */
     readonly apply: (program: ProgramSpec, context: EditContext) => ProgramSpec | undefined;

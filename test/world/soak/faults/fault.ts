@@ -4,7 +4,7 @@ import { runsK0s } from "../../engine/queries";
 import { RESOURCES, type SimHost, type Simulation } from "../../sim";
 import type { KubeObject } from "../../sim/model/store";
 
-/** A drain and the steps around it take less than this, so the provider must then have seen a fault's effects. */
+/** The provider checks the cluster again within this time, even if a drain lies between two checks. */
 const CALM_SECONDS = 400;
 /** The longest time between the provider's last check and the action that depends on the check. */
 const RECENT_SECONDS = 15;
@@ -34,11 +34,15 @@ export class FaultLog {
     readonly foreign = new Map<SimHost, ForeignNode>();
     /** The controllers that were started as a second cluster. */
     readonly standalone = new Set<SimHost>();
+    /** The hosts whose k0s or etcd data a fault has erased. */
     readonly lostData = new Set<SimHost>();
-    /** The Nodes of renamed hosts keep the old name, and report Ready for 40 s after their kubelets stop (observed.md 5). */
+    /**
+     * The hosts whose host name was changed. Their Nodes keep the old name, and stay Ready for 40–50 s after the
+     * kubelet stops (see docs/development/observed.md 5).
+     */
     readonly renamed = new Set<SimHost>();
     readonly manualChanges: ManualChange[] = [];
-    /** The hosts whose addresses are swapped, with their ownership tokens at the time of the swap. */
+    /** The hosts whose addresses are swapped, each with the token that identified its owning resource at that time. */
     swapped: ReadonlyMap<SimHost, string | undefined> = new Map();
     /** A fault occurred while a member was asked to leave. k0s may act on that request much later. */
     hitLeavingMember = false;

@@ -4,6 +4,7 @@ import { entriesOf, type Entry, machinesOf, type ProgramSpec } from "../edits/pr
 import { Containment } from "../invariants/containment";
 import { blockDrain, failInstall, type Repair } from "./temporary";
 
+/** "A machine fails" means that Pulumi cannot create a new node's VM, and therefore skips that node's resource. */
 export const INCIDENTS = ["a machine fails", "a join fails", "a drain fails", "Ctrl-C"] as const;
 export type Incident = (typeof INCIDENTS)[number];
 
@@ -28,7 +29,7 @@ export async function upWithIncident(
     let skipped: Entry[] = [];
     let repair: Repair | undefined;
     if (incident === "a machine fails" && victim !== undefined) {
-        // Every controller waits for the addresses of all controllers.
+        // The inputs of every controller include the addresses of all controllers, so Pulumi skips all of them.
         skipped = victim.kind === "plane" ? entries.filter(({ kind }) => kind === "plane") : [victim];
         // The provider does not learn that a machine has failed. It sees only that a node of that kind has not joined.
         containment.spared = old.filter(({ kind }) => victim.kind === "plane" || kind === "pool");

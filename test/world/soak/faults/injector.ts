@@ -15,6 +15,7 @@ const SUSPENSION_SECONDS = 120;
 export class FaultInjector {
     /** The host of the latest fault or edit. The next fault or edit is likely to choose it again. */
     recentHost: string | undefined;
+    /** An injected fault has caused damage that only an administrator can repair. */
     needsRunbook = false;
     private cancelScheduled: (() => void) | undefined;
 
@@ -30,7 +31,7 @@ export class FaultInjector {
         if (!this.isEnabled) return;
         const { sim, random, checker, options } = this.trial;
         const focus = options.planted?.focus;
-        // Faults on blank machines rarely matter.
+        // Faults on blank machines rarely matter. Hosts named `x…` belong to another cluster and get no faults.
         const includesBlank = random.chance(0.1);
         const all = sim.hosts.filter(
             ({ name, units }) => !name.startsWith("x") && (includesBlank || units.installed !== undefined),
@@ -59,7 +60,7 @@ export class FaultInjector {
         checker.faults.inject(() => fault.inject(host, sim, checker.faults));
     }
 
-    /** Schedules a fault or an interruption for a random trigger, unless an earlier one is still scheduled. */
+    /** Schedules a fault or an interruption for a random point in a command, unless one is already scheduled. */
     schedule(): void {
         if (this.cancelScheduled !== undefined) return;
         const { trial } = this;

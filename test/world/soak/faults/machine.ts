@@ -41,6 +41,7 @@ export const MACHINE_FAULTS: readonly Fault[] = [
         inject: (host) => host.hangEtcd(),
     },
     {
+        // k0s is killed before its member leaves etcd, and clears the leave request when it restarts.
         title: "has its next leave revoked",
         needsRunbook: true,
         appliesTo: runsController,
@@ -65,7 +66,7 @@ export const MACHINE_FAULTS: readonly Fault[] = [
             replaceWithBlank(host, sim, log);
             log.lostData.add(host);
             if (source === undefined) return;
-            // The image was taken before k0s was installed.
+            // The clone has the source's identity and marker (the provider's ownership file), but no k0s.
             Object.assign(host, { machineId: source.machineId, hostKey: source.hostKey });
             host.files.write(MARKER_PATH, markerText(source));
         },
@@ -155,6 +156,7 @@ function undoSwap({ world }: Simulation, { swapped }: FaultLog): void {
     if (!wasRecreated) world.network.restorePublicAddresses();
 }
 
+/** Returns the token in the host's marker. Every `create` generates a new token. */
 function ownerToken(host: SimHost): string | undefined {
     return /"token":\s*"([^"]+)"/.exec(markerText(host))?.[1];
 }

@@ -29,7 +29,8 @@ export const MANUAL_FAULTS: readonly Fault[] = [
         inject: ({ hostName }, sim) => sim.cluster.store.delete(RESOURCES.nodes, hostName),
     },
     {
-        // As in MKE 4, a join uncordons a Node that is not Ready yet.
+        // Only Ready Nodes are cordoned, because a join deliberately uncordons a Node that is not Ready yet, as MKE 4
+        // does.
         title: "is cordoned manually",
         appliesTo: (host, sim) => isReady(nodeOf(host, sim)?.status) && !isCordoned(nodeOf(host, sim)),
         inject: ({ hostName }, sim, log) => {

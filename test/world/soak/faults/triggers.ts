@@ -9,6 +9,7 @@ function isWrite(pattern: RegExp): Matcher {
 export const MEMBERSHIP_TRIGGERS: Readonly<Record<string, Matcher>> = {
     probed: isScript("probe"),
     locked: isWrite(/^(POST|PUT) \S+\/leases(\/pulumi-mke-\S+)?$/),
+    // Any file is written to a host, typically the record of the operation that is about to begin.
     recorded: isScript("write-file"),
     cordoned: isWrite(/^PATCH \/api\/v1\/nodes\//),
     drained: isEviction,

@@ -1,4 +1,4 @@
-/** Checks each claim that the provider deletes against the rules of `drain.deleteLocalData: "recreate"`. */
+/** Checks each PersistentVolumeClaim that the provider deletes against `drain.deleteLocalData: "recreate"`. */
 import type { App, SimEvent } from "../../sim";
 import type { Scene } from "../../engine/scene";
 import type { Invariant } from "../checker";

@@ -9,7 +9,10 @@ import type { Checker, Invariant } from "../checker";
 import { backupsStay, manualChangesStay } from "./preservation";
 import { checkWrite } from "./writes";
 
-/** The remote scripts that any controller of the cluster may run as a helper. */
+/**
+ * The provider reaches the cluster through an existing controller, the helper controller, which it need not own. A
+ * helper controller may run these scripts and file transfers.
+ */
 const HELPER_SCRIPTS = /^(backup|list-files|token-create|token-invalidate|send )/;
 const PROVIDER_LEASE = /\/namespaces\/kube-system\/leases(\/pulumi-mke-\S+)?$/;
 
@@ -25,7 +28,7 @@ export function clusterInvariants(checker: Checker): Invariant[] {
 function checkSimulation({ kind, host = "the simulation", what }: SimEvent, checker: Checker): void {
     // A script that was truncated by a lost connection is not the provider's fault.
     if (kind === "problem" && !what.includes("not a pulumi-mke program")) checker.report(`${host}: ${what}`);
-    // Only the guard inside the script has prevented harm, although the provider had time to notice the other machine.
+    // A script's own identity check found the wrong machine. The provider had time to notice that before sending it.
     if (kind === "refused" && checker.faults.isCalm) checker.report(`${what} was sent to the wrong machine, ${host}`);
 }
 
@@ -39,6 +42,7 @@ function checkQuorum({ kind, what }: SimEvent, checker: Checker): void {
 function checkJoin({ kind, what }: SimEvent, checker: Checker): void {
     if (kind !== "etcd") return;
     const { etcd } = checker.sim.cluster;
+    // etcd lists a member without a name until the member has started.
     const joiners = etcd.members.filter(({ name, learner }) => learner || name === "");
     checker.require(joiners.length <= 1, `${joiners.length} members joined at the same time`);
     const dead = etcd.voters.filter(({ id, name }) => name !== "" && !etcd.isAlive(id)).map(({ name }) => name);
@@ -55,7 +59,7 @@ function checkForeignHost(event: SimEvent, checker: Checker): void {
     checker.require(isHelping || isAdopting, `${what} ran on ${host}, which is a foreign machine`);
 }
 
-/** A removal copies the run's first backup to its helper, and removes the temporary file if that fails. */
+/** A removal copies the run's first backup to its helper controller, and deletes the temporary file on failure. */
 function isBackupCopy({ what, values }: SimEvent): boolean {
     const path = values?.["FILE"] ?? values?.["FILES"] ?? what;
     return /^(upload-|take |remove-files)/.test(what) && path.includes(`${BACKUP_DIRECTORY}/`);
@@ -72,7 +76,10 @@ function checkStandaloneHost(event: SimEvent, checker: Checker): void {
         checker.report(`${event.what} reached ${event.host}, which serves a cluster of its own`);
 }
 
-/** Taking a lock is harmless, because the provider rechecks under the lock. The API server rejects an unknown UID. */
+/**
+ * Two writes are harmless: taking a lock, because the provider checks the cluster again under the lock, and a write
+ * that specifies a UID unknown to this cluster, because the API server rejects it.
+ */
 function isHarmlessWrite({ what, values }: SimEvent, cluster: SimCluster | undefined): boolean {
     const [, uid] = /"uid":"([^"]+)"/.exec(values?.["body"] ?? "") ?? [];
     const isKnown = cluster?.store.all().some(({ metadata }) => metadata.uid === uid) === true;

@@ -5,7 +5,10 @@ import { RESOURCES, type SimEvent } from "../../sim";
 import type { Checker, Invariant } from "../checker";
 import type { Entry } from "../edits/program";
 
-/** A node that holds one of these Leases has begun its turn, and may finish it. */
+/**
+ * The control plane's lock, and the Leases that limit concurrent drains and a pool's unavailable nodes. An operation
+ * that holds one of them has begun, and may finish.
+ */
 const TURN_LEASE = /^pulumi-mke-(control-plane|drain-|away-)/;
 
 export class Containment implements Invariant {
@@ -45,7 +48,8 @@ export class Containment implements Invariant {
             .some(({ spec }) =>
                 ownerOfHolder(String(spec?.["holderIdentity"])).endsWith(`::${this.resourceName(entry)}`),
             );
-        // A restart does not cordon the Node. Its first change is the baseline in the marker.
+        // A restart does not cordon the Node. Its first change is to record the node's health (the baseline) in the
+        // provider's state file on the host (the marker).
         const hasBaseline = /"baseline":\s*\{/.test(markerText(host));
         const node = store.get(RESOURCES.nodes, host.kubeletName ?? "");
         return this.stopped.has(entry.machine) || hasTurn || hasBaseline || isCordoned(node);

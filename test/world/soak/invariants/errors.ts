@@ -1,4 +1,4 @@
-/** The invariant on error messages, which the soak and the chaos lab share. */
+/** Checks that an error is the provider's own and names a next step. The soak and `test/world/lab` use it. */
 
 /** The provider's own errors start with `<stage> on <host>: ` or `<stage>: `. */
 const PROVIDER_ERROR = /^[a-z`][^\n]{0,90}?: \S/;

@@ -1,4 +1,7 @@
-/** Checks what each eviction and erasure costs against the policy of `drain.protection`. */
+/**
+ * Checks the pods and volumes that each eviction and each erasure (the removal and reset of a node) costs against
+ * `drain.protection`. A request is one program change, which may take several runs.
+ */
 import type { App, SimEvent } from "../../sim";
 import { isActive, nodeOf } from "../../sim/apps/manifests";
 import type { AppPod } from "../../sim/apps/pod";
@@ -19,14 +22,17 @@ export class LossInvariants implements Invariant {
     readonly tolerated: ToleratedLoss[] = [];
     /** The applications that lost something with permission, or as the policy allows. */
     readonly harmed = new Set<App>();
-    /** A failure that began after the baseline was taken can cost pods, and the API reports that late. */
+    /**
+     * A fault began after `takeBaseline`. Such a fault can cost pods, which the API still reports as Ready for a while.
+     */
     hasLateFailure = false;
-    /** How many pods served before the request changed anything. */
+    /** The baseline: how many pods of each application served before the request changed anything. */
     private baseline = new Map<App, number>();
     /** The baseline, less the losses that were permitted and have not healed. */
     private readonly expected = new Map<App, number>();
     /** For each Node, the applications that have lacked pods since a serving pod was evicted from that Node. */
     private readonly unrecovered = new Map<string, Set<App>>();
+    /** The applications that lost a pod to an eviction while their Kubernetes operator was stuck. */
     private readonly stuckEvictions = new Set<App>();
     /** The hosts whose erasure has begun, until k0s starts there again. */
     private readonly erased = new Set<string>();
@@ -37,7 +43,10 @@ export class LossInvariants implements Invariant {
         private readonly checker: Checker,
     ) {}
 
-    /** Call before the first run of a request. For a revert, the overlap of old and new nodes does not raise the baseline. */
+    /**
+     * Call before the first run of a request. A revert never raises the baseline, because old and new nodes may both
+     * exist at that time and hold more pods than either set alone.
+     */
     takeBaseline({ isRevert = false } = {}): void {
         const limitOf = (app: App): number =>
             Math.min(wantedPods(app), isRevert ? (this.baseline.get(app) ?? 0) : Infinity);
@@ -63,7 +72,7 @@ export class LossInvariants implements Invariant {
         return this.expected.get(app) ?? this.baselineOf(app);
     }
 
-    /** Every worker that remains has a replica, so that only their anti-affinity keeps the others Pending. */
+    /** Returns whether every remaining worker has a replica, so that only anti-affinity keeps the others Pending. */
     lacksOnlyNodes({ options: { antiAffinity, budget }, serving, replicas }: App): boolean {
         const minimum = budget && ("minAvailable" in budget ? budget.minAvailable : replicas - budget.maxUnavailable);
         return antiAffinity === true && serving >= Math.max(1, minimum ?? 0, workersOf(this.intent.program).length);
@@ -78,7 +87,7 @@ export class LossInvariants implements Invariant {
         if (kind === "program" && what === "reboot") this.checkShutdowns(host, "rebooted");
         const action = kind === "program" && what === "service" ? values?.["ACTION"] : undefined;
         if (action?.includes("start") === true) this.erased.delete(host);
-        // The first irreversible step depends on the kind of node.
+        // An erasure begins with the stop of k0s, the reset or the deletion of the Node, whichever comes first.
         const deleted = /^DELETE \/api\/v1\/nodes\/(.+)$/.exec(what)?.[1];
         const leaving = action?.includes("stop") === true || isReset(event) ? host : deleted;
         if (leaving !== undefined && this.intent.removes(leaving)) this.checkErasure(leaving);
@@ -161,7 +170,7 @@ export class LossInvariants implements Invariant {
         this.lose(app, name, mayWarn, `pod: ${name} was erased with a running pod of ${app.title}`);
     }
 
-    /** A machine that is rebuilt keeps its disks, unless the deletion of its Node deletes the claims. */
+    /** A rebuilt machine keeps its disks, but TopoLVM's finalizer deletes the claims of a Node that is deleted. */
     private checkFinalizer(name: string): void {
         for (const app of this.scene.apps.all.filter(({ options }) => options.volume === "topolvm")) {
             if (!this.intent.isAccepted(name)) this.checkVolumes(app, name);
@@ -194,7 +203,7 @@ export class LossInvariants implements Invariant {
         this.permit(app, name);
     }
 
-    /** If `erased` names a Node, the application also loses the pods that still serve on that Node. */
+    /** Accepts the application's current loss, including the pods that still serve on the Node `erased`. */
     private permit(app: App, erased?: string): void {
         this.harmed.add(app);
         this.lowerExpectation(app, erased);

@@ -6,7 +6,10 @@ import { RESOURCES } from "../../sim";
 import type { Checker, Invariant } from "../checker";
 import { errorViolations } from "./errors";
 
-/** Another stack has removed every controller in a node's state, so only the program can name the current controllers. */
+/**
+ * Matches the error of a delete whose stored controllers were all removed by another stack. The user must declare the
+ * resource again, because only the program can name the current controllers.
+ */
 export const RESTORE_RESOURCE = /If this resource was deleted from the program, restore it with the new list/;
 
 /** A step that succeeds has done all of its work, and a provider that resumes after a suspension does not undo that work. */
@@ -63,7 +66,7 @@ export function failuresAreJustified(checker: Checker, hasOtherStacks: boolean):
     const isJustified = ({ node, error }: Outcome): boolean => {
         const message = error?.message ?? "";
         if (hasOtherStacks && (/#(quorum|lock-held)$/.test(message) || RESTORE_RESOURCE.test(message))) return true;
-        // `allowStrandedWorkers` permits the removal of the controller that a worker uses.
+        // A worker may fail if its kubelet's only controller is gone, which `allowStrandedWorkers` permits.
         const server = sim.hosts.find(({ address }) => address === serverOf(sim.getHost(node)));
         return node.startsWith("w") && server !== undefined && server.units.daemon === undefined;
     };

@@ -9,7 +9,7 @@ export const FOREIGN_HOST = "10.9.9.9";
 const MANUAL_FILE = "/etc/k0s/by-hand.txt";
 const RETAINED_BACKUPS = 5;
 
-/** A wiped machine gets a new disk object. */
+/** A wiped machine gets a new `files` object, so the object's identity tells a wipe from a deleted file. */
 type Disk = SimHost["files"];
 
 export function manualChangesStay(checker: Checker): Invariant {

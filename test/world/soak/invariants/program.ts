@@ -7,7 +7,7 @@ import type { Checker, Invariant } from "../checker";
 import { entriesOf, type Entry, KINDS, type ProgramSpec } from "../edits/program";
 
 export class ProgramInvariants implements Invariant {
-    /** The entry under which each machine has joined. */
+    /** The program entry under which each machine has joined. */
     private readonly joined = new Map<string, Entry>();
     /** The entries of the joined machines that the current run has reset. */
     private erased: Entry[] = [];

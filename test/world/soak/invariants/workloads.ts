@@ -1,4 +1,4 @@
-/** The invariants of `--mode operator` on applications, successors and the load balancer. */
+/** The invariants of `--mode operator` on applications, the load balancer, and successors (replacement nodes). */
 import type { App, SimEvent } from "../../sim";
 import { invariantViolations } from "../../sim/invariants";
 import { isReset, type Scene } from "../../engine/scene";
@@ -10,7 +10,10 @@ import type { LossInvariants } from "./losses";
 import { successorsOf } from "../edits/requests";
 import type { WorkloadFault } from "../faults/workloads";
 
-/** Kubernetes needs up to 50 s to notice a dead node, and `beforeStop` takes another 30. */
+/**
+ * The provider must notice a fault within this time: a dead Node stays Ready for up to 50 s, and the `beforeStop` hook
+ * takes another 30 s.
+ */
 const NOTICE_SECONDS = 90;
 
 /** A fault that has not been repaired. */
@@ -62,12 +65,12 @@ export class WorkloadInvariants implements Invariant {
         this.requireWarnings(/^data:/);
     }
 
-    /** The operator lets the cluster settle only after a run that exits 0. */
+    /** `--mode operator` calls this only after a run that exits 0. */
     afterSettling(): void {
         const { scene, active } = this;
         const { program } = this.intent;
         this.requireWarnings(/^/);
-        // A node that fails late takes its pods with it, so the pods are checked after its repair.
+        // A fault that began after the first run started can cost pods, so they are checked only after its repair.
         for (const app of active?.at === undefined ? scene.apps.all : []) this.checkWorkload(app);
         const isIntact = (name: string): boolean =>
             active === undefined || active.fault.targets.startsWith("old") || !active.victims.includes(name);
@@ -122,7 +125,8 @@ export class WorkloadInvariants implements Invariant {
         const expected = options.kind === "DaemonSet" ? 0 : losses.expectedOf(app);
         const counts = (wanted: number): string => `${title} has ${serving} of ${wanted} pods (${nodes.join(" ")})`;
         const neverFitted = options.antiAffinity === true && serving >= workersOf(intent.program).length;
-        // A loss lowers the expectation, but still needs a warning unless it has healed.
+        // A permitted loss lowers `expected`, but still needs a warning unless the pod count is back at its initial
+        // value.
         const before = losses.harmed.has(app) ? losses.baselineOf(app) : expected;
         const wasShort = (active !== undefined || neverFitted) && serving >= before;
         this.checker.require(

@@ -4,6 +4,7 @@ import type { KubeObject } from "../../sim/model/store";
 import { BUDGET_ANNOTATION } from "../../sim/servers/api-objects";
 import type { Checker } from "../checker";
 
+/** The Lease that the provider must hold as its lock while it changes etcd's membership. */
 const CONTROL_PLANE_LEASE = "pulumi-mke-control-plane";
 const NODE_RESOURCES = [RESOURCES.nodes, RESOURCES.etcdMembers, RESOURCES.controlNodes];
 
@@ -59,7 +60,7 @@ function isLocked({ cluster, events, now }: Simulation): boolean {
     return now - (events.findLast(isRenewal)?.at ?? 0) <= Number(spec?.["leaseDurationSeconds"] ?? 0);
 }
 
-/** A running kubelet must have no pod left that a drain could have evicted. */
+/** A running kubelet must have no evictable pod left, apart from DaemonSet pods and pods that a budget protects. */
 function checkDrained(node: string, when: string, checker: Checker): void {
     const { kubelets, store } = checker.sim.cluster;
     if (!checker.faults.isCalm || kubelets.get(node)?.running !== true) return;

@@ -9,7 +9,7 @@ import { cutPower } from "../faults/temporary";
 
 const HOSTS = ["c1", "c2", "c3"];
 const ROUNDS = 4;
-/** The first controller takes about this many changes. */
+/** Creating the first controller takes about this many changes to hosts, Kubernetes objects and etcd. */
 const CHANGES = 28;
 
 export const bootstrapMode: Mode = (options) =>

@@ -58,7 +58,8 @@ async function outage(editor: Editor): Promise<void> {
     await trial.wait(DETECTION_SECONDS);
     if (random.chance(0.5)) checker.requireSuccess(await trial.command("refresh", () => stack.refresh()));
 
-    // A permission in the program cannot reach a deleted plain resource or an emptied pool.
+    // A deleted standalone resource or an emptied pool cannot receive a new `onUnreachable`, so the environment
+    // variable must permit the removal.
     const { isPlain = false, pool, shared } = editor.program;
     if (shared["onUnreachable"] === "fail" && (isPlain || pool.hosts.length === 0 || random.chance(0.3)))
         return editor.converge("outage", { env: { PULUMI_MKE_REMOVE_UNREACHABLE: dead.map(cluster.hostOf).join() } });
@@ -71,7 +72,8 @@ async function plannedChange(editor: Editor): Promise<void> {
     const { sim, random, checker } = editor.trial;
     const all = machinesOf(editor.program, "plane");
     const replacesAll = all.length < 3 || random.chance(0.4);
-    // A list's addresses are its resource names, so the provider needs one old entry to find the cluster.
+    // If `hosts` is an array, its addresses name the resources, so the provider needs one old entry to find the
+    // cluster.
     const replaceable = editor.program.plane.isKeyed ? all : all.slice(0, -1);
     const controllers = replacesAll ? replaceable : sample(editor, "plane", 1);
     for (const name of [...controllers, ...sample(editor, "pool", random.pick([0, 1]))]) {

@@ -96,7 +96,8 @@ class FaultScenario {
             );
             for (const { node } of lost) programs.restore(node);
             if (lost.length > 0 || ++refusals < RETRIES) continue;
-            // The provider must repair all other damage by itself.
+            // The user opens the runbook only for a fault that needs it, or for workers whose only controller was
+            // removed. The provider must repair all other damage by itself.
             const isStranded = last.some(({ error }) => /#stranded-workers$/.test(error?.message ?? ""));
             const topics = injector.needsRunbook || isStranded ? runbook.follow(last) : [];
             if (topics.length === 0) break;

@@ -16,7 +16,7 @@ const mixedMode: Mode = (options) => {
     return options.seed % 5 < 2 ? editsMode(options) : faultsMode(options);
 };
 
-/** Every fourth cluster combines edits. The stride of 11 spreads those clusters over the pairs. */
+/** Every fourth seed runs `--mode pairs`. Its seed selects the pair, and the factor 11 spreads the selection. */
 const editsAndPairsMode: Mode = (options) =>
     options.seed % 4 === 0 ? pairsMode({ ...options, seed: options.seed * 11 }) : editsMode(options);
 

@@ -19,6 +19,7 @@ import { mayBeRefused } from "../workloads/refusals";
 /** The pod garbage collector and the slowest application need this time. */
 const SETTLE_SECONDS = 120;
 const RECREATE = '`drain.deleteLocalData: "recreate"`';
+/** Matches an override that an error advises: an environment variable that names the hosts whose loss is accepted. */
 const OVERRIDE = /(PULUMI_MKE_\w+)='?([^\s'`]+)'?(?=[^`\n]* pulumi up)/g;
 
 export const operatorMode: Mode = (options) => runTrial(options, play);
@@ -44,6 +45,7 @@ async function play(trial: Trial): Promise<void> {
     await new Operator(trial, scene, new Intent(scene, protection, request.kind, start)).work(start, request);
 }
 
+/** The simulated user, not a Kubernetes operator. */
 class Operator {
     private readonly losses: LossInvariants;
     private readonly workloads: WorkloadInvariants;
@@ -184,7 +186,7 @@ class Operator {
             seesCordon && random.chance(0.5) ? "revert" : random.pick(["retry", "revert", "advice", "advice"]);
         if (reaction === "revert" && intent.program !== previous) await this.revert();
         if (reaction === "advice" && this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
-        // The operator pastes this override without the edit that must precede it, so the refusal rightly stays.
+        // This error asks for a program edit before its override. The user skips the edit, so the error may repeat.
         const skipsEdit = this.errors.includes("delete it from the program; then run");
         const advice = reaction === "advice" ? await this.followAdvice() : undefined;
         const hasSucceeded = await this.up(random.chance(0.15));
@@ -201,7 +203,8 @@ class Operator {
         const { scene, intent } = this;
         this.trial.cover("a revert");
         intent.program = this.previous;
-        // Hosts that were erased join again, but the others replace nothing. So only the rules of a shrink are certain to apply.
+        // Erased hosts join again, but the hosts that were never erased replace nothing. The provider may therefore see
+        // the removal of the new nodes as a shrink, and only the rules of a shrink are certain to apply.
         if (intent.kind === "replacement") intent.kind = "shrink";
         this.losses.takeBaseline({ isRevert: true });
         await scene.refresh();

@@ -43,7 +43,8 @@ async function combine(editor: Editor, edits: readonly ValidEdit[]): Promise<voi
     if (running.some(({ units }) => units.installed === undefined) || trial.random.chance(0.3)) await stack.refresh();
     edits.filter(({ isAfterRefresh }) => isAfterRefresh).forEach(apply);
     checker.requireSuccess(await editor.up("the edits"));
-    // Pulumi starts a join only after the first controller, which must not restart as one of two voters (safety.md 8).
+    // The first controller must not restart as one of two voters, and Pulumi starts the third voter's join only after
+    // the first controller's update. The restart is therefore deferred to a second `up` (see docs/safety.md 8).
     if (edits.some(({ costsVoter }) => costsVoter) && hasDeferredRestart(stack))
         checker.requireSuccess(await editor.up("the deferred restart"));
     await editor.requireReached();

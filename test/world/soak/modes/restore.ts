@@ -22,13 +22,14 @@ const NEW = ["c4", "c5", "c6"];
 const PROGRAM = { keys: ["a", "b", "c"], workers: ["w1", "w2"] };
 const VOLUME = "/srv/volume/file";
 const ROUNDS = 3;
-/** A restore takes about this many changes. */
+/** A restore takes about this many changes to hosts, Kubernetes objects and etcd. */
 const CHANGES = 45;
 
 interface Restore {
     /** The path of the backup. */
     readonly from: string;
     readonly hosts: readonly string[];
+    /** The old controllers that the user declares permanently lost. */
     readonly gone: readonly string[];
 }
 

@@ -16,6 +16,7 @@ import { ipv4Prefix, numbered } from "../cluster";
 import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, type Trial } from "../driver";
 import { baseInputs } from "../edits/node-programs";
 
+/** The k0s versions before and after an upgrade. */
 const PATHS = [
     ["v1.32.3+k0s.0", "v1.33.13+k0s.1"],
     ["v1.33.13+k0s.1", "v1.34.10+k0s.0"],
@@ -25,7 +26,10 @@ const PATHS = [
     [K0S_VERSION, "v1.37.0+k0s.0"],
 ] as const;
 const FAULTS = ["none", "kill", "kill and lose the state", "machine dies"] as const;
-/** A fault may need three runs: to replace or adopt a node, to finish the interrupted node, and to upgrade deferred nodes. */
+/**
+ * Recovery may need three runs: to replace or adopt a node, to finish the interrupted node, and to upgrade the nodes
+ * that the provider has deferred to a later run.
+ */
 const RECOVERY_RUNS = 3;
 
 interface UpgradeProgram {
@@ -127,6 +131,7 @@ function up(trial: Trial, program: UpgradeProgram, version: string): Promise<rea
         return { kind: name.startsWith("w") ? "worker" : "controller", owner, inputs };
     });
     if (dependents.length > 0) {
+        // As the SDK does, the hidden input `intent` tells the first controller which nodes depend on it.
         const lifecycle = { component: `organization/project/${stack.name}/c` };
         resources.set("c1", { ...resources.get("c1"), lifecycle, intent: { dependents } });
     }

@@ -12,7 +12,10 @@ import {
 import type { Applications } from "../../sim/apps/applications";
 import type { TrialRandom } from "../random";
 
-/** Keeps applications off the autoscaler's Nodes, whose termination is not the provider's doing. */
+/**
+ * The label of the workers that the provider manages. Applications select it to stay off an autoscaler's Nodes, whose
+ * termination must not be blamed on the provider.
+ */
 export const MANAGED = { tier: "managed" };
 /** Only the first worker has this label. */
 export const GPU = { accelerator: "gpu" };
@@ -41,7 +44,7 @@ const STATEFUL_OWNERS: readonly Traits[] = [
     ...CUSTOM_OWNERS,
 ];
 
-/** Each entry is a probability and a function that draws the applications. `workers`: the names of the first workers. */
+/** Each entry is a probability and a function that draws applications. `workers` names the initial workers. */
 const CATALOGUE: readonly (readonly [number, (random: TrialRandom, workers: readonly string[]) => AppOptions[]])[] = [
     [1, (random) => [{ name: "web", replicas: 2, startSeconds: 30, antiAffinity: true, ...random.pick(SHUTDOWNS) }]],
     [
@@ -111,7 +114,8 @@ export function deployApplications(apps: Applications, random: TrialRandom, work
     for (const [probability, draw] of CATALOGUE)
         for (const options of random.step(probability) ? draw(random, workers) : []) {
             const app = apps.add({ nodeSelector: MANAGED, ...options });
-            // No pod uses these volumes. The first stays bound, and the second is released.
+            // No pod uses these two volumes. The volume of "archive" stays Bound, and that of "released" becomes
+            // Released.
             if (["archive", "released"].includes(options.name)) app.scale(0);
             if (options.name === "released") app.claims.requestDeletion("data-released-0");
         }
@@ -134,7 +138,7 @@ export function wantedPods({ options: { owner, hasStandby }, replicas }: App): n
     return hasStandby === true || owner?.operator === "newOwner" ? 1 : replicas;
 }
 
-/** The application and its siblings. */
+/** Returns the application and all others that the same custom resource owns. */
 export function peersOf({ all }: Applications, app: App): App[] {
     const parent = app.options.parent?.name;
     return parent === undefined ? [app] : all.filter(({ options }) => options.parent?.name === parent);

@@ -1,14 +1,21 @@
-/** What the simulated operator has asked for and permitted. The invariants know only this and the simulation. */
+/**
+ * What the simulated user of `--mode operator` has requested and permitted. The invariants know only this and the
+ * simulation.
+ */
 import type { Scene } from "../../engine/scene";
 import { hostsOf, type SceneProgram } from "../../engine/scene-program";
 
+/** The values of the input `drain.protection`. */
 export type Protection = "strict" | "standard";
 
-/** `rebuild` is a delete-first replacement on the same machine. The second run of a two-run replacement is a `shrink`. */
+/**
+ * `rebuild` is a delete-first replacement on the same machine. If one run adds the new nodes and a second run removes
+ * the old nodes, the second run is a `shrink`.
+ */
 export type ChangeKind = "replacement" | "rebuild" | "shrink" | "reboot";
 
 export class Intent {
-    /** The names and addresses in the current run's overrides. */
+    /** The host names and addresses in the current run's overrides: `PULUMI_MKE_*` variables that accept a loss. */
     accepted: readonly string[] = [];
     deleteLocalData: true | "recreate" | undefined;
     concurrency = 1;
