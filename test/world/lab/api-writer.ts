@@ -34,7 +34,7 @@ export class ApiWriter {
     private failures = 0;
     private failedOnAllServers = 0;
     private longestGap = 0;
-    /** When and why each request failed. */
+    /** The time and cause of each connection error, timeout and HTTP status above 404. */
     readonly errors: string[] = [];
     private readonly running: Promise<void>;
 
@@ -46,7 +46,10 @@ export class ApiWriter {
         this.running = this.run();
     }
 
-    /** Starts writing with the kubeconfig of `admin`. Without `keepAlive`, each write opens a new connection. */
+    /**
+     * Starts writing with the admin kubeconfig of the controller `admin`. Without `keepAlive`, each write opens a new
+     * connection.
+     */
     static async start(
         admin: Machine,
         servers: () => readonly Machine[],

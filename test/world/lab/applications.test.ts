@@ -12,8 +12,12 @@ import { c1, type Machine, runOn, readLabFile, w1, w2, w3, w4 } from "./machines
 import { apply, podsOf } from "./pods";
 import { RebootEmulator } from "./reboot-emulator";
 
-/** The taint stops a node's own client before the node goes down. */
+/**
+ * A drain does not evict DaemonSet pods. This taint stops the node's client pod, whose requests would otherwise fail
+ * while the node goes down.
+ */
 const drain = { evictTaint: "example.com/evict=true:NoExecute" };
+/** Patches the Deployment `web` of client.yaml, so that its pods run only on workers and take 30 s to start. */
 const SLOW_WEB = {
     replicas: 2,
     template: {
@@ -118,6 +122,7 @@ describeOnDefaultCluster("applications on a default cluster", [c1], (lab) => {
 
     it("replaces the worker with the only volume when the override is set, and warns about the StatefulSet", async () => {
         await assert.rejects(up("the refusal", [w2, w4]), /exists only on Node w3/);
+        // PULUMI_MKE_ACCEPT_DEGRADED turns the failed checks of the listed nodes into warnings.
         process.env[ACCEPT_DEGRADED_ENV] = "w3";
         await up("the override", [w2, w4]).finally(() => Reflect.deleteProperty(process.env, ACCEPT_DEGRADED_ENV));
         assert.match(lab().engine.output.join("\n"), /warning: .*StatefulSet default\/db has 0 of 1 Ready pods/);

@@ -1,4 +1,4 @@
-/** Runs random operations and faults on lab machines with real k0s. It runs only on request. */
+/** Runs random operations and faults on lab machines with real k0s. It runs only with `npm run test:lab -- chaos`. */
 import assert from "node:assert/strict";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,7 +18,7 @@ const LOG = join(LAB_DIR, "chaos.log");
 const clock = new Clock(join(LAB_DIR, "clock"));
 const errors: string[] = [];
 const engine = {
-    // Faults are timed by counting stages in the log, so it must show them all.
+    // Faults are timed by counting the steps that the provider logs, and only the debug level logs them all.
     env: { ...clock.environment, PULUMI_MKE_LOG: "debug" },
     show: (text: string): void => appendFileSync(LOG, text),
     onEvent: ({ diagnosticEvent }: EngineEvent): void => {

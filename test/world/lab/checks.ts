@@ -23,7 +23,7 @@ export interface ExpectedCluster {
     readonly blank?: readonly Machine[];
 }
 
-/** With k0s 1.36.3, a new Node is briefly NotReady about a minute after it registers. */
+/** A new Node is briefly NotReady about a minute after it registers (see docs/development/observed.md 1). */
 const NODE_FLAP_SECONDS = 90;
 const POLL_INTERVAL_MS = 500;
 
@@ -47,7 +47,7 @@ export async function assertCluster(expected: ExpectedCluster): Promise<void> {
     await assertClusterQuietly(expected);
 }
 
-/** Checks the etcd members, the EtcdMembers, the ControlNodes, the Nodes and the blank machines. */
+/** Checks etcd's members, k0s's EtcdMember and ControlNode objects, the Nodes and the blank machines. */
 export async function assertClusterQuietly(expected: ExpectedCluster): Promise<void> {
     const { controllers, workers = [], withoutKubelet = [], blank = [] } = expected;
     const [controller] = controllers;
@@ -67,7 +67,7 @@ export async function assertClusterQuietly(expected: ExpectedCluster): Promise<v
     for (const machine of blank) assert.deepEqual(await leftoversOn(machine), [], `left on ${machine.name}`);
 }
 
-/** Waits until all Nodes are Ready and too old to flap. */
+/** Waits until all Nodes are Ready and at least `NODE_FLAP_SECONDS` old. */
 export async function waitForStableNodes(controller: Machine): Promise<void> {
     await eventually(2 * NODE_FLAP_SECONDS, async () => {
         const { items } = await kubectl(controller, "get nodes");

@@ -1,4 +1,7 @@
-/** Checks the data plane with the pods of client.yaml. */
+/**
+ * Checks pod networking and DNS with client.yaml: a client pod on each worker keeps requesting the Service `web` by
+ * name, and logs each response. A served request logs "hello".
+ */
 import assert from "node:assert/strict";
 import { eventually } from "./checks";
 import { longestGapSeconds, MAX_GAP_SECONDS } from "./client-logs";
@@ -6,7 +9,10 @@ import { type Machine, runOn, readLabFile } from "./machines";
 import { apply, podsOf } from "./pods";
 
 const START_SECONDS = 120;
-/** A konnectivity agent restarts when the number of controllers changes, and then dials each controller. */
+/**
+ * How long `kubectl logs` may fail. It needs a konnectivity agent, which restarts when the number of controllers
+ * changes and must then connect to each controller again.
+ */
 const TUNNEL_SECONDS = 120;
 
 export class Clients {

@@ -26,7 +26,7 @@ export class LabCloud {
         private readonly server: Server,
     ) {}
 
-    /** Starts the HTTP server. The first request for a new instance returns the lab's existing first controller. */
+    /** Starts the HTTP server. The first instance without a fixed address is the lab's existing first controller. */
     static async start(lab: Lab): Promise<LabCloud> {
         const server = createServer((request, response) => {
             const [, action = "", argument = ""] = (request.url ?? "").split("/");

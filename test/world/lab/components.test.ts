@@ -1,4 +1,4 @@
-/** Tests the components, `getCluster` and the kubeconfig output on a real cluster. */
+/** Tests the component resources, `getCluster` and the kubeconfig output on a real cluster. */
 import assert from "node:assert/strict";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";

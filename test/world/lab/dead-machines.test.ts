@@ -53,7 +53,10 @@ describeOnOwnLab("a controller and a worker that lost power", { controllers: [c1
     });
 });
 
-/** The controllers are a list and the workers a record, so that both a renamed and a replaced resource occur. Timeouts are the defaults. */
+/**
+ * The controllers are a list, so a new address deletes one resource and creates another. The workers are a record with
+ * fixed keys, so a new address replaces the resource. Timeouts are the defaults.
+ */
 function program(
     { connection }: Lab,
     controllers: readonly Machine[],

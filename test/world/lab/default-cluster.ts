@@ -1,4 +1,7 @@
-/** The cluster that `bootstrap: true` creates: kube-proxy, kube-router, CoreDNS, konnectivity and node-local load balancing. */
+/**
+ * Declares the "default cluster", which has the components that `bootstrap: true` enables by default: kube-proxy,
+ * kube-router, CoreDNS, konnectivity and node-local load balancing. Other lab clusters disable most of them.
+ */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
@@ -30,6 +33,7 @@ const GRACEFUL_COREDNS = {
     },
 };
 
+/** A k0s binary, and the `files` input that uploads the container images of its components. */
 export interface Release {
     readonly k0s: K0sBinary;
     readonly files: Readonly<Record<string, FileArgs>>;
@@ -98,7 +102,11 @@ export function defaultProgram({ controllers, workers, release, ...overrides }: 
     };
 }
 
-/** The defaults of k0s, except that nothing is pulled, Traefik replaces Envoy, the host's conntrack limit stays, and CoreDNS exits gracefully. */
+/**
+ * The defaults of k0s, except that no image is pulled, Traefik replaces Envoy as the node-local load balancer,
+ * kube-proxy keeps the host's conntrack limit, and CoreDNS exits gracefully. An `externalAddress` disables node-local
+ * load balancing.
+ */
 export async function defaultConfig(externalAddress?: string): Promise<K0sConfig> {
     const config = parseDocument(await machines.readLabFile("k0s.yaml"));
     config.deleteIn(["spec", "api"]);

@@ -10,6 +10,7 @@ import { k0sUnderTest } from "./lab";
 import { c1, type Machine, runOn, w1, w2 } from "./machines";
 
 const LIMIT_SECONDS = 60;
+/** The error if a worker lacks the image of Traefik, which is its node-local load balancer (nllb). */
 const MISSING_BALANCER = /error: .*pod nllb-w\d: ErrImageNeverPull: .*traefik/;
 
 /** Returns values that change if k0s restarts or the Node is cordoned. */

@@ -85,7 +85,8 @@ describeOnDefaultCluster("restoring a default cluster", [c1, c2, c3], (lab) => {
         await addMachine(w2);
         await timed("the bootstrap", () => lab().engine.up(defaultProgram(cluster)));
         assert.equal(readdirSync(folder.path).length, 1);
-        // The workers are about to receive the pod CIDRs of these routes.
+        // Wait until kube-router (route protocol 17) has given each worker a route to the other four Nodes. The backup
+        // has no workers, so after the restore they get new pod CIDRs, which these stale routes then cover.
         for (const worker of cluster.workers)
             await eventually(120, async () =>
                 assert.equal(await runOn(worker, "ip route show proto 17 | wc -l"), "4\n"),
@@ -100,6 +101,7 @@ describeOnDefaultCluster("restoring a default cluster", [c1, c2, c3], (lab) => {
         for (const machine of cluster.controllers) await addMachine(machine);
         await timed("the restore", () => restore(readdirSync(folder.path).join(), id, ...gone));
         const revision = await runOn(c4, "k0s kubectl get node w1 -o jsonpath='{.metadata.resourceVersion}'");
+        // A restore advances etcd's revision by one billion, so that no resourceVersion is used twice.
         assert.ok(Number(revision) > 1e9, revision);
         await Clients.assertReachable(c4, cluster.workers);
     });
@@ -129,7 +131,9 @@ describeOnDefaultCluster("restoring a default cluster", [c1, c2, c3], (lab) => {
         const [cidr5, cidr6] = [await cidrOf(c5), await cidrOf(c6)];
         await Promise.all(cluster.controllers.map((machine) => runOn(machine, "systemctl stop k0scontroller")));
         await timed("the second restore", () => restore(archive, id, "--k0s-binary", cluster.release.k0s.localPath));
-        // The reset left a route to one of the two CIDRs. With both, c5's next CIDR is shadowed whichever controller joins first.
+        // The restore reset c5, but left its route to c6's old pod CIDR. Depending on the order of the joins, c5 gets
+        // that CIDR or its own old CIDR. Add a route to the latter too, so that a stale route covers c5's pods in
+        // either case.
         assert.ok((await runOn(c5, "ip route show proto 17")).includes(cidr6));
         await runOn(c5, `ip route add ${cidr5} via ${c6.address} proto 17`);
         await upWithRefresh("the return to the old version");

@@ -1,11 +1,14 @@
-/** Mocha helpers for lab tests that run on the default cluster. */
+/** Mocha support for lab tests that run on the cluster of default-cluster.ts. */
 import assert from "node:assert/strict";
 import { after, afterEach, before } from "mocha";
 import { type DefaultCluster, defaultProgram, prepareMachine, removeBundles, timed } from "./default-cluster";
 import { describeOnOwnLab, type Lab } from "./lab";
 import { type Machine, w1 } from "./machines";
 
-/** Declares a suite that starts with blank machines: the controllers and w1. It requires KUBE_ROUTER_BINARY. */
+/**
+ * Declares a suite that starts with blank machines: the controllers and w1. It is skipped unless KUBE_ROUTER_BINARY is
+ * set to the path of a kube-router binary.
+ */
 export function describeOnDefaultCluster(
     title: string,
     controllers: readonly Machine[],
@@ -34,8 +37,8 @@ export async function upWithoutDrift(
 }
 
 /**
- * Returns a list of monitors that are stopped after the suite's last test or first failure. An `after` hook would be too
- * late, because the lab's own hook runs first and deletes the machines.
+ * Returns a list to which tests add their background tasks, which are stopped after the suite's last test or first
+ * failure. An `after` hook would be too late, because the lab's own hook runs first and deletes the machines.
  */
 export function monitorsOfSuite(): { stop(): Promise<void> }[] {
     const monitors: { stop(): Promise<void> }[] = [];

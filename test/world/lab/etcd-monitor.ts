@@ -19,8 +19,8 @@ export interface Observations {
 }
 
 /**
- * Runs the action while polling etcd on the machines and writing through the API. Prints the member table whenever it
- * changes, and finally the longest gap between writes.
+ * Runs the action while polling etcd on the machines and writing to their API servers, with the credentials of the
+ * controller `admin`. Prints the member table whenever it changes, and finally the longest gap between writes.
  */
 export async function monitorCluster(
     admin: Machine,

@@ -20,6 +20,10 @@ import {
     WORKER_FLAGS,
 } from "./machines";
 
+/**
+ * The tests control a host through files: `broken` fails its join, and `hold` pauses its removal. The file `leaving`
+ * shows that its removal has started.
+ */
 const hooks = {
     beforeAdd: ["test ! -e /root/broken"],
     beforeRemove: ["touch /root/leaving; while test -e /root/hold; do sleep 1; done"],

@@ -14,7 +14,7 @@ import { describeOnOwnLab, type Lab } from "./lab";
 import { addressAt, c1, c2, c3, CONTROLLER_FLAGS, hostKeyOf, type Machine, runOn, w1, WORKER_FLAGS } from "./machines";
 
 const ALL: readonly [Machine, ...Machine[]] = [c1, c2, c3];
-/** The guide's program, with the lab's subnet and SSH user. */
+/** The program in docs/guides/replacing-ec2-controllers.md, with the lab's subnet and SSH user. */
 const GUIDE = guideProgram("replacing-ec2-controllers", "before = [node]")
     .replaceAll("10.0.1.", addressAt(0).replace(/0$/, ""))
     .replace('"ubuntu"', '"root"');

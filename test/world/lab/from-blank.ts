@@ -1,3 +1,4 @@
+/** A Pulumi program that creates a whole cluster on blank machines, which have no k0s installed. */
 import { execFileSync } from "node:child_process";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { type K0sConfig, MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool } from "pulumi-mke";
@@ -33,7 +34,10 @@ export function binaryIn(variable: "K0S_BINARY" | "K0S_UPGRADE_BINARY"): K0sBina
     return { localPath, version: execFileSync(localPath, ["version"], { encoding: "utf8" }).trim() };
 }
 
-/** The lab's k0s.yaml with the balancer's address or the proxy's image, and without the addresses of a single host. */
+/**
+ * Returns the lab's k0s.yaml without the addresses of a single host. Nodes reach the API through the load balancer at
+ * `GATEWAY`, or with `nodeLocal` through proxy.go, which stands in for the Envoy of node-local load balancing.
+ */
 export async function clusterConfig(nodeLocal = false): Promise<K0sConfig> {
     const config = parseDocument(await readLabFile("k0s.yaml"));
     config.setIn(["spec", "api"], config.createNode({ externalAddress: GATEWAY, sans: [GATEWAY] }));

@@ -49,7 +49,7 @@ export async function listEtcdMembers(machine: Machine): Promise<EtcdMemberInfo[
     return [...(await queryEtcd(machine)).members];
 }
 
-/** Returns the hexadecimal ID of the member at the machine's address, according to `via`. */
+/** Returns the hexadecimal ID of the member at the machine's address, as listed by etcd on the controller `via`. */
 export async function memberIdOf({ address }: Machine, via: Machine): Promise<string> {
     const member = (await listEtcdMembers(via)).find(({ peer }) => peer.includes(`//${address}:`));
     if (member === undefined) throw new Error(`etcd has no member at ${address}`);
@@ -133,7 +133,7 @@ export interface EtcdMemberObject {
     readonly leave: boolean;
 }
 
-/** Returns the EtcdMember objects, with the requested `leave` and the status that k0s last wrote. */
+/** Returns k0s's EtcdMember objects. `leave` is a request to remove the member; the rest is k0s's last status. */
 export async function listEtcdMemberObjects(machine: Machine): Promise<EtcdMemberObject[]> {
     const { items } = await kubectl(machine, "get etcdmembers");
     return items.map(({ metadata, spec, status }) => ({

@@ -12,6 +12,7 @@ const LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1], nodeLocal: tr
 const OPTIONS = { controllers: [c1, c2, c3, c4], bootstrap: false, external: false } as const;
 const INPUTS = { onUnreachable: "remove-from-cluster", timeouts: { connect: 15, stop: 60 } } as const;
 const HAS_ETCD_DATA = "test -e /var/lib/k0s/etcd/member/snap/db";
+/** Succeeds once an upgrade has set the old k0s binary aside to install the new binary. */
 const HAS_SWAPPED = "test -e /usr/local/bin/k0s.pulumi-mke-previous";
 const CA = "cat /var/lib/k0s/pki/ca.crt";
 

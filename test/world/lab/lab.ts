@@ -1,4 +1,8 @@
-/** Starts a lab, which consists of real machines and a Pulumi stack, and declares Mocha suites that run on it. */
+/**
+ * Starts a lab, and declares Mocha suites that run on it. A lab is a stack of the real Pulumi engine and a set of
+ * machines: systemd-nspawn containers on this host that run real k0s. A machine is "blank" if it has no k0s installed.
+ * All suites are skipped unless K0S_BINARY is the path of a k0s binary and the Pulumi CLI is installed.
+ */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -14,7 +18,10 @@ import { binaryIn, type K0sBinary } from "./from-blank";
 import * as machines from "./machines";
 import { c1, c2, c3, CONTROLLER_FLAGS, GATEWAY, type Machine, w1, WORKER_FLAGS } from "./machines";
 
-/** The nodes that the Pulumi program declares. The first controller is part of the cluster even if it is not listed. */
+/**
+ * The nodes that the Pulumi program declares. The lab installs the first controller without Pulumi, so that controller
+ * can be a member of the cluster without being listed.
+ */
 export interface DesiredNodes {
     readonly controllers: readonly Machine[];
     readonly workers?: readonly Machine[];
@@ -30,8 +37,8 @@ export interface LabOptions {
     /** The machines that are or will become controllers. The cluster starts on the first machine. */
     readonly controllers: readonly Machine[];
     /**
-     * Whether the API has an external address. Without one, a node depends on the controller that issued its token.
-     * Default true.
+     * Whether a load balancer on this host serves as `spec.api.externalAddress`. Without it, a node reaches the API
+     * only through the controller that issued its join token. Default true.
      */
     readonly external?: boolean;
     /** Whether the API listens only on its own address, and not on loopback. Default false. */
@@ -47,7 +54,6 @@ export interface LabOptions {
 /** A short timeout in seconds, so that tests do not wait long for a machine that is powered off. */
 const TIMEOUTS = { connect: 15 };
 
-/** Real machines with a cluster's first controller, and a stack of the real Pulumi engine. */
 export class Lab {
     private constructor(
         readonly engine: Engine,
@@ -123,7 +129,10 @@ export class Lab {
         return { user: "root", privateKey: this.privateKey };
     }
 
-    /** Returns the inputs that all lab nodes share. `helpers` are the addresses for `cluster.controllers`. */
+    /**
+     * Returns the inputs that all lab nodes share. `helpers` are the addresses for `cluster.controllers`: the
+     * controllers through which the provider queries and changes the cluster.
+     */
     inputs(helpers: readonly Input<string>[]): Omit<MkeWorkerNodeArgs, "host"> {
         const { connection } = this;
         return {
@@ -149,7 +158,7 @@ export class Lab {
     }
 }
 
-/** Starts a load balancer for one port of the API's external address. */
+/** Starts a load balancer for one port of the external address: 6443 (Kubernetes API) or 9443 (k0s's join API). */
 function startApiBalancer(port: number, controllers: readonly Machine[]): Promise<Balancer> {
     return startBalancer({ host: GATEWAY, port }, () => controllers.map(({ address }) => ({ host: address, port })));
 }
@@ -163,7 +172,10 @@ const pulumi = process.env["K0S_BINARY"] === undefined ? undefined : findPulumi(
 let shared: Promise<Lab> | undefined;
 let sharedSuites = 0;
 
-/** Declares a suite on the shared lab, which starts before the first such suite and is destroyed after the last. */
+/**
+ * Declares a suite on the shared lab (c1, c2, c3 and w1), which starts before the first such suite and is destroyed
+ * after the last. Each suite inherits the cluster and the stack that the previous suite left.
+ */
 export function describeOnLab(title: string, tests: (lab: () => Lab) => void): void {
     if (pulumi === undefined) return;
     sharedSuites += 1;

@@ -78,6 +78,7 @@ describe(`a restore of a ${DATABASE_MIB} MiB database with a custom etcd CA, at 
         assert.equal(await runOn(c2, "k0s kubectl get secret before -o jsonpath='{.data.word}' | base64 -d"), "kept");
         const listed = await runOn(c2, etcdctl("get /filler/ --prefix --keys-only --limit=1 -w json"));
         const { count, header } = JSON.parse(listed) as { count: number; header: { revision: number } };
+        // A restore advances etcd's revision by one billion, so that no resourceVersion is used twice.
         assert.deepEqual([count, header.revision > 1e9], [128 * DATABASE_MIB, true]);
         const peer = await runOn(
             c2,

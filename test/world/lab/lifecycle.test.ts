@@ -29,6 +29,7 @@ describeOnOwnLab("the lifecycle of a cluster, with one Pulumi command per step",
         await up();
         await assertCluster(LAYOUT);
         await eventually(30, async () => {
+            // The node-local load balancer must list every controller as a backend.
             const upstreams = await runOn(w1, "cat /run/k0s/nllb/envoy/cds.yaml");
             for (const { address } of LAYOUT.controllers) assert.ok(upstreams.includes(`"${address}"`), upstreams);
         });
@@ -39,7 +40,7 @@ describeOnOwnLab("the lifecycle of a cluster, with one Pulumi command per step",
     it("upgrades every node to K0S_UPGRADE_BINARY within the disruption budget", async function () {
         k0s = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
         await waitForStableNodes(c1);
-        // Each API server restarts once, so two of them are watched.
+        // A watch misses changes while its API server restarts, so watch through two controllers.
         let fromC2: number[] = [];
         const fromC1 = await replicasDuring(c1, async () => {
             fromC2 = await replicasDuring(c2, () => monitorCluster(c1, () => LAYOUT.controllers, up));
@@ -87,6 +88,8 @@ describeOnOwnLab("the lifecycle of a cluster, with one Pulumi command per step",
     });
 
     it("keeps the first controller from forming a new cluster after it loses its etcd data, until --token-file is removed", async () => {
+        // Without etcd data, k0s joins a cluster if it has a token file, and otherwise creates a new cluster (see
+        // docs/development/observed.md 1).
         await runOn(c1, "systemctl stop k0scontroller");
         for (const machine of [c2, c3, w1, w2]) await destroyMachine(machine);
         await runOn(c1, "rm -r /var/lib/k0s/etcd && systemctl start k0scontroller");

@@ -57,6 +57,7 @@ describeOnDefaultCluster("controllers behind a network load balancer", OLD, (lab
 
     it("bootstraps while the balancer warms up", async () => {
         const release = await releaseOf(k0sUnderTest());
+        // The hooks, from examples/ec2, make a controller fail its health check and wait before k0s stops.
         const controlPlane = { ...WITHOUT_PODS, k0sConfig: await defaultConfig(GATEWAY), hooks: await balancerHooks() };
         cluster = { controllers: OLD, workers: [w1], release, controlPlane };
         balancer.group.register(...OLD);
@@ -85,6 +86,7 @@ describeOnDefaultCluster("controllers behind a network load balancer", OLD, (lab
     });
 
     it("refuses a replacement without target attachments", async () => {
+        // This machine is never registered with the load balancer.
         const unattached = machineAt("c7", 17);
         await addMachine(unattached);
         await withClient("the refused replacement", () =>

@@ -1,4 +1,4 @@
-/** Defines the lab's machines, and wraps the shell scripts that control them. */
+/** Defines the lab's machines, which are systemd-nspawn containers, and wraps the shell scripts that control them. */
 import { execFile, execFileSync } from "node:child_process";
 import { copyFile, mkdir, readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,6 +8,7 @@ const run = promisify(execFile);
 
 /** The scripts are not copied to `dist`, so they are run from the source tree. */
 const SCRIPTS = join(__dirname, "../../../../test/world/lab");
+/** Holds the machines' disks and the SSH key that they accept. */
 export const LAB_DIR = process.env["LAB_DIR"] ?? "/tmp/mke-lab";
 /** This host's address on the machines' network, which is a /24. */
 export const GATEWAY = process.env["LAB_GATEWAY"] ?? "10.77.0.1";
@@ -23,6 +24,7 @@ export interface Machine {
     readonly address: string;
 }
 
+// By convention, c1 to c6 become controllers and w1 to w4 become workers.
 export const c1 = machineAt("c1", 11);
 export const c2 = machineAt("c2", 12);
 export const c3 = machineAt("c3", 13);
@@ -42,7 +44,10 @@ export function machineAt(name: string, lastByte: number): Machine {
     return { name, address: addressAt(lastByte) };
 }
 
-/** k0s 1.35 and later reject cgroup v1, which lab hosts often have. Older versions of `k0s install` do not have the flag. */
+/**
+ * k0s 1.35 and later reject cgroup v1, which lab hosts often have, unless `k0s install` gets this flag. Older versions
+ * do not have the flag.
+ */
 export const PREFLIGHT_FLAGS = installAccepts("--ignore-pre-flight-checks") ? ["--ignore-pre-flight-checks=true"] : [];
 /** The `preflight` input of lab nodes. */
 export const PREFLIGHT = { cgroupV2: PREFLIGHT_FLAGS.length === 0, minDiskMiB: false } as const;
@@ -51,6 +56,7 @@ export const DISABLED_COMPONENTS =
     "konnectivity-server,coredns,kube-proxy,network-provider,metrics-server,helm,update-prober,windows-node"
         .split(",")
         .filter(installAccepts);
+/** The worker profile `lab` in k0s.yaml lets the kubelet run on cgroup v1 and with little free memory and disk. */
 export const WORKER_FLAGS = [...PREFLIGHT_FLAGS, "--profile=lab"];
 export const CONTROLLER_FLAGS = [...WORKER_FLAGS, `--disable-components=${DISABLED_COMPONENTS.join(",")}`];
 
@@ -151,7 +157,7 @@ export function readLabFile(file: string): Promise<string> {
     return readFile(join(SCRIPTS, file), "utf8");
 }
 
-/** Copies an image bundle to the directory that k0s imports at start-up. Does nothing unless the machine is blank. */
+/** Copies an image bundle to the directory that k0s imports at start-up, if k0s's data directory is still empty. */
 export async function placeImage({ name }: Machine, file: string): Promise<void> {
     const dataDir = join(LAB_DIR, "hosts", name, "data");
     if ((await readdir(dataDir)).length > 0) return;

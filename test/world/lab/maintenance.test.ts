@@ -15,7 +15,10 @@ const [CONTROLLERS, WORKERS] = [[c1, c2, c3] as const, [w1, w2]];
 const ALL = [...CONTROLLERS, ...WORKERS];
 const LOG = "/etc/maintenance.log";
 
-/** Returns the inputs of one maintenance round. The taint stops a node's own client before the node goes down. */
+/**
+ * Returns the inputs of one maintenance round. A drain does not evict DaemonSet pods, so the taint stops the node's
+ * client pod, whose requests would otherwise fail during the reboot.
+ */
 function maintenanceRound(id: string, reboot: "always" | "if-required") {
     const commands = [`echo ${id} >> ${LOG}`, "touch /run/reboot-required"];
     return {

@@ -2,7 +2,8 @@
 import { CONTROLLER_FLAGS, type Machine, runOn, upload, WORKER_FLAGS } from "./machines";
 
 /**
- * Joins a blank machine as an administrator would, and waits until its Node is Ready. `k0s` is the binary's local path.
+ * Joins a blank machine to the cluster of the controller `first`, as an administrator would, and waits until its Node
+ * is Ready. `k0s` is the binary's local path.
  */
 export async function joinManually(
     machine: Machine,

@@ -44,7 +44,8 @@ describeOnLab("etcd membership on a real cluster", (lab) => {
     });
 
     it("removes the member by ID if the leaving controller restarts and revokes its leave request", async function () {
-        // With protocol A, the provider always removes members by ID and sends no leave request to k0s.
+        // Protocol A means older k0s versions, with which the provider removes members by ID and never sets
+        // `spec.leave` on the EtcdMember (see docs/development/observed.md 11).
         if (membershipProtocolOf(await runOn(c1, "k0s version")) === "A") this.skip();
         const hold = await blockDrain(c1, c3.name);
         const outputStart = lab().output.length;
@@ -55,7 +56,11 @@ describeOnLab("etcd membership on a real cluster", (lab) => {
     });
 });
 
-/** Suspends k0s on c3 until the leave is requested, then kills it. systemd restarts k0s, which revokes the request. */
+/**
+ * Makes c3 revoke its leave request (`spec.leave` on its EtcdMember). Suspends k0s during the blocked drain, calls
+ * `release` to unblock the drain, and kills k0s once the request exists. systemd restarts k0s, which clears the
+ * request.
+ */
 async function revokeLeave(release: () => Promise<void>): Promise<void> {
     const signal = (name: string): Promise<string> =>
         runOn(c3, `kill -${name} $(systemctl show -p MainPID --value k0scontroller)`);

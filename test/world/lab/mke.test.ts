@@ -1,4 +1,4 @@
-/** Tests the adoption and replacement of nodes that were installed with mkectl's flags and files. */
+/** Tests the adoption and replacement of nodes that have the flags and files of mkectl, the installer of MKE 4. */
 import assert from "node:assert/strict";
 import { before, it } from "mocha";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";

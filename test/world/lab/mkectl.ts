@@ -1,4 +1,7 @@
-/** Installs real k0s nodes with mkectl's flags and files. Neither mkectl nor MKE's operator runs in the lab. */
+/**
+ * Installs real k0s nodes with the flags and files of mkectl, the installer of MKE 4. Neither mkectl nor MKE's operator
+ * runs in the lab.
+ */
 import { randomBytes } from "node:crypto";
 import { parse, stringify } from "yaml";
 import { MKE_CRDS } from "../support/mke-crds";
@@ -8,7 +11,7 @@ import { DISABLED_COMPONENTS, GATEWAY, type Machine, runOn, PREFLIGHT_FLAGS, upl
 import { apply } from "./pods";
 
 export const MKE_VERSION = "v4.1.0";
-/** Distinct values show which profile a kubelet has loaded. */
+/** The `maxPods` of each worker profile. They differ, so a Node's pod capacity shows which profile it has loaded. */
 export const MAX_PODS = { controller: 61, worker: 72 } as const;
 const FILES = mkectlFiles(randomBytes(32).toString("base64"));
 const READY_SECONDS = 300;
@@ -40,6 +43,7 @@ export async function installLikeMkectl(machine: Machine, kind: keyof typeof PRO
     });
 }
 
+/** Creates the MkeConfig object, in which MKE 4 lists the cluster's hosts. */
 export async function createMkeConfig(
     controllers: readonly [Machine, ...Machine[]],
     workers: readonly Machine[],

@@ -4,13 +4,14 @@ import { CHECK_INTERVAL_SECONDS, TargetGroup } from "../support/target-group";
 import { type Balancer, connect, type Endpoint, startBalancer } from "./balancer";
 import { GATEWAY, type Machine } from "./machines";
 
+/** The Kubernetes API, konnectivity and k0s's join API. */
 const PORTS = [6443, 8132, 9443];
 
 export interface NetworkBalancer extends Balancer {
     readonly group: TargetGroup<Machine>;
 }
 
-/** The health check of the `ec2` example. */
+/** The health check of examples/ec2: a TCP connection to k0s's join API. */
 export async function acceptsJoins({ address }: Machine): Promise<boolean> {
     const socket = await connect({ host: address, port: 9443 }).catch(() => undefined);
     socket?.destroy();

@@ -1,4 +1,4 @@
-/** Deploys and observes the workloads in pods.yaml. */
+/** Deploys and observes the workloads in pods.yaml: the Deployment `shop` and the DaemonSet `agent`. */
 import assert from "node:assert/strict";
 import { eventually } from "./checks";
 import { isReady, kubectl } from "./inspect";
@@ -69,7 +69,7 @@ export async function replicasDuring(machine: Machine, action: () => Promise<unk
     return lines.filter((line) => line.startsWith("Deployment")).map((line) => Number(line.split(" ")[1] ?? 0));
 }
 
-/** Blocks a drain of the node with a pod whose finalizer stays until `release` is called. */
+/** Blocks a drain of the node with the pod `hold`, whose finalizer stays until `release` is called. */
 export async function blockDrain(machine: Machine, node: string): Promise<{ release: () => Promise<void> }> {
     const pod = `
 apiVersion: v1

@@ -17,7 +17,9 @@ const TITLE = "a CloudNativePG database on local volumes";
 const { CNPG_BINARY, CNPG_MANIFEST } = process.env;
 
 type Pool = Partial<MkeWorkerPoolArgs>;
+/** Lets a drain delete the claims of a node's local volumes, so that the operator recreates the instance elsewhere. */
 const RECREATE: Pool = { drain: { protection: "strict", deleteLocalData: "recreate" }, preview: "live" };
+/** Refuses a removal that would lose a volume or a Ready replica. A "live" preview checks the cluster too. */
 const STRICT: Pool = { drain: { protection: "strict" }, preview: "live" };
 
 /** Each replacement gets new machines, and the old ones are deleted with their disks. */

@@ -8,7 +8,7 @@ import { c1, type Machine, runOn, placeImage, upload, readLabFile } from "./mach
 import { apply } from "./pods";
 
 export const IMAGES = join(BUNDLES, "postgres.tar");
-/** A writer prints `ok` and the ID of each row that the database has acknowledged. */
+/** The DaemonSet `writer` inserts rows, and prints `ok` and the ID of each row that the database acknowledges. */
 export const WRITERS: ClientKind = { name: "writer", served: /^ok \d+$/ };
 
 const OPERATOR_IMAGE = "docker.io/library/lab-cnpg:1";

@@ -1,3 +1,4 @@
+/** Runs the commands of README.md and of the adoption guide against lab machines, as a new user would. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -104,6 +105,7 @@ describeOnDefaultCluster("the README, followed from an empty folder", [c1, c2, c
 
 const GUIDE = "docs/guides/adopting-a-cluster.md";
 
+/** Returns the guide's first console block that contains these words, without the shell prompts. */
 const block = (words: string): string =>
     blocksOf(GUIDE, /^console$/)
         .find((one) => one.includes(words))

@@ -7,7 +7,10 @@ import { bootMachine, powerOff, LAB_DIR, type Machine } from "./machines";
 /** The time that the killed processes get to exit. */
 const POWER_OFF_MS = 3000;
 
-/** Boots a machine again after it has shut down. With `--keep-unit`, systemd-nspawn exits on a reboot. */
+/**
+ * Boots a machine again after it has shut down. lab.sh runs machines with `systemd-nspawn --keep-unit`, which exits on
+ * a reboot instead of restarting the machine.
+ */
 export class RebootEmulator {
     /** Names of the machines that have shut down, in order. */
     readonly rebooted: string[] = [];

@@ -7,7 +7,7 @@ import { describeOnLab } from "./lab";
 import { addressAt, bootMachine, c1, c2, c3, destroyMachine, powerOff, type Machine, runOn, w1 } from "./machines";
 import { followRunbook } from "./runbook";
 
-/** No machine has this address. */
+/** A "ghost" is an etcd member without a controller. No machine has this address. */
 const ghost: Machine = { name: "ghost", address: addressAt(99) };
 
 describeOnLab("recovery on a real cluster", (lab) => {
@@ -17,6 +17,7 @@ describeOnLab("recovery on a real cluster", (lab) => {
 
     it("refuses a join while etcd lists a ghost member, and joins after the runbook's repair", async () => {
         await followRunbook("Before anything else", 0, { helper: c1, node: ghost });
+        // The runbook has two alternative repairs: by peer address, and by member ID.
         for (const block of [0, 1]) {
             const memberId = await addGhost();
             if (block === 0) {
@@ -71,6 +72,7 @@ describeOnLab("recovery on a real cluster", (lab) => {
         assert.match(refusal, /the host is unreachable, and onUnreachable is "fail"/);
         assert.deepEqual(await clusterSnapshot(c1, []), before);
 
+        // A delete uses the inputs in Pulumi's state, so one run must store the setting before the next removes c3.
         const controllerInputs = { onUnreachable: "remove-from-cluster" } as const;
         await lab().up({ controllers: [c2, c3], workers: [w1], controllerInputs });
         await lab().up({ controllers: [c2], workers: [w1], controllerInputs });

@@ -29,6 +29,7 @@ describeOnOwnLab("scaling down the control plane", { controllers: ALL }, (lab) =
 
     it("scales from three controllers to two, removing the first entry of cluster.controllers", async () => {
         const up = () =>
+            // A delete uses the inputs in Pulumi's state, so c3's `cluster` is set here for the next test.
             lab().up({ controllers: [c2, c3], inputsFor: inputsByMachine({ c3: clusterInput(lab(), [c3, c2]) }) });
         const { voters } = await monitorCluster(c2, () => [c1, c2, c3], up);
         assert.deepEqual(voters, [3, 2]);

@@ -15,6 +15,7 @@ import { bootMachine, c1, c2, c3, c4, destroyMachine, type Machine, runOn, w1 } 
 
 const CLI = join(__dirname, "../../../cli/main.js");
 const OPTIONS = { controllers: [c1, c2, c3], bootstrap: false, external: false } as const;
+/** Lists the etcd databases that a restore has preserved from the old controller on this machine. */
 const KEPT_DATABASES = "ls /var/lib/pulumi-mke/preserved/*-etcd-*/member/snap/db";
 
 describeOnOwnLab("restoring an archive of `k0s backup` while a controller survives", OPTIONS, (lab) => {
@@ -42,7 +43,7 @@ describeOnOwnLab("restoring an archive of `k0s backup` while a controller surviv
         return result;
     }
 
-    /** Kills the command with SIGKILL shortly after the stage has started. */
+    /** Runs the CLI, and kills it with SIGKILL shortly after it logs the start of the named step. */
     async function killDuring(stage: string, args: readonly string[]): Promise<void> {
         const child = spawn(process.execPath, [CLI, ...args], { env: { ...process.env, PULUMI_MKE_LOG: "debug" } });
         let output = "";

@@ -1,4 +1,7 @@
-/** Implements `npm run test:lab [-- NAME…]`: runs the lab tests once for each k0s binary. */
+/**
+ * Implements `npm run test:lab [-- NAME…]`: runs the lab tests once for each k0s binary in K0S_BINARIES or K0S_BINARY.
+ * LAB_BIN lists, in the same order, a directory with etcdctl and any components that the binary does not embed.
+ */
 import { execFileSync, spawn } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -6,6 +9,11 @@ import { delimiter, join } from "node:path";
 import { type MembershipProtocol, membershipProtocolOf } from "../../../provider/decide/state/membership-protocol";
 import { findPulumi } from "../support/find-pulumi";
 
+/**
+ * The ways in which k0s versions change etcd's membership (see docs/development/observed.md 11). With A, the leader
+ * removes a leaving member immediately. With B, that member is shut down first. With C, members join as learners and
+ * remove themselves.
+ */
 const PROTOCOLS: readonly MembershipProtocol[] = ["A", "B", "C"];
 
 interface SuiteResult {

@@ -1,6 +1,8 @@
 /**
- * Runs every check of the runbook in the state that its section describes. The states follow each other on one cluster.
- * A failed check does not stop the test, so that one run reports all failures.
+ * Runs the diagnostic commands ("check") of every section of docs/runbook.md, in the state that the section describes.
+ * The states follow each other on one cluster. A failed check does not stop the test, so that one run reports all
+ * failures. As in the runbook, `host` is the affected node, `helper` is a different, healthy controller, and
+ * `workstation` is the machine that runs Pulumi.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -49,7 +51,10 @@ class Checks {
 
     constructor(readonly lab: Lab) {}
 
-    /** By default, c1 is the helper controller and c3 the affected node. */
+    /**
+     * Runs a section's check, and records a failure if the output differs. By default, c1 is the helper and c3 the
+     * host.
+     */
     async expect(section: Section, expected: Expected, options: CheckOptions = {}): Promise<void> {
         const { helper = c1, node = c3, block = 0, seconds = 0, verify } = options;
         const target = { helper, node, lease: CONTROL_PLANE_LEASE, workstation: this.workstation };
@@ -120,6 +125,7 @@ describeOnOwnLab("the runbook's checks on a real cluster", { controllers: [c1, c
     });
 });
 
+/** While a controller joins, the provider holds a Kubernetes Lease that locks the control plane. */
 async function duringJoins(checks: Checks): Promise<void> {
     const holder = new RegExp(`^${CONTROL_PLANE_LEASE} +\\S*lab/c[23]\\S* +\\d{4}-\\d\\d-\\d\\dT`, "m");
     await Promise.all([
@@ -128,7 +134,7 @@ async function duringJoins(checks: Checks): Promise<void> {
     ]);
 }
 
-/** These sections describe a working node that is not what the program expects. */
+/** These sections describe a working node that the provider refuses, so their checks need no broken cluster. */
 async function withHealthyNodes(checks: Checks): Promise<void> {
     const member = await memberLine(c3);
     const machineId = (await runOn(c3, "cat /etc/machine-id")).trim();
@@ -469,7 +475,7 @@ function assertFingerprints({ helper, host }: CheckOutput, distinctCount: number
     assert.deepEqual([fingerprints.length, new Set(fingerprints).size], [2, distinctCount], host + helper);
 }
 
-/** Returns a pattern for the line that `etcd_members` must print for a voter. */
+/** Returns a pattern for the line that the runbook's shell function `etcd_members` must print for a voter. */
 async function memberLine(machine: Machine): Promise<RegExp> {
     const id = await memberIdOf(machine, c1);
     const fields = `"ID":"${BigInt(`0x${id}`)}", ?"name":"${machine.name}", ?"peerURLs":..https://${machine.address}:2380`;

@@ -1,4 +1,8 @@
-/** Extracts the commands from docs/runbook.md and runs them on lab machines. */
+/**
+ * Extracts the commands from docs/runbook.md and runs them on lab machines. A section of the runbook has a check, which
+ * diagnoses the problem, and then a repair. A comment above the commands specifies where they run: on the "host" (the
+ * affected node), the "helper" (a different, healthy controller) or the "workstation" (which runs Pulumi).
+ */
 import assert from "node:assert/strict";
 import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import { shellQuote } from "../../../provider/basics/shell";
@@ -22,7 +26,7 @@ export interface RepairTarget {
     readonly memberId?: string;
 }
 
-/** Runs a block of runbook commands verbatim, substituting only the example's name, address and member ID. */
+/** Runs the repair's code block with this index, substituting only the example's name, address and member ID. */
 export async function followRunbook(topic: string, block: number, target: RepairTarget): Promise<void> {
     const { node, helper, memberId } = target;
     const values = replacementsForNode({ ...omitUndefined({ memberId }), name: node.name, address: node.address });
@@ -47,6 +51,7 @@ function stepsOf(topic: string, block: number): { readonly location: string; rea
 export interface CheckTarget {
     readonly helper: Machine;
     readonly node: Machine;
+    /** The name of the Kubernetes Lease that replaces the placeholder `LEASE`. */
     readonly lease?: string;
     /** Runs commands in the directory of the Pulumi program, and returns their output. */
     readonly workstation: (script: string) => Promise<string>;

@@ -27,7 +27,7 @@ const s2 = machineAt("s2", 42);
 const s3 = machineAt("s3", 43);
 const MACHINES = [s1, s2, s3];
 
-/** A harmless marker that is planted in every searched location, to prove that the search would find a secret there. */
+/** A harmless word that is planted in every searched location, to prove that the search would find a secret there. */
 const CONTROL = "planted-word-for-all-to-see";
 const SUDO_PASSWORD = "planted-sudo-password-1";
 const PASSPHRASE = "planted-backup-passphrase-2";
@@ -38,10 +38,14 @@ const USER = "deploy";
 const OWN_KEYS = ["admin", "apiserver-etcd-client", "etcd/peer"];
 const SHARED_KEYS = ["ca", "etcd/ca", "sa"];
 
-/** The path prefix of the monitor's files: command lines, environments and the contents of the join token file. */
+/**
+ * The path prefix of the files in which a process monitor on each machine records command lines, environments and the
+ * contents of the join token file.
+ */
 const MONITOR_FILES = "/run/lab-watch";
 /**
- * A Perl script that samples all processes every few milliseconds until its stop file exists. It starts no subprocess.
+ * The process monitor: a Perl script that samples all processes every few milliseconds until the `.end` file exists. It
+ * starts no subprocess.
  */
 const MONITOR_SCRIPT = `
 umask 077;
@@ -146,7 +150,7 @@ function programOf(privateKey: string, directory: string): (debug: boolean) => (
     };
 }
 
-/** Starts the process monitor, and waits until it has recorded the marker. */
+/** Starts the process monitor, plants `CONTROL`, and waits until the monitor has recorded it. */
 async function startMonitor(machine: Machine): Promise<void> {
     await runOn(
         machine,

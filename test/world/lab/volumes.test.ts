@@ -12,6 +12,7 @@ mkdir -p /data; mount --bind /var/lib/k0s /data; umount /var/lib/k0s; rmdir /var
 mkdir /data/k0s; mv /data/images /data/k0s/; ln -s /data/k0s /var/lib/k0s
 for name in db collector; do mkdir -p /srv/volumes/$name; echo $name >/srv/volumes/$name/file; done`;
 
+/** The disruption budget in volumes.yaml blocks the drain, so the reset happens while the volumes are mounted. */
 const WITH_WORKER = {
     controllers: [],
     workers: [w1],
@@ -32,6 +33,7 @@ describeOnOwnLab("a worker with mounted volumes and a symlinked data directory",
             assert.equal((await podsOf(c1, "storage")).filter(({ ready }) => ready).length, 2);
         });
         assert.equal(await countMatches("/srv/volumes/.* /data/k0s/kubelet/pods/", "/proc/self/mountinfo"), 2);
+        // Each pod has two such processes, because the lab's pause image has the same binary.
         assert.equal(await countMatches("^app$", "/proc/[0-9]*/comm"), 4);
     });
 

@@ -21,6 +21,7 @@ const ALL: DesiredNodes = {
     workers: [w1],
     workerInputs: WORKER,
 };
+/** Like many operators, this pod tolerates every taint, so it is recreated on the cordoned Node after an eviction. */
 const OPERATOR = `
 apiVersion: apps/v1
 kind: Deployment

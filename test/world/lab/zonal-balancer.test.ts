@@ -30,6 +30,7 @@ const NEW = [c4, c5, c6] as const;
 const ALL = [...OLD, ...NEW] as const;
 
 const CHECK_SECONDS = 2;
+/** How long a stopping controller keeps serving after it starts to fail the balancer's health checks. */
 const DELAY_SECONDS = 4 * CHECK_SECONDS;
 const WRITE_PAUSE_MS = 300;
 const FLAGS = CONTROLLER_FLAGS.filter((flag) => !flag.startsWith("--profile"));
@@ -51,7 +52,8 @@ const ANONYMOUS_READYZ = {
     anonymous: { enabled: true, conditions: [{ path: "/readyz" }] },
 };
 /**
- * An alternative to the hooks: a stopping API server fails `/readyz`, but serves requests until the balancer reacts.
+ * By default, `up` uses the hooks of examples/ec2, which close the health check port and wait before k0s stops. These
+ * inputs need no hooks: a stopping API server fails `/readyz`, but serves requests until the balancer reacts.
  */
 const GRACEFUL: Partial<MkeControlPlaneArgs> = {
     hooks: {},
@@ -61,7 +63,7 @@ const GRACEFUL: Partial<MkeControlPlaneArgs> = {
         extraArgs: {
             "authentication-config": AUTHENTICATION,
             "shutdown-delay-duration": `${DELAY_SECONDS}s`,
-            // k0s would derive it from the whole stop timeout, which includes the delay.
+            // k0s would derive this period from the whole stop timeout, which includes the shutdown delay.
             "shutdown-watch-termination-grace-period": "5s",
         },
     }),
@@ -144,7 +146,7 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
     it("bootstraps one controller per zone", async () => {
         registerByZone(OLD);
         await timed("the bootstrap", () => up(OLD));
-        // Create the ConfigMap now, or the clients would race to create it.
+        // Every ApiWriter patches this ConfigMap. Create it now, or the writers would race to create it.
         await runOn(c1, "k0s kubectl create configmap written");
         await waitForHealthyTargets(1);
     });
@@ -165,7 +167,7 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
 
     it("restarts and removes a controller without hooks, if the balancer checks /readyz", async function () {
         if (!(await runOn(c4, "k0s controller --help")).includes("--api-server-stop-timeout")) this.skip();
-        // A zone's only controller cannot stop unnoticed, so this needs cross-zone balancing.
+        // A zone's address fails while its only controller is stopped, so register every controller in every zone.
         for (const { group } of zones) group.register(...NEW.filter((machine) => !group.targets.includes(machine)));
         await timed("the new settings", () => up(NEW, GRACEFUL));
         assert.deepEqual(await Promise.all(NEW.map(servesReadyz)), [true, true, true]);

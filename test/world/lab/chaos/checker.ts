@@ -1,4 +1,4 @@
-/** The invariant checker of the chaos lab. It queries etcd, the API server and the machines, but never the provider. */
+/** The invariant checker of chaos.test.ts. It queries etcd, the API server and the machines, but never the provider. */
 import assert from "node:assert/strict";
 import { errorViolations } from "../../soak/invariants/errors";
 import { assertClusterQuietly, eventually } from "../checks";
@@ -13,7 +13,7 @@ export interface Outcome {
     readonly errors: readonly string[];
     /** No fault was active during the command. */
     readonly isUndisturbed: boolean;
-    /** The machines that a fault makes unreachable. */
+    /** The names of the machines that still have a fault, and are therefore not queried. */
     readonly faulty: readonly string[];
     /** The controllers and workers that the program declares. */
     readonly controllers: readonly Machine[];
@@ -51,7 +51,10 @@ export class Checker {
             );
     }
 
-    /** Returns whether a majority of etcd's disks would remain without this machine, even after a pending leave. */
+    /**
+     * Returns whether the machine's disk can be erased without costing etcd its quorum: either the machine is not a
+     * member, or no member is leaving and the other running members are a majority.
+     */
     async canLose({ address }: Machine): Promise<boolean> {
         const etcds = await this.etcds([]);
         const [first] = etcds;

@@ -1,4 +1,4 @@
-/** Runs the steps of a chaos plan on one stack and a cluster of lab machines. */
+/** Runs the random steps of plan.ts on one stack and a cluster of lab machines. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
@@ -12,21 +12,27 @@ import { Checker } from "./checker";
 import { INITIAL_PROGRAM, CONTROLLERS, type Program, type Step, type Fault, WORKERS } from "./plan";
 import { FaultInjector } from "./faults";
 
-/** No command may take longer. The limit exceeds the sum of all stages on machines that share two cores. */
+/**
+ * A Pulumi command that takes longer is killed, and counts as a violation. The limit allows for machines that share two
+ * cores.
+ */
 const COMMAND_LIMIT_MS = 20 * 60_000;
-/** The user runs `pulumi up` at most this many times, with a pause in between. */
+/** `recover` runs `pulumi up` at most this many times, with a pause in between. */
 const MAX_RUNS = 6;
 const PAUSE_SECONDS = 30;
 /** A repaired machine rejoins etcd within this time. */
 const REJOIN_SECONDS = 60;
-/** Matches the log line at the end of a stage. */
+/** Matches the line that the provider logs when it completes a stage, which is one step of an operation. */
 const STAGE = / … .+ after [\d.]+ s/g;
 
 export class ChaosDriver {
     private readonly checker: Checker;
     private readonly faults: FaultInjector;
     private program = INITIAL_PROGRAM;
-    /** The joins that were killed before the state recorded them. A program must declare them once before it can remove them. */
+    /**
+     * The nodes that a killed run may have joined without recording them in Pulumi's state. The next run declares them
+     * even if the plan has dropped them, because Pulumi can delete only what is in its state.
+     */
     private unknown: Program = new Map();
 
     constructor(
@@ -53,7 +59,7 @@ export class ChaosDriver {
         return operation === "rebuild" && !isRebuilt ? `${summary} (its machine was needed)` : summary;
     }
 
-    /** Repairs all faults, and requires that repeating `up` reaches the program. */
+    /** Repairs all faults, and requires that repeating `up` makes the cluster match the program. */
     async recover(): Promise<string> {
         await this.repairFaults();
         let summary = "";

@@ -1,6 +1,7 @@
-/** Generates the random operations and faults of the chaos lab. */
+/** Generates the random operations and faults of chaos.test.ts. */
 import { TrialRandom } from "../../soak/random";
 
+/** "replace" changes the program so that a node is replaced. "rebuild" wipes its machine and keeps the program. */
 export type Operation = "create" | "update" | "refresh" | "delete" | "replace" | "rebuild";
 
 /** The inputs that differ between nodes. */
@@ -31,7 +32,7 @@ export const FAULTS = [
 export interface Fault {
     readonly what: (typeof FAULTS)[number];
     readonly machine: string;
-    /** The fault occurs `seconds` after the command has logged this many stages. */
+    /** The fault occurs `seconds` after the provider has logged this many completed stages (steps of an operation). */
     readonly stages: number;
     readonly seconds: number;
     /** The fault's duration in seconds. If undefined, the fault outlasts the command. */
