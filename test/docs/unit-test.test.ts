@@ -35,7 +35,7 @@ describe("the example of a unit test", () => {
     it("passes", () => {
         const { status, output } = runTest(folder, program);
         assert.equal(status, 0, output);
-        assert.match(output, /^# pass 1$/m);
+        assert.match(output, /^[#ℹ] pass 1$/m);
     });
 
     for (const [what, from, to, complaint] of [

@@ -122,7 +122,10 @@ describe("the connection to an API server", () => {
         const notBefore = new Date(Date.now() + 3_600_000);
         server.setSecureContext({ ...(await ca.issue("CN=kubernetes", ["localhost"], { notBefore })), ca: ca.cert });
         try {
-            await assert.rejects(open(portOf(server)).clusterId(), /not yet valid\nCompare the clock of this machine/);
+            await assert.rejects(
+                open(portOf(server)).clusterId(),
+                /not yet valid.*\nCompare the clock of this machine/,
+            );
         } finally {
             server.setSecureContext({ ...serving, ca: ca.cert });
         }
