@@ -54,7 +54,7 @@ export const MANUAL_FAULTS: readonly Fault[] = [
         },
     },
     {
-        title: "runsK0s a pod that a disruption budget protects",
+        title: "runs a pod that a disruption budget protects",
         appliesTo: (host, sim) => nodeOf(host, sim) !== undefined,
         inject: ({ hostName }, sim) => {
             const name = `kept-${hostName}`;
