@@ -139,6 +139,6 @@ function taintsOf({ name }: Machine): Promise<string> {
 /** Returns the offsets in the output at which a controller's restart begins and ends. */
 function restartSpan(output: string, name: string): { readonly begin: number; readonly end: number } | undefined {
     const begin = output.search(` ${name} .*restarting k0s …`);
-    const end = begin + output.slice(begin).search(` ${name} .*waiting for the Node … `);
-    return begin < 0 || end < 0 ? undefined : { begin, end };
+    const length = output.slice(begin).search(` ${name} .*waiting for the Node … `);
+    return begin < 0 || length < 0 ? undefined : { begin, end: begin + length };
 }
