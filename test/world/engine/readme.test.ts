@@ -7,8 +7,8 @@ import { root } from "../support/root";
 
 describe("the README of the simulated engine", () => {
     it("shows the code of example.test.ts, apart from its indentation", () => {
-        const read = (path: string): string => readFileSync(join(root, "test", path), "utf8").replace(/^ +/gm, "");
-        const [, shown] = /```ts\n(.*?)```/s.exec(read("world/engine/README.md")) ?? [];
-        assert.equal(shown, read("scenes/operator/example.test.ts"));
+        const read = (path: string): string => readFileSync(join(root, path), "utf8").replace(/^ +/gm, "");
+        const [, shown] = /```ts\n(.*?)```/s.exec(read("test/world/engine/README.md")) ?? [];
+        assert.equal(shown, read("test/scenes/operator/example.test.ts"));
     });
 });
