@@ -85,7 +85,8 @@ describe("a worker's pod network", () => {
     it("does not trust a system pod's status from before the probe", async () => {
         addDaemonSet(sim.cluster, "kube-router");
         sim.cluster.watchers.push((_, { metadata }, change) => {
-            if (!metadata.name.includes("probe") || change !== "deleted") return;
+            const isDeleted = change === "deleted" || metadata.deletionTimestamp !== undefined;
+            if (!metadata.name.includes("probe") || !isDeleted) return;
             sim.getHost("w1").missingImages.add("kube-router");
             syncSystemPods(sim.cluster, sim.getHost("w1"), "w1");
         });
