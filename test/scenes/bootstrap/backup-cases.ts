@@ -1,13 +1,13 @@
 /** The backups of runs that change several controllers (safety.md 23). */
 import assert from "node:assert/strict";
 import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
-import type { Site } from "../../world/engine/site";
+import type { BootstrapFixture } from "../../world/engine/bootstrap-fixture";
 import { type BootstrapCase, THREE } from "./case";
 
 const SUCCESSORS = ["c4", "c5", "c6"];
 
 /** Names of the backups taken during the action, without their times. */
-async function takenBy({ sim }: Site, action: () => Promise<void>): Promise<string[]> {
+async function takenBy({ sim }: BootstrapFixture, action: () => Promise<void>): Promise<string[]> {
     const since = sim.events.length;
     await action();
     const backups = sim.events.slice(since).filter(({ kind, what }) => kind === "program" && what === "backup");

@@ -1,12 +1,12 @@
 import type { Topic } from "../../../provider/basics/topics";
 import type { SimEvent } from "../../world/sim";
-import type { Site } from "../../world/engine/site";
+import type { BootstrapFixture } from "../../world/engine/bootstrap-fixture";
 
 export interface BootstrapCase {
     readonly title: string;
     /** The runbook section whose advice the case follows. */
     readonly topic?: Topic;
-    readonly play: (site: Site) => Promise<void>;
+    readonly play: (site: BootstrapFixture) => Promise<void>;
 }
 
 export const ONE = ["c1"];
@@ -18,7 +18,7 @@ export function isStart({ what, values }: SimEvent): boolean {
 }
 
 /** Too late for the checks that precede a bootstrap, so that the joins are refused. */
-export function blockPeerPortOnStart({ sim }: Site): void {
+export function blockPeerPortOnStart({ sim }: BootstrapFixture): void {
     sim.onEvent((event) => {
         if (!isStart(event)) return;
         sim.onEvent(undefined);

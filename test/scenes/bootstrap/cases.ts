@@ -4,32 +4,32 @@ import { apiAccessOf } from "../../../provider/adapters/k0s/api-address";
 import { releaseUrls } from "../../../provider/stages/files/release-binary";
 import { K0S_VERSION } from "../../world/sim";
 import { fakeK0sBinary } from "../../world/sim/model/k0s-binary";
-import { Site, type SiteProgram } from "../../world/engine/site";
+import { BootstrapFixture, type BootstrapUpOptions } from "../../world/engine/bootstrap-fixture";
 import { BACKUP_CASES } from "./backup-cases";
 import { type BootstrapCase, blockPeerPortOnStart, isStart, ONE, THREE, TWO } from "./case";
 import { DEPENDENT_CASES } from "./dependent-cases";
 import { JOINER_CASES } from "./joiner-cases";
 import { ONCE_CASES } from "./once-cases";
 
-const ON_HOST: SiteProgram = {
+const ON_HOST: BootstrapUpOptions = {
     environment: { HTTP_PROXY: "http://proxy" },
     files: { "/etc/app/key": { content: "k3y", owner: "kube-apiserver" } },
     hooks: { beforeAdd: ["touch /opt/before"], afterAdd: ["touch /opt/after"] },
 };
 const WRITTEN = ["/etc/app/key", "/etc/pulumi-mke/k0s.env"];
 
-function accessOn({ sim }: Site, name: string): string {
+function accessOn({ sim }: BootstrapFixture, name: string): string {
     return apiAccessOf(parse(sim.getHost(name).files.text("/etc/k0s/k0s.yaml") ?? ""));
 }
 
-function existing({ sim }: Site, paths: readonly string[]): string[] {
+function existing({ sim }: BootstrapFixture, paths: readonly string[]): string[] {
     return paths.filter((path) => sim.getHost("c1").files.exists(path));
 }
 
 /** Kills a bootstrap at every `stride`th change, each time on new machines, and runs it again. */
-async function killEverywhere(stride: number, between: (site: Site) => unknown): Promise<void> {
+async function killEverywhere(stride: number, between: (site: BootstrapFixture) => unknown): Promise<void> {
     for (let at = stride; ; at += stride) {
-        const wasKilled = await Site.use(at, async (site) => {
+        const wasKilled = await BootstrapFixture.use(at, async (site) => {
             if (!(await site.killedUp(ONE, (_, count) => count === at, ON_HOST))) return false;
             await between(site);
             assert.equal(await site.tryUp(ONE, ON_HOST), "", `killed at change ${at}`);

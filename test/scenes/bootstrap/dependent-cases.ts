@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { K0S_VERSION } from "../../world/sim";
 import { publishRelease } from "../../world/sim/release";
-import type { Site, SiteProgram } from "../../world/engine/site";
+import type { BootstrapFixture, BootstrapUpOptions } from "../../world/engine/bootstrap-fixture";
 import {
     DROP_IN,
     isRestart,
@@ -17,13 +17,22 @@ const PREVIOUS = "v1.35.2+k0s.0";
 const WORKERS = ["w1", "w2"];
 const UPGRADE = { workers: WORKERS, upgrade: "in-place" } as const;
 
-async function onPrevious(site: Site, controllers: readonly string[], more: SiteProgram = {}): Promise<void> {
+async function onPrevious(
+    site: BootstrapFixture,
+    controllers: readonly string[],
+    more: BootstrapUpOptions = {},
+): Promise<void> {
     publishRelease(site.sim, PREVIOUS);
     await site.up(controllers, { workers: WORKERS, k0s: { version: PREVIOUS }, ...more });
 }
 
 /** The hosts that ran this script during the action: before and after the first event that matches `milestone`. */
-async function around({ sim }: Site, script: string, milestone: typeof isRestart, action: () => Promise<unknown>) {
+async function around(
+    { sim }: BootstrapFixture,
+    script: string,
+    milestone: typeof isRestart,
+    action: () => Promise<unknown>,
+) {
     const since = sim.events.length;
     await action();
     // Removals also upload the run's first backup.
@@ -35,7 +44,8 @@ async function around({ sim }: Site, script: string, milestone: typeof isRestart
     return [hosts(events.slice(0, at)), hosts(events.slice(at))];
 }
 
-const versions = ({ sim }: Site, names: readonly string[]) => names.map((name) => runningVersion(sim.getHost(name)));
+const versions = ({ sim }: BootstrapFixture, names: readonly string[]) =>
+    names.map((name) => runningVersion(sim.getHost(name)));
 
 export const DEPENDENT_CASES: readonly BootstrapCase[] = [
     {

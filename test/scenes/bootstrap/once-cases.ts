@@ -1,13 +1,17 @@
 import assert from "node:assert/strict";
 import { readSection } from "../../../cli/runbook";
 import { runCommand } from "../../world/engine/runbook-follower";
-import { type Site, TICKET } from "../../world/engine/site";
+import { type BootstrapFixture, TICKET } from "../../world/engine/bootstrap-fixture";
 import { type BootstrapCase, ONE, THREE, TWO } from "./case";
 
 const REFUSED = /#bootstrap-refused$/;
 const SPENT = /#bootstrap-spent$/;
 
-async function assertRefused(site: Site, up: () => Promise<string>, ...patterns: readonly RegExp[]): Promise<void> {
+async function assertRefused(
+    site: BootstrapFixture,
+    up: () => Promise<string>,
+    ...patterns: readonly RegExp[]
+): Promise<void> {
     const { changes } = site;
     const error = await up();
     for (const pattern of patterns) assert.match(error, pattern);
@@ -213,7 +217,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
     },
 ];
 
-function followRunbook({ sim }: Site, name: string, purpose: string): void {
+function followRunbook({ sim }: BootstrapFixture, name: string, purpose: string): void {
     const [, commands] = new RegExp(`# host, ${purpose}\n([^#\`]+)`).exec(readSection("bootstrap-refused")) ?? [];
     assert.ok(commands, `the runbook has no commands ${purpose}`);
     for (const command of commands.trim().split("\n"))

@@ -4,7 +4,7 @@ import { K0S_VERSION } from "../../world/sim";
 import { fakeK0sBinary, versionOfBinary } from "../../world/sim/model/k0s-binary";
 import { publishRelease } from "../../world/sim/release";
 import { differences } from "../../world/engine/convergence";
-import type { Site, SiteProgram } from "../../world/engine/site";
+import type { BootstrapFixture, BootstrapUpOptions } from "../../world/engine/bootstrap-fixture";
 import { KEY_CASES } from "./key-cases";
 import type { Recovery, RestoreCase } from "./recovery";
 
@@ -13,9 +13,13 @@ const VOLUME = "/srv/volume/file";
 const WITH_WORKER = { workers: ["w1"] };
 
 /** Returns whether the worker was reset. */
-async function undoUpgrade(site: Site, recovery: Recovery, [from, to]: readonly [string, string]): Promise<boolean> {
+async function undoUpgrade(
+    site: BootstrapFixture,
+    recovery: Recovery,
+    [from, to]: readonly [string, string],
+): Promise<boolean> {
     const { sim } = site;
-    const at = (version: string): SiteProgram => ({ ...WITH_WORKER, upgrade: "in-place", k0s: { version } });
+    const at = (version: string): BootstrapUpOptions => ({ ...WITH_WORKER, upgrade: "in-place", k0s: { version } });
     for (const version of [from, to]) publishRelease(sim, version);
     await site.up(["c1"], at(from));
     sim.getHost("w1").files.write(VOLUME, "data");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { RESOURCES } from "../../world/sim";
 import { StatusError } from "../../world/sim/servers/api-request";
 import { differences } from "../../world/engine/convergence";
-import type { Site, SiteProgram } from "../../world/engine/site";
+import type { BootstrapFixture, BootstrapUpOptions } from "../../world/engine/bootstrap-fixture";
 import type { Recovery, RestoreCase } from "./recovery";
 
 const KEY = "/etc/k0s/encryption.yaml";
@@ -13,7 +13,7 @@ function configuration(...names: string[]): string {
     return JSON.stringify({ resources: [{ resources: ["secrets"], providers: [{ aescbc: { keys } }] }] });
 }
 
-function withKeys(...names: string[]): Pick<SiteProgram, "k0sConfig" | "files"> {
+function withKeys(...names: string[]): Pick<BootstrapUpOptions, "k0sConfig" | "files"> {
     return {
         k0sConfig: { spec: { api: { extraArgs: { "encryption-provider-config": KEY } } } },
         files: { [KEY]: { content: configuration(...names), owner: "kube-apiserver" } },
@@ -21,7 +21,7 @@ function withKeys(...names: string[]): Pick<SiteProgram, "k0sConfig" | "files"> 
 }
 
 /** Leaves a backup with one Secret under the key `old`, and no controller. */
-async function loseEncryptedCluster(site: Site, recovery: Recovery): Promise<void> {
+async function loseEncryptedCluster(site: BootstrapFixture, recovery: Recovery): Promise<void> {
     const { sim } = site;
     await site.up(["c1"], withKeys("old"));
     sim.cluster.store.create(RESOURCES.secrets, { metadata: { namespace: "default", name: "password" } });
@@ -32,7 +32,7 @@ async function loseEncryptedCluster(site: Site, recovery: Recovery): Promise<voi
 }
 
 /** As a key with the right name and another secret does, in the next cluster that is restored. Returns the repair. */
-function breakDecryption({ sim }: Site): () => void {
+function breakDecryption({ sim }: BootstrapFixture): () => void {
     let isBroken = true;
     const lost = sim.cluster;
     sim.onEvent(() => {

@@ -8,12 +8,12 @@ import { restore } from "../../../provider/restore";
 import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-archive";
 import { HostsFolder } from "../../cli/command";
 import { failFast } from "../../world/sim/fail-fast";
-import type { Site } from "../../world/engine/site";
+import type { BootstrapFixture } from "../../world/engine/bootstrap-fixture";
 import { entriesOf } from "../../world/support/unpack";
 
 export interface RestoreCase {
     readonly title: string;
-    readonly play: (site: Site, recovery: Recovery) => Promise<void>;
+    readonly play: (site: BootstrapFixture, recovery: Recovery) => Promise<void>;
 }
 
 export interface Attempt {
@@ -32,9 +32,9 @@ export class Recovery {
     readonly folder = new HostsFolder();
     readonly archive = this.folder.file("backup.tar.gz");
 
-    private constructor(private readonly site: Site) {}
+    private constructor(private readonly site: BootstrapFixture) {}
 
-    static async use(site: Site, play: RestoreCase["play"]): Promise<void> {
+    static async use(site: BootstrapFixture, play: RestoreCase["play"]): Promise<void> {
         failFast(site.sim);
         const recovery = new Recovery(site);
         await play(site, recovery).finally(() => recovery.folder.remove());

@@ -27,7 +27,7 @@ async function check(
 ): Promise<{ calls: Calls; outcome: unknown; lines: readonly string[] }> {
     const world: OperationFixture = scene({ cluster: two, ...options, target: reach(closed) });
     const controllers = ["c1", "c2", ...listed].map((name) =>
-        fakeHost(name, world.calls, { facts: blankHost(name), answers: { ...reach(closed), ...others[name] } }),
+        fakeHost(name, world.calls, { facts: blankHost(name), overrides: { ...reach(closed), ...others[name] } }),
     );
     const outcome = await stageOutcome(world, (operation) => checkReachability(operation, controllers));
     return { calls: world.calls, outcome, lines: notesOf(world) };

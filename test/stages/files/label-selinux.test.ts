@@ -45,7 +45,7 @@ describe("labelling for SELinux", () => {
 
     it("records and adds the missing rules only once", async () => {
         const given = world();
-        given.material.rules.push({ type: "container_file_t", pattern: "/etc/cni/.*" });
+        given.assetState.rules.push({ type: "container_file_t", pattern: "/etc/cni/.*" });
         assert.equal(await stageOutcome(given, labelSelinux), "enforcing, 5 rules added");
         assert.deepEqual(given.calls, [
             "c3 material selinuxRules",
@@ -53,12 +53,12 @@ describe("labelling for SELinux", () => {
             "c3 material labelSelinux +5 -0",
         ]);
         assert.equal(await stageOutcome(given, labelSelinux), "enforcing, 0 rules added");
-        assert.equal(given.material.rules.length, 6);
+        assert.equal(given.assetState.rules.length, 6);
     });
 
     it("refuses if the host has conflicting rules", async () => {
         const given = world();
-        given.material.rules.push({ type: "etc_t", pattern: "/etc/cni/.*" });
+        given.assetState.rules.push({ type: "etc_t", pattern: "/etc/cni/.*" });
         await assert.rejects(labelSelinux(given.operation), (error: Error) => {
             assert.ok(error instanceof RefusedError);
             assert.match(error.message, /\/etc\/cni\/\.\* is etc_t, k0s requires container_file_t/);
@@ -69,11 +69,11 @@ describe("labelling for SELinux", () => {
 
     it("is reverted by a removal, except for rules that existed before or are already gone", async () => {
         const given = world();
-        given.material.rules.push({ type: "container_file_t", pattern: "/etc/cni/.*" });
+        given.assetState.rules.push({ type: "container_file_t", pattern: "/etc/cni/.*" });
         await labelSelinux(given.operation);
-        given.material.rules.splice(1, 1);
+        given.assetState.rules.splice(1, 1);
         await unlabelSelinux(given.operation, soon());
-        assert.deepEqual(given.material.rules, [{ type: "container_file_t", pattern: "/etc/cni/.*" }]);
+        assert.deepEqual(given.assetState.rules, [{ type: "container_file_t", pattern: "/etc/cni/.*" }]);
         assert.equal(given.calls.at(-1), "c3 material labelSelinux +0 -4");
     });
 });

@@ -7,7 +7,7 @@ import { emptyAssetState } from "../../world/support/fake-assets";
 
 function filesOf(files: Readonly<Record<string, string>>, spec: unknown): Promise<string[]> {
     const content = new Map(Object.entries(files));
-    const host = fakeHost("c1", [], { files: content, material: emptyAssetState() });
+    const host = fakeHost("c1", [], { files: content, assetState: emptyAssetState() });
     return listReferencedPaths(host, { spec }, "/var/lib/k0s", Deadline.after(5000));
 }
 

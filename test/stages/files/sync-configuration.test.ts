@@ -25,8 +25,8 @@ const config = withArgs({
 function world(options: SceneOptions = {}): OperationFixture {
     const made = scene({ config, ...options });
     made.helperFiles.set(POLICY, "rules: []").set(ENCRYPTION, SECRET).set("/var/log/k0s/audit/audit.log", "log");
-    made.helperMaterial.owners.set(ENCRYPTION, { mode: 0o640, user: "kube-apiserver", group: "root" });
-    made.helperMaterial.owners.set("/var/log/k0s/audit", { kind: "directory", mode: 0o700, user: "kube-apiserver" });
+    made.helperAssetState.owners.set(ENCRYPTION, { mode: 0o640, user: "kube-apiserver", group: "root" });
+    made.helperAssetState.owners.set("/var/log/k0s/audit", { kind: "directory", mode: 0o700, user: "kube-apiserver" });
     return made;
 }
 
@@ -111,8 +111,8 @@ describe("the files a joining controller needs", () => {
         assert.equal(given.files.get(ENCRYPTION), SECRET);
         assert.deepEqual(given.operation.progress.lastMarkerWrite?.createdItems?.files, [POLICY, ENCRYPTION]);
         await setFileOwners(given.operation, planned);
-        assert.equal(given.material.owners.get(ENCRYPTION)?.user, "kube-apiserver");
-        assert.equal(given.material.owners.get("/var/log/k0s/audit")?.user, "kube-apiserver");
+        assert.equal(given.assetState.owners.get(ENCRYPTION)?.user, "kube-apiserver");
+        assert.equal(given.assetState.owners.get("/var/log/k0s/audit")?.user, "kube-apiserver");
     });
 
     it("are left untouched if identical files exist", async () => {
@@ -191,19 +191,19 @@ describe("the files a joining controller needs", () => {
 
     it("are refused if an owner neither exists nor is created by k0s", async () => {
         const given = world();
-        given.helperMaterial.owners.set(POLICY, { mode: 0o600, user: "auditor", group: "auditors" });
+        given.helperAssetState.owners.set(POLICY, { mode: 0o600, user: "auditor", group: "auditors" });
         await refused(given, /has no user auditor, no group auditors, which must own \/etc\/k0s\/audit-policy\.yaml/);
-        given.material.accounts.add("auditor").add("auditors");
+        given.assetState.accounts.add("auditor").add("auditors");
         assert.deepEqual(pathsOf(await plan(given)), [POLICY, ENCRYPTION]);
     });
 
     it("reuse an earlier node's log whose owner no longer exists", async () => {
         const given = world();
         given.files.set("/var/log/k0s/audit/audit.log", "old");
-        given.material.owners
+        given.assetState.owners
             .set("/var/log/k0s/audit", { kind: "directory", mode: 0o700, user: "996", group: "995" })
             .set("/var/log/k0s/audit/audit.log", { mode: 0o600, user: "996" });
-        given.helperMaterial.owners.set("/var/log/k0s/audit/audit.log", { user: "kube-apiserver" });
+        given.helperAssetState.owners.set("/var/log/k0s/audit/audit.log", { user: "kube-apiserver" });
         const { ownerlessPaths } = await plan(given);
         assert.deepEqual(
             ownerlessPaths.map(({ path, mode, user, group }) => [path, mode, user, group]),
@@ -223,8 +223,8 @@ describe("the files a joining controller needs", () => {
     it("are assumed to be outputs if their purpose is unknown and their directory exists", async () => {
         const given = world({ config: withArgs({ profiling: "/srv/profiles/x" }) });
         assert.deepEqual((await plan(given)).directories, []);
-        given.helperMaterial.owners.set("/srv", { kind: "directory" });
-        given.helperMaterial.owners.set("/srv/profiles", { kind: "directory", mode: 0o750 });
+        given.helperAssetState.owners.set("/srv", { kind: "directory" });
+        given.helperAssetState.owners.set("/srv/profiles", { kind: "directory", mode: 0o750 });
         const { files, directories } = await plan(given);
         assert.deepEqual(files, []);
         assert.deepEqual(
@@ -240,7 +240,7 @@ describe("an audit log directly in the data directory", () => {
         const given = scene({ config: withArgs({ "audit-log-path": path }) });
         const owner = { mode: 0o600, user: "kube-apiserver", group: "root" };
         given.helperFiles.set(path, "another controller's events");
-        given.helperMaterial.owners.set(path, owner);
+        given.helperAssetState.owners.set(path, owner);
         assert.deepEqual((await plan(given)).files, [{ path, ...owner, content: Buffer.alloc(0) }]);
     });
 });

@@ -56,7 +56,7 @@ describe("the etcd maintenance service", () => {
                 "/etc/etcd-maintenance/config.yaml",
             ].sort(),
         );
-        assert.equal(given.material.units.get(NAME), "up");
+        assert.equal(given.assetState.units.get(NAME), "up");
         assert.ok(
             given.calls.findIndex((call) => call.startsWith("c3 writeMarker")) <
                 given.calls.findIndex((call) => call.startsWith("c3 putExecutable")),
@@ -84,7 +84,7 @@ describe("the etcd maintenance service", () => {
 
     it("is refused before any of its files is written if the host lacks an owner", async () => {
         const given = world();
-        given.helperMaterial.owners.set("/etc/default/etcd-maintenance", { user: "vault" });
+        given.helperAssetState.owners.set("/etc/default/etcd-maintenance", { user: "vault" });
         await assert.rejects(install(given), ({ message }: Error) => {
             assert.match(message, /no user vault, which must own \/etc\/default\/etcd-maintenance/);
             return !message.includes("Nothing was changed");
@@ -97,9 +97,9 @@ describe("the etcd maintenance service", () => {
         given.files.set(UNIT, "its own").set(ETCD_MAINTENANCE_PATH, "its own");
         await install(given);
         assert.equal(given.files.get(UNIT), "its own");
-        assert.equal(given.material.units.get(NAME), "up");
+        assert.equal(given.assetState.units.get(NAME), "up");
         await removeEtcdMaintenance(given.operation);
-        assert.equal(given.material.units.get(NAME), "up");
+        assert.equal(given.assetState.units.get(NAME), "up");
         assert.deepEqual(given.operation.progress.lastMarkerWrite?.createdItems?.units, []);
     });
 

@@ -72,10 +72,10 @@ describe("resetting a host", () => {
             destination: "/saved",
             untouched: ["/mnt/etcd"],
         };
-        const { operation, told } = world({ target: { reset: () => Promise.resolve(answer) } });
+        const { operation, logEntries } = world({ target: { reset: () => Promise.resolve(answer) } });
         await resetHost(operation);
         assert.deepEqual(
-            told.filter(({ from }) => from === "quiet").map(({ text }) => text),
+            logEntries.filter(({ from }) => from === "quiet").map(({ text }) => text),
             [
                 "preserved in /saved on 10.0.0.3 (root only): /var/lib/k0s/audit.log",
                 "warning: the reset did not erase /mnt/etcd",

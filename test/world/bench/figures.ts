@@ -13,26 +13,25 @@ export interface Figure {
 }
 
 export interface Comparison {
-    /** The provider's cost. */
-    readonly own: number;
+    readonly measured: number;
     readonly baseline: number;
     readonly baselineName: string;
     readonly unit: string;
-    /** The highest acceptable ratio of `own` to `baseline`. */
+    /** The highest acceptable ratio of `measured` to `baseline`. */
     readonly goal: number;
 }
 
 /** Compares a cost with a baseline from the same run, so that the goal does not depend on the machine. */
-export function ratio(what: string, { own, baseline, baselineName, unit, goal }: Comparison): Figure {
+export function ratio(what: string, { measured, baseline, baselineName, unit, goal }: Comparison): Figure {
     const amount = (value: number): string => `${Number(value.toPrecision(3))} ${unit}`;
     const reference = `${baselineName}: ${amount(baseline)}`;
-    if (baseline === 0) return withoutBaseline(what, `${amount(own)}, ratio not measured`, reference);
+    if (baseline === 0) return withoutBaseline(what, `${amount(measured)}, ratio not measured`, reference);
     return {
         name: what,
-        measured: `${amount(own)} = ${(own / baseline).toFixed(2)}×`,
+        measured: `${amount(measured)} = ${(measured / baseline).toFixed(2)}×`,
         reference,
         goal: `≤ ${goal}×`,
-        met: own <= goal * baseline,
+        met: measured <= goal * baseline,
     };
 }
 
@@ -45,11 +44,11 @@ export function withoutBaseline(what: string, measured: string, reference: strin
 export function medianRatio<Cost extends string>(
     what: string,
     cost: Cost,
-    runs: Readonly<Record<"own" | "baseline", readonly Readonly<Record<Cost, number>>[]>>,
-    comparison: Omit<Comparison, "own" | "baseline">,
+    runs: Readonly<Record<"measured" | "baseline", readonly Readonly<Record<Cost, number>>[]>>,
+    comparison: Omit<Comparison, "measured" | "baseline">,
 ): Figure {
     const medianOf = (side: keyof typeof runs): number => median(runs[side].map((run) => run[cost]));
-    return ratio(what, { ...comparison, own: medianOf("own"), baseline: medianOf("baseline") });
+    return ratio(what, { ...comparison, measured: medianOf("measured"), baseline: medianOf("baseline") });
 }
 
 /** Prints why a benchmark cannot run on this machine, and returns no figures. */

@@ -28,7 +28,7 @@ export function benchHostsFiles(): Figure[] {
             cpuTime(textFor(Array.from({ length: hosts - 1 }, (_, i) => `w${i}`)), hosts);
         const rounds = Array.from({ length: ROUNDS }, () => ({ large: measure(LARGE), small: measure(SMALL) }));
         return ratio(`CPU to read and convert ${format}, ${LARGE} hosts`, {
-            own: Math.min(...rounds.map(({ large }) => large)),
+            measured: Math.min(...rounds.map(({ large }) => large)),
             baseline: Math.min(...rounds.map(({ small }) => small)),
             baselineName: `${SMALL} hosts`,
             unit: "ms",

@@ -66,7 +66,7 @@ export async function benchLifecycle(kind: ClusterKind, runs: number): Promise<F
         const cluster = await (kind === "default" ? defaultCluster() : minimalCluster(folder, k0sctl !== undefined));
         const baseline = baselineFor(kind, cluster, k0sctl);
         const releases = [await cluster.releaseOf(from), await cluster.releaseOf(to)] as const;
-        const [baselineRuns, ownRuns, membership]: [RunResult[], RunResult[], MembershipTimings[]] = [[], [], []];
+        const [baselineRuns, providerRuns, membership]: [RunResult[], RunResult[], MembershipTimings[]] = [[], [], []];
         for (let run = 0; run < runs; run += 1) {
             if (baseline !== undefined)
                 baselineRuns.push(
@@ -74,12 +74,12 @@ export async function benchLifecycle(kind: ClusterKind, runs: number): Promise<F
                 );
             await withEngine(cli, (engine) =>
                 onBlankMachines(cluster, async () => {
-                    ownRuns.push(await measure(pulumiInstaller(cluster, engine), cluster, ...releases));
+                    providerRuns.push(await measure(pulumiInstaller(cluster, engine), cluster, ...releases));
                     if (kind === "minimal") membership.push(await measureMembership(cluster.layout, engine, to));
                 }),
             );
         }
-        const figures = lifecycleFigures(cluster.title, { own: ownRuns, baseline: baselineRuns }, baseline);
+        const figures = lifecycleFigures(cluster.title, { measured: providerRuns, baseline: baselineRuns }, baseline);
         return kind === "minimal" ? [...figures, ...membershipFigures(membership)] : figures;
     });
 }
@@ -92,14 +92,14 @@ function baselineFor(kind: ClusterKind, cluster: BenchCluster, k0sctl: string | 
 
 function lifecycleFigures(
     title: string,
-    runs: Readonly<Record<"own" | "baseline", readonly RunResult[]>>,
+    runs: Readonly<Record<"measured" | "baseline", readonly RunResult[]>>,
     baseline: Baseline | undefined,
 ): Figure[] {
-    const ownMedian = (field: keyof RunResult): number => median(runs.own.map((run) => run[field]));
+    const providerMedian = (field: keyof RunResult): number => median(runs.measured.map((run) => run[field]));
     const compare = (name: string, field: keyof Goals): Figure => {
         const what = `${title}: ${name}`;
         if (baseline === undefined)
-            return withoutBaseline(what, `${ownMedian(field).toFixed(1)} s`, "K0SCTL_BINARY is not set");
+            return withoutBaseline(what, `${providerMedian(field).toFixed(1)} s`, "K0SCTL_BINARY is not set");
         return medianRatio(what, field, runs, {
             baselineName: baseline.installer.name,
             goal: baseline.goals[field],
@@ -114,8 +114,8 @@ function lifecycleFigures(
         compare("bootstrap", "bootstrap"),
         compare("upgrade", "upgrade"),
         ratio(`${title}: upgrade against its floor`, {
-            own: ownMedian("upgrade"),
-            baseline: ownMedian("floor"),
+            measured: providerMedian("upgrade"),
+            baseline: providerMedian("floor"),
             baselineName: "k0s and the pods",
             goal: FLOOR_GOAL,
             unit: "s",
@@ -123,10 +123,10 @@ function lifecycleFigures(
         compare("longest gap between writes in the upgrade", "longestGap"),
         {
             name: `${title}: failed requests in all upgrades`,
-            measured: failures(runs.own),
+            measured: failures(runs.measured),
             reference: baseline === undefined ? "" : `${baseline.installer.name}: ${failures(runs.baseline)}`,
             goal: "0",
-            met: sum(runs.own, "failedRequests") === 0,
+            met: sum(runs.measured, "failedRequests") === 0,
         },
     ];
 }

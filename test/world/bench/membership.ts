@@ -52,15 +52,15 @@ export function membershipFigures(runs: readonly MembershipTimings[]): Figure[] 
     const medianOf = (field: keyof MembershipTimings): number => median(runs.map((timings) => timings[field]));
     const common = { unit: "s", goal: GOAL };
     return [
-        ratio("membership backup beside a 450 MB bundle (real)", {
+        ratio("membership backup beside a 450 MB bundle on real k0s", {
             ...common,
-            own: medianOf("backupWithBundle"),
+            measured: medianOf("backupWithBundle"),
             baseline: medianOf("backup"),
             baselineName: "without",
         }),
-        ratio("two controllers to one (real)", {
+        ratio("two controllers to one on real k0s", {
             ...common,
-            own: medianOf("twoToOne"),
+            measured: medianOf("twoToOne"),
             baseline: medianOf("threeToTwo"),
             baselineName: "three to two",
         }),

@@ -33,6 +33,11 @@ export async function benchOverlap(runs: number): Promise<Figure[]> {
     });
     const baseline = { baseline: median(serial), baselineName: "without the overlap" };
     return [
-        ratio("bootstrap with overlapping joins", { ...baseline, own: median(overlapping), unit: "s", goal: GOAL }),
+        ratio("bootstrap with overlapping joins", {
+            ...baseline,
+            measured: median(overlapping),
+            unit: "s",
+            goal: GOAL,
+        }),
     ];
 }

@@ -14,18 +14,18 @@ const GOAL = 2;
 export async function benchPoolPreview(size: ClusterSize, runs: number): Promise<Figure[]> {
     const cli = findPulumi();
     if (cli === undefined) return notMeasured("the preview of a pool", "the Pulumi CLI");
-    const [own, baseline]: [PreviewCost[], PreviewCost[]] = [[], []];
+    const [measured, baseline]: [PreviewCost[], PreviewCost[]] = [[], []];
     await withTempFolder(async (folder) => {
         const [workers, trivial] = await deployStacks(cli, size, folder);
         for (let run = 0; run < runs; run += 1) {
             baseline.push(await inNewProcess((child) => child.call("preview", trivial)));
-            own.push(await inNewProcess((child) => child.call("preview", workers)));
+            measured.push(await inNewProcess((child) => child.call("preview", workers)));
         }
     });
     const title = `preview of ${size.workers} unchanged workers`;
     const comparison = { baselineName: "trivial dynamic resources", goal: GOAL };
     const figure = (name: string, cost: keyof PreviewCost, unit: string): Figure =>
-        medianRatio(`${title}: ${name}`, cost, { own, baseline }, { ...comparison, unit });
+        medianRatio(`${title}: ${name}`, cost, { measured, baseline }, { ...comparison, unit });
     return [figure("time", "seconds", "s"), figure("peak memory", "memory", "MiB")];
 }
 

@@ -39,7 +39,7 @@ export function benchCheckAndDiff(): Figure[] {
     return Object.entries(cases).map(([what, action]) => {
         const baseline = warmCpuTime(() => JSON.parse(JSON.stringify(inputs)));
         return ratio(what, {
-            own: warmCpuTime(action),
+            measured: warmCpuTime(action),
             baseline,
             baselineName: "JSON round trip",
             unit: "ms CPU",
@@ -58,7 +58,7 @@ export async function benchLoadTime(): Promise<Figure> {
             ),
         );
     return ratio("loading for a preview", {
-        own: Math.min(...starts.map(({ provider }) => provider)),
+        measured: Math.min(...starts.map(({ provider }) => provider)),
         baseline: Math.min(...starts.map(({ sdk }) => sdk)),
         baselineName: "loading the SDK",
         unit: "ms",

@@ -65,8 +65,8 @@ export async function benchRealHosts(runs: number): Promise<Figure[]> {
         const baseline = { baseline: median(manualJoins), baselineName: "copying k0s and joining manually", unit: "s" };
         return [
             ...refreshFigures,
-            ratio("a controller joins (real)", { ...baseline, own: median(joins), goal: GOALS.join }),
-            ratio("a controller leaves (real)", { ...baseline, own: median(removals), goal: GOALS.removal }),
+            ratio("a controller joins on real k0s", { ...baseline, measured: median(joins), goal: GOALS.join }),
+            ratio("a controller leaves on real k0s", { ...baseline, measured: median(removals), goal: GOALS.removal }),
         ];
     });
 }

@@ -104,13 +104,17 @@ function describeCpuPerNode(costs: readonly Cost[], { workers }: ClusterSize): s
     return `${((minimum(costs, "cpuSeconds") * 1000) / workers).toFixed(1)} ms CPU per node`;
 }
 
-function bestRounds(own: readonly Cost[], ssh2: readonly Cost[], field: keyof Cost): Omit<Comparison, "unit" | "goal"> {
-    return { own: minimum(own, field), baseline: minimum(ssh2, field), baselineName: "bare ssh2" };
+function bestRounds(
+    provider: readonly Cost[],
+    ssh2: readonly Cost[],
+    field: keyof Cost,
+): Omit<Comparison, "unit" | "goal"> {
+    return { measured: minimum(provider, field), baseline: minimum(ssh2, field), baselineName: "bare ssh2" };
 }
 
-function stallFigure(what: string, own: readonly Cost[], ssh2: readonly Cost[]): Figure {
+function stallFigure(what: string, provider: readonly Cost[], ssh2: readonly Cost[]): Figure {
     return ratio(`${what}: event loop blocked`, {
-        ...bestRounds(own, ssh2, "longestStall"),
+        ...bestRounds(provider, ssh2, "longestStall"),
         unit: "ms",
         goal: GOALS.longestStall,
     });

@@ -37,19 +37,19 @@ export async function benchReplacement(runs: number): Promise<Figure[]> {
     if (k0s === undefined || k0sctl === undefined || cli === undefined)
         return notMeasured("replacing three controllers", "K0S_BINARY, K0SCTL_BINARY and the Pulumi CLI");
     process.env[LOG_VARIABLE] = "debug";
-    const [baseline, own]: [ReplacementResult[], ReplacementResult[]] = [[], []];
+    const [baseline, measured]: [ReplacementResult[], ReplacementResult[]] = [[], []];
     await withLab(async (folder) => {
         const cluster = { ...(await minimalCluster(folder, false)), layout: BOTH };
         const release = await cluster.releaseOf(k0s);
         for (let run = 0; run < runs; run += 1) {
             baseline.push(await measure(k0sctlSteps(k0sctl, cluster, release), cluster, release));
-            own.push(await withEngine(cli, (engine) => measure(pulumiSteps(engine, release), cluster, release)));
+            measured.push(await withEngine(cli, (engine) => measure(pulumiSteps(engine, release), cluster, release)));
         }
     });
     const comparison = { baselineName: "k0sctl apply", unit: "s", goal: 1 };
     return [
-        medianRatio("replacing three controllers", "seconds", { own, baseline }, comparison),
-        medianRatio("longest gap between writes in the replacement", "longestGap", { own, baseline }, comparison),
+        medianRatio("replacing three controllers", "seconds", { measured, baseline }, comparison),
+        medianRatio("longest gap between writes in the replacement", "longestGap", { measured, baseline }, comparison),
     ];
 }
 

@@ -24,9 +24,9 @@ export async function rollOut(sizes: readonly number[]): Promise<Figure[]> {
     for (const changes of GROUPS) {
         const baseline = await measure(smallest, changes);
         for (const workers of larger)
-            for (const [change, own] of await measure(workers, changes))
+            for (const [change, measured] of await measure(workers, changes))
                 for (const [cost, name, unit] of COSTS) {
-                    const costs = { own: own[cost], baseline: baseline.get(change)?.[cost] ?? 0 };
+                    const costs = { measured: measured[cost], baseline: baseline.get(change)?.[cost] ?? 0 };
                     const title = `${change} ${workers} workers: ${name} per node`;
                     figures.push(ratio(title, { ...costs, baselineName: `${smallest} workers`, unit, goal: GOAL }));
                 }

@@ -50,14 +50,14 @@ export function runOnRandomCluster(
     options: TrialOptions,
     random: TrialRandom,
     request: ClusterRequest,
-    play: (trial: Trial, cluster: Cluster) => Promise<void>,
+    scenario: (trial: Trial, cluster: Cluster) => Promise<void>,
 ): Promise<Report> {
     const traits = drawTraits(options, { ...request, ...options.planted?.focus });
     const start = (trial: Trial): Promise<void> => {
         const cluster = buildCluster(trial.sim, traits, options.subnet);
         trial.note(JSON.stringify(traits, (_, value: unknown) => (value === false ? undefined : value)));
         trial.checker.add(...clusterInvariants(trial.checker));
-        return play(trial, cluster);
+        return scenario(trial, cluster);
     };
     return runTrial(options, start, random, { wobble: traits.wobble, clockSkew: traits.clockSkew });
 }
@@ -68,7 +68,7 @@ export function ipv4Prefix(subnet: number): string {
 }
 
 /** `wobble` makes each new Node briefly NotReady about a minute after it registers, as real Nodes are. */
-function drawTraits({ seed, eras = [] }: TrialOptions, request: ClusterRequest) {
+function drawTraits({ seed, membershipProtocols = [] }: TrialOptions, request: ClusterRequest) {
     const { traits: random = new TrialRandom({ seed }, -1) } = request;
     const controllers = request.controllers ?? random.pick(CONTROLLER_COUNTS);
     const workers = request.workers ?? (random.chance(0.01) ? MANY_WORKERS : random.pick(WORKER_COUNTS));
@@ -77,7 +77,7 @@ function drawTraits({ seed, eras = [] }: TrialOptions, request: ClusterRequest) 
         bindsToAddress: random.chance(0.25),
         hasOwnDataDir: random.chance(0.2),
         isIPv6: random.chance(0.15),
-        version: drawVersion(random, eras),
+        version: drawVersion(random, membershipProtocols),
         lacksKubelet: random.chance(0.15) && request.controllers === undefined,
         hasMke: random.chance(0.15) && request.controllers === undefined,
         clockSkew: random.chance(0.3) ? Math.round((random.next() * 2 - 1) * MAX_SKEW_SECONDS) : 0,
@@ -96,10 +96,11 @@ function drawTraits({ seed, eras = [] }: TrialOptions, request: ClusterRequest) 
     };
 }
 
-/** `eras` lists the allowed etcd membership protocols (see `TrialOptions.eras`). An empty list allows all. */
-function drawVersion(random: TrialRandom, eras: readonly string[]): string {
+function drawVersion(random: TrialRandom, membershipProtocols: readonly string[]): string {
     const isOld = random.chance(0.25);
-    const allowed = [K0S_VERSION, ...OLDER_VERSIONS].filter((version) => eras.includes(membershipProtocolOf(version)));
+    const allowed = [K0S_VERSION, ...OLDER_VERSIONS].filter((version) =>
+        membershipProtocols.includes(membershipProtocolOf(version)),
+    );
     return allowed.length > 0 ? random.pick(allowed) : isOld ? random.pick(OLDER_VERSIONS) : K0S_VERSION;
 }
 

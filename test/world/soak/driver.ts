@@ -25,17 +25,17 @@ export interface TrialOptions {
     /** The numbers of the random steps to skip (see `TrialRandom.step`). */
     readonly skipped?: ReadonlySet<number>;
     /**
-     * Limits the k0s versions by how they change etcd's membership. In "A", the leader removes a leaving member
+     * Limits the k0s versions (`--eras`). Empty allows all. In "A", the leader removes a leaving member
      * immediately. In "B", the member is shut down first. In "C", members join as learners and remove themselves.
      */
-    readonly eras?: readonly string[];
-    /** Fixes `drain.protection` in `--mode operator`. */
-    readonly protection?: Protection | undefined;
+    readonly membershipProtocols?: readonly string[];
+    /** Used only by `--mode operator`. Default: chosen at random. */
+    readonly drainProtection?: Protection | undefined;
     /** A deliberate bug in the provider, which the invariants must detect. */
     readonly planted?: PlantedFault;
 }
 
-export interface Report extends Pick<Trial, "trace" | "covered" | "advice"> {
+export interface Report extends Pick<Trial, "trace" | "testedCases" | "runbooksAndOverridesUsed"> {
     readonly violations: readonly string[];
     /** The number of random steps. */
     readonly steps: number;
@@ -43,26 +43,26 @@ export interface Report extends Pick<Trial, "trace" | "covered" | "advice"> {
 
 export type Mode = (options: TrialOptions) => Promise<Report>;
 
-/** Plays a scenario in a new simulation. A scenario that makes choices before the simulation starts passes its `random`. */
+/** Runs a scenario in a new simulation. A scenario that makes choices before the simulation starts passes its `random`. */
 export function runTrial(
     options: TrialOptions,
-    play: (trial: Trial) => Promise<void>,
+    scenario: (trial: Trial) => Promise<void>,
     random = new TrialRandom(options),
     simulation: SimulationOptions = {},
 ): Promise<Report> {
     const { seed, planted } = options;
     return withSimulation({ ...simulation, seed, patches: planted?.patches }, async (sim, stack) => {
         const trial = new Trial(sim, stack, random, options);
-        const { checker, trace, covered, advice } = trial;
+        const { checker, trace, testedCases, runbooksAndOverridesUsed } = trial;
         try {
-            await play(trial);
+            await scenario(trial);
             if (checker.isClean) checker.notify((invariant) => invariant.atEnd?.());
         } catch (error) {
             // A crash of the harness must not count as the detection of a planted fault.
             if (planted !== undefined) throw error;
             checker.report(messageOf(error));
         }
-        return { violations: checker.violations, trace, covered, advice, steps: random.steps };
+        return { violations: checker.violations, trace, testedCases, runbooksAndOverridesUsed, steps: random.steps };
     });
 }
 
@@ -70,10 +70,9 @@ export class Trial {
     readonly checker: Checker;
     /** The history that is printed with a violation. */
     readonly trace: string[] = [];
-    /** The titles of the edits and faults that occurred. */
-    readonly covered: string[] = [];
-    /** The runbook sections and overrides that the simulated user needed. */
-    readonly advice: string[] = [];
+    /** The titles of the edits and faults that occurred, which the soak's summary counts. */
+    readonly testedCases: string[] = [];
+    readonly runbooksAndOverridesUsed: string[] = [];
 
     constructor(
         readonly sim: Simulation,
@@ -89,23 +88,22 @@ export class Trial {
         this.trace.push(`${this.sim.now.toFixed(0)} s: ${text.replace(/\s*\n\s*/g, " | ")}`);
     }
 
-    /** Notes an edit or a fault, and counts its title in the soak's summary. */
-    cover(title: string, detail = ""): void {
-        this.covered.push(title);
+    recordTestedCase(title: string, detail = ""): void {
+        this.testedCases.push(title);
         this.note(title + detail);
     }
 
     /** Starts a random step that is performed with this probability. If it is, counts the title and returns true. */
     maybe(probability: number, title: string): boolean {
         const isChosen = this.random.step(probability);
-        if (isChosen) this.cover(title);
+        if (isChosen) this.recordTestedCase(title);
         return isChosen;
     }
 
     /** Runs a command under the time limit, records its outcomes, and checks the invariants. */
     async command(title: string, run: () => Promise<readonly Outcome[]>): Promise<readonly Outcome[]> {
         const { checker } = this;
-        const { disturbances } = checker.faults;
+        const disruptionsBefore = checker.faults.faultsAndInterruptions;
         this.note(title);
         checker.notify((invariant) => invariant.beforeCommand?.());
         const outcomes = await Promise.race([run(), sleep(COMMAND_LIMIT_SECONDS * 1000, undefined, { ref: false })]);
@@ -113,7 +111,8 @@ export class Trial {
         if (outcomes === undefined) return [];
         this.options.totals.operations += outcomes.length;
         for (const { node, what, error } of outcomes) this.note(`  ${what} ${node}: ${error?.message ?? "done"}`);
-        checker.notify((invariant) => invariant.afterCommand?.(outcomes, disturbances === checker.faults.disturbances));
+        const isUndisturbed = (): boolean => checker.faults.faultsAndInterruptions === disruptionsBefore;
+        checker.notify((invariant) => invariant.afterCommand?.(outcomes, isUndisturbed()));
         return outcomes;
     }
 
@@ -141,7 +140,6 @@ export class Trial {
     }
 }
 
-/** Runs this many copies of a loop concurrently. */
-export async function inLanes(lanes: number, loop: () => Promise<void>): Promise<void> {
-    await Promise.all(Array.from({ length: lanes }, loop));
+export async function runConcurrently(copies: number, loop: () => Promise<void>): Promise<void> {
+    await Promise.all(Array.from({ length: copies }, loop));
 }

@@ -1,5 +1,5 @@
 /** `--planted` tests the invariant checker: it plants one bug at a time in the provider, and runs trials until one detects it. */
-import { inLanes } from "./driver";
+import { runConcurrently } from "./driver";
 import { faultsMode } from "./modes/faults";
 import { plantedMistakesMode } from "./modes/mistakes";
 import { operatorMode } from "./modes/operator";
@@ -29,7 +29,8 @@ export async function runPlanted(options: PlantedOptions, print: (text: string) 
         const totals = { operations: 0 };
         // The seeds do not depend on the other bugs, so that `--only` repeats the same trials.
         for (let seed = options.seed ?? planted.seed ?? 1; totals.operations < options.operations; seed += 1) {
-            const [violation] = (await mode({ seed, subnet: subnet++, totals, planted, protection })).violations;
+            const [violation] = (await mode({ seed, subnet: subnet++, totals, planted, drainProtection: protection }))
+                .violations;
             if (violation === undefined) continue;
             detected += 1;
             const summary = violation.replaceAll("\n", " | ").slice(0, 300);
@@ -38,7 +39,7 @@ export async function runPlanted(options: PlantedOptions, print: (text: string) 
         return `MISSED ${planted.title} (${totals.operations} operations)`;
     };
     const queue = [...selected];
-    await inLanes(options.lanes, async () => {
+    await runConcurrently(options.lanes, async () => {
         for (let next = queue.shift(); next !== undefined; next = queue.shift()) print(await search(next));
     });
     const untried = PLANTED_FAULTS.length - selected.length;

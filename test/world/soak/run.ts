@@ -2,7 +2,7 @@
 import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { useVirtualTime } from "../engine/virtual-time";
-import { inLanes, type Mode, type Report, type TrialOptions } from "./driver";
+import { type Mode, type Report, runConcurrently, type TrialOptions } from "./driver";
 import { minimize } from "./minimize";
 import { MODES } from "./modes";
 import { runPlanted } from "./planted";
@@ -49,11 +49,11 @@ async function main(): Promise<boolean> {
     print(`soak: seed ${firstSeed}`);
     const totals = { operations: 0 };
     const skipped = new Set(listOf(values.without).map(Number));
-    const shared = { totals, skipped, eras: listOf(values.eras), protection } as const;
+    const shared = { totals, skipped, membershipProtocols: listOf(values.eras), drainProtection: protection } as const;
     const trials: { readonly options: TrialOptions; readonly report: Report }[] = [];
     const began = process.hrtime.bigint();
     let started = 0;
-    await inLanes(lanes, async () => {
+    await runConcurrently(lanes, async () => {
         while (clusters === undefined ? totals.operations < operations : started < clusters) {
             const options = { ...shared, seed: firstSeed + started, subnet: started++ };
             const report = await mode(options);
@@ -66,7 +66,10 @@ async function main(): Promise<boolean> {
     if (failed !== undefined && skipped.size === 0) await printMinimized(mode, failed.options, failed.report);
     const reports = trials.map(({ report }) => report);
     const violations = reports.flatMap((report) => report.violations).length + leakedSecrets;
-    for (const list of ["covered", "advice"] as const) printCounts(list, reports);
+    const testedCases = reports.flatMap((report) => report.testedCases);
+    const runbooksAndOverridesUsed = reports.flatMap((report) => report.runbooksAndOverridesUsed);
+    printCounts("covered", testedCases);
+    printCounts("advice", runbooksAndOverridesUsed);
     print(`${(totals.operations / minutes).toFixed(0)} operations a minute`);
     print(`${totals.operations} operations, ${violations} violations`);
     return violations === 0;
@@ -113,9 +116,8 @@ async function printMinimized(mode: Mode, options: TrialOptions, failure: Report
     printFailure("minimized", report);
 }
 
-function printCounts(list: "covered" | "advice", reports: readonly Report[]): void {
-    const titles = reports.flatMap((report) => report[list]);
-    print(`${list}:`);
+function printCounts(heading: string, titles: readonly string[]): void {
+    print(`${heading}:`);
     for (const title of new Set(titles)) print(`  ${titles.filter((other) => other === title).length} × ${title}`);
 }
 

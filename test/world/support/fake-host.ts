@@ -16,21 +16,18 @@ export const HELPER_VERSION = "v1.36.3+k0s.2";
 /** File contents by path. */
 export type Files = Map<string, string>;
 
-/**
- * Creates a fake host. Its files are a map, its service is always running, and every port is open. `material` holds its
- * file owners, accounts, SELinux rules and systemd units. `answers` replaces individual methods.
- */
+/** Creates a fake host. Its files are a map, its service is always running, and every port is open. */
 export function fakeHost(
     name: string,
     calls: Calls,
     options: {
         readonly facts?: HostFacts;
         readonly files?: Files;
-        readonly material?: AssetState;
-        readonly answers?: Partial<Host>;
+        readonly assetState?: AssetState;
+        readonly overrides?: Partial<Host>;
     } = {},
 ): Host {
-    const { facts = blankHost(name), files = new Map<string, string>(), answers: overrides = {} } = options;
+    const { facts = blankHost(name), files = new Map<string, string>(), overrides = {} } = options;
     const installBinary = async (path: string): Promise<void> => void files.set(path, HELPER_VERSION);
     const noop = async (): Promise<void> => undefined;
     const defaults: Host = {
@@ -38,7 +35,7 @@ export function fakeHost(
         isDisconnected: false,
         keepOpen: () => () => undefined,
         bindToMachine: () => host,
-        assets: fakeAssets(name, calls, files, options.material ?? emptyAssetState(), overrides.assets),
+        assets: fakeAssets(name, calls, files, options.assetState ?? emptyAssetState(), overrides.assets),
         hostKeyFingerprint: async () => "SHA256:key",
         forgetHostKey: () => undefined,
         probe: async () => facts,

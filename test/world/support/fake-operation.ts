@@ -45,8 +45,7 @@ export interface OperationFixture {
     readonly calls: Calls;
     /** The logged lines. */
     readonly lines: string[];
-    /** The logged lines with their levels. */
-    readonly told: LogEntry[];
+    readonly logEntries: LogEntry[];
     /** The current state of the cluster's API server and etcd. */
     readonly kube: KubeObjects;
     readonly etcd: EtcdState;
@@ -55,8 +54,8 @@ export interface OperationFixture {
     /** The files on the helper controller. */
     readonly helperFiles: Files;
     /** The file owners, accounts, SELinux rules and systemd units on the target host and on the helper controller. */
-    readonly material: AssetState;
-    readonly helperMaterial: AssetState;
+    readonly assetState: AssetState;
+    readonly helperAssetState: AssetState;
     /** Simulates that another client has acquired the lock. */
     loseLock(): void;
 }
@@ -90,11 +89,11 @@ export function scene(options: SceneOptions = {}): OperationFixture {
     const kind = name.startsWith("w") ? "worker" : "controller";
     const calls: Calls = [];
     const lines: string[] = [];
-    const told: LogEntry[] = [];
+    const logEntries: LogEntry[] = [];
     const files: Files = new Map();
     const helperFiles: Files = new Map();
-    const material = emptyAssetState();
-    const helperMaterial = emptyAssetState();
+    const assetState = emptyAssetState();
+    const helperAssetState = emptyAssetState();
     const kube: KubeObjects = {
         nodes: [...clusterFacts.nodes],
         etcdMembers: [...clusterFacts.etcdMembers],
@@ -127,13 +126,13 @@ export function scene(options: SceneOptions = {}): OperationFixture {
         inputs: { ...(checkedInputs({ host: address(name) }, kind) as unknown as NodeInputs), ...options.inputs },
         log: textLog((text, from) => {
             lines.push(text);
-            told.push({ text, from });
+            logEntries.push({ text, from });
         }),
         cluster: {
             helperController: fakeHost("c1", calls, {
                 files: helperFiles,
-                material: helperMaterial,
-                ...(options.helper && { answers: options.helper }),
+                assetState: helperAssetState,
+                ...(options.helper && { overrides: options.helper }),
             }),
             helperControllerFacts: clusterFacts.helperController,
             kube: fakeKube(calls, kube, options.kube),
@@ -160,8 +159,8 @@ export function scene(options: SceneOptions = {}): OperationFixture {
         target: fakeHost(name, calls, {
             facts: hostFacts,
             files,
-            material,
-            ...(options.target && { answers: options.target }),
+            assetState,
+            ...(options.target && { overrides: options.target }),
         }),
         hostFacts,
     };
@@ -169,13 +168,13 @@ export function scene(options: SceneOptions = {}): OperationFixture {
         operation,
         calls,
         lines,
-        told,
+        logEntries,
         kube,
         etcd,
         files,
         helperFiles,
-        material,
-        helperMaterial,
+        assetState,
+        helperAssetState,
         loseLock: () => void (lost = true),
     };
 }

@@ -16,12 +16,12 @@ export function warningOf(outcome: Outcome): string {
 
 /** Runs one stage, optionally with a timeout in seconds, and returns the outcome that it logged. */
 export async function stageOutcome(
-    { operation, told }: Pick<OperationFixture, "operation" | "told">,
+    { operation, logEntries }: Pick<OperationFixture, "operation" | "logEntries">,
     run: (operation: HostOperation) => Promise<unknown>,
     seconds?: number,
 ): Promise<Outcome> {
     await run(seconds === undefined ? operation : withTimeouts(operation, seconds));
-    const { text = "", from: logLevel = "normal" } = told.at(-1) ?? {};
+    const { text = "", from: logLevel = "normal" } = logEntries.at(-1) ?? {};
     const message = / … (?<words>.*) after \d+\.\d s$/s.exec(text)?.groups?.["words"];
     assert.ok(message !== undefined, `the last line is not a stage's outcome: ${text}`);
     if (message.startsWith(WARNING_PREFIX)) return withWarning(message.slice(WARNING_PREFIX.length));

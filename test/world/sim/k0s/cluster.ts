@@ -182,10 +182,10 @@ export class SimCluster {
         const { name } = object.metadata;
         if (resource === RESOURCES.etcdMembers) {
             events.add("object", change === "deleted" ? `EtcdMember ${name} deleted` : describeEtcdMember(object));
-            // The k0s leader asks a controller to shut down by setting this label to that process's invocation ID.
-            const shutdownTarget = object.metadata.labels?.[LABELS.shutdown];
+            const invocationIdToStop = object.metadata.labels?.[LABELS.shutdownRequestedFor];
             for (const daemon of [...this.daemons]) {
-                if (daemon.invocationId === shutdownTarget && change !== "deleted") daemon.onShutdownRequested(object);
+                if (daemon.invocationId === invocationIdToStop && change !== "deleted")
+                    daemon.onShutdownRequested(object);
             }
             this.leader.onEtcdMemberChanged();
         } else if (resource === RESOURCES.certificateRequests) {

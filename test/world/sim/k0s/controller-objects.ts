@@ -7,7 +7,7 @@ import { controlNodeStatus, joinedCondition, LABELS, newControlNode } from "./ob
 export function publishEtcdMember({ cluster, host, config, invocationId }: ControllerDaemon): void {
     if (cluster === undefined) return;
     const name = host.hostName.trim().toLowerCase();
-    const labels = { [LABELS.lease]: `k0s-ctrl-${config.nodeName}`, [LABELS.shutdownOnLeave]: invocationId };
+    const labels = { [LABELS.lease]: `k0s-ctrl-${config.nodeName}`, [LABELS.controllerInvocationId]: invocationId };
     const before = cluster.store.get(RESOURCES.etcdMembers, name);
     if (before === undefined) {
         cluster.store.create(RESOURCES.etcdMembers, { metadata: { name, labels }, spec: {} });

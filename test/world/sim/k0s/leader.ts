@@ -111,17 +111,17 @@ export class K0sLeader {
      */
     private mayRemove(object: KubeObject): boolean {
         const labels = object.metadata.labels ?? {};
-        const shutdownTarget = labels[LABELS.shutdownOnLeave];
-        if (shutdownTarget === undefined) return true;
+        const invocationId = labels[LABELS.controllerInvocationId];
+        if (invocationId === undefined) return true;
         const lease = this.cluster.lease(labels[LABELS.lease] ?? `k0s-ctrl-${object.metadata.name}`);
         if (lease === undefined) return this.setMessage(object, "No k0s controller lease found");
         if (this.cluster.isLeaseValid(lease)) {
-            if (lease.holder.invocationId !== shutdownTarget) return this.setMessage(object, "Unexpected lease holder");
-            if (labels[LABELS.shutdown] === shutdownTarget) {
+            if (lease.holder.invocationId !== invocationId) return this.setMessage(object, "Unexpected lease holder");
+            if (labels[LABELS.shutdownRequestedFor] === invocationId) {
                 return this.setMessage(object, "Member is still active; waiting for it to shutdown");
             }
             this.cluster.store.update(RESOURCES.etcdMembers, object.metadata.name, ({ metadata }) => {
-                metadata.labels = { ...metadata.labels, [LABELS.shutdown]: shutdownTarget };
+                metadata.labels = { ...metadata.labels, [LABELS.shutdownRequestedFor]: invocationId };
             });
             return false;
         }

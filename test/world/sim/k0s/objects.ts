@@ -8,10 +8,10 @@ type NewObject = Partial<KubeObject> & { metadata: ObjectMeta };
 export const LABELS = {
     /** The name of the controller's Lease. */
     lease: "k0s.k0sproject.io/controller-lease",
-    /** Set by the controller to its invocation ID, which identifies one run of the k0s process. */
-    shutdownOnLeave: "k0s.k0sproject.io/shutdown-on-leave",
+    /** Set by the controller. An invocation ID identifies one run of the k0s process. */
+    controllerInvocationId: "k0s.k0sproject.io/shutdown-on-leave",
     /** Set by the k0s leader to that invocation ID, to ask the process to shut down and leave etcd. */
-    shutdown: "k0s.k0sproject.io/shutdown",
+    shutdownRequestedFor: "k0s.k0sproject.io/shutdown",
 } as const;
 
 export interface NodeSettings {

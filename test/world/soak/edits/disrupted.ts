@@ -12,9 +12,9 @@ function replaceWorkers(program: ProgramSpec, { spare }: AttemptContext): Progra
  * provider needs one old entry to find the cluster.
  */
 function replaceController(program: ProgramSpec, { random, spare }: AttemptContext): ProgramSpec | undefined {
-    const machines = machinesOf(program, "plane");
-    if (!program.plane.isKeyed && machines.length <= 1) return undefined;
-    return replaceHosts(program, "plane", [random.pick(machines)], spare);
+    const machines = machinesOf(program, "controlPlane");
+    if (!program.controlPlane.namesResourcesByKey && machines.length <= 1) return undefined;
+    return replaceHosts(program, "controlPlane", [random.pick(machines)], spare);
 }
 
 const EDITS = Object.entries<(program: ProgramSpec, context: AttemptContext) => ProgramSpec | undefined>({

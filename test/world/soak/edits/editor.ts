@@ -21,7 +21,7 @@ export class Editor {
         public program: ProgramSpec,
     ) {
         const isBlank = (name: string): boolean => !cluster.running.includes(name);
-        this.unused = { plane: cluster.controllers.filter(isBlank), pool: cluster.workers.filter(isBlank) };
+        this.unused = { controlPlane: cluster.controllers.filter(isBlank), pool: cluster.workers.filter(isBlank) };
     }
 
     readonly spare = (kind: Kind): string => this.unused[kind].shift() ?? assert.fail(`no spare machine for ${kind}`);

@@ -3,7 +3,7 @@ import type { SimHost } from "../../sim";
 import type { Incident } from "../faults/incidents";
 import { cutPower, failInstall, type Repair } from "../faults/temporary";
 import type { TrialRandom } from "../random";
-import { edit, type Kind, KINDS, machinesOf, type ProgramSpec, replaceHosts } from "./program";
+import { COMPONENT_NAMES, edit, type Kind, KINDS, machinesOf, type ProgramSpec, replaceHosts } from "./program";
 
 /** An edited program, and what else goes wrong while it runs. */
 export interface Attempt {
@@ -35,7 +35,7 @@ type Make = (program: ProgramSpec, context: AttemptContext, kind: Kind) => Attem
 /** Returns the edit once for the control plane and once for the worker pool. */
 function forBoth(title: string, make: Make): RiskyEdit[] {
     return KINDS.map((kind) => ({
-        title: `${kind}: ${title}`,
+        title: `${COMPONENT_NAMES[kind]}: ${title}`,
         make: (program, context) => make(program, context, kind),
     }));
 }
@@ -49,7 +49,7 @@ function failingSuccessor(inject: (host: SimHost) => Repair): Make {
         const machine = machinesOf(next, kind).find((name) => !old.includes(name)) ?? "";
         // If `hosts` is an array, its addresses name the resources, so the provider needs one old entry to find the
         // cluster.
-        const isReachable = kind === "pool" || program[kind].isKeyed || moved.length < old.length;
+        const isReachable = kind === "pool" || program[kind].namesResourcesByKey || moved.length < old.length;
         return { program: next, fault: { machine, inject }, ...(isReachable && { correction: next }) };
     };
 }
@@ -57,7 +57,8 @@ function failingSuccessor(inject: (host: SimHost) => Repair): Make {
 /** Changes an input that replaces every node delete-first. */
 export function reinstall(program: ProgramSpec, { random }: AttemptContext, kind: Kind): ProgramSpec {
     const word = `x${random.word(4)}`;
-    const change = random.pick([{ triggers: [word] }, { dataDir: `/srv/${word}` }, { namePrefix: `${kind}-${word}` }]);
+    const namePrefix = `${COMPONENT_NAMES[kind]}-${word}`;
+    const change = random.pick([{ triggers: [word] }, { dataDir: `/srv/${word}` }, { namePrefix }]);
     return edit(program, kind, { installation: { ...program[kind].installation, ...change } });
 }
 
@@ -68,13 +69,19 @@ export const MISTAKES: readonly RiskyEdit[] = [
         ...(kind === "pool" && { isDeliberate: true }),
     })),
     ...forBoth("renamed without an alias", (program, { random }, kind) => {
-        const { name, isKeyed } = program[kind];
-        return { program: edit(program, kind, random.chance(0.7) ? { name: `new-${name}` } : { isKeyed: !isKeyed }) };
+        const { name, namesResourcesByKey } = program[kind];
+        return {
+            program: edit(
+                program,
+                kind,
+                random.chance(0.7) ? { name: `new-${name}` } : { namesResourcesByKey: !namesResourcesByKey },
+            ),
+        };
     }),
     ...forBoth("a successor is off", failingSuccessor(cutPower)),
     ...forBoth("reinstalled", (program, context, kind) => {
-        const { length } = program.plane.hosts;
-        const hasRoom = program.plane.strategy === "in-place" && length > (program.minControllers ?? 1);
+        const { length } = program.controlPlane.hosts;
+        const hasRoom = program.controlPlane.strategy === "in-place" && length > (program.minControllers ?? 1);
         return {
             program: reinstall(program, context, kind),
             ...((kind === "pool" || hasRoom) && { isDeliberate: true }),
@@ -100,9 +107,9 @@ export const MISTAKES: readonly RiskyEdit[] = [
     {
         title: "plane: shortened below minControllers",
         make: (program, { random }) => {
-            const { hosts } = program.plane;
+            const { hosts } = program.controlPlane;
             if (hosts.length < 2) return undefined;
-            const short = edit(program, "plane", { hosts: [random.pick(hosts)] });
+            const short = edit(program, "controlPlane", { hosts: [random.pick(hosts)] });
             const minControllers = Math.max(program.minControllers ?? hosts.length, 2);
             return { program: { ...short, minControllers }, correction: { ...short, minControllers: 1 } };
         },
@@ -110,19 +117,19 @@ export const MISTAKES: readonly RiskyEdit[] = [
     {
         title: "lists swapped between plane and pool",
         make: (program) => ({
-            program: edit(edit(program, "plane", { hosts: program.pool.hosts }), "pool", {
-                hosts: program.plane.hosts,
+            program: edit(edit(program, "controlPlane", { hosts: program.pool.hosts }), "pool", {
+                hosts: program.controlPlane.hosts,
             }),
         }),
     },
     {
         title: "plane: shrunk",
         make: (program, { random }) => {
-            const dropped = random.pick(program.plane.hosts);
-            const hosts = program.plane.hosts.filter((host) => host !== dropped);
+            const dropped = random.pick(program.controlPlane.hosts);
+            const hosts = program.controlPlane.hosts.filter((host) => host !== dropped);
             const minControllers = program.minControllers && Math.min(program.minControllers, hosts.length);
             if (hosts.length === 0) return undefined;
-            return { program: { ...edit(program, "plane", { hosts }), minControllers }, isDeliberate: true };
+            return { program: { ...edit(program, "controlPlane", { hosts }), minControllers }, isDeliberate: true };
         },
     },
     {

@@ -4,14 +4,16 @@ import { MkeControllerNode, MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from
 import type { RawObject } from "../../../../provider/model/raw-object";
 import type { Cluster } from "../cluster";
 
-/** The two components: `plane` is the `MkeControlPlane`, and `pool` is the `MkeWorkerPool`. */
-export const KINDS = ["plane", "pool"] as const;
+export const KINDS = ["controlPlane", "pool"] as const;
 export type Kind = (typeof KINDS)[number];
+
+/** The initial Pulumi names. They also prefix node names, and the titles by which planted faults select mistakes. */
+export const COMPONENT_NAMES: Readonly<Record<Kind, string>> = { controlPlane: "plane", pool: "pool" };
 
 export interface ComponentSpec {
     readonly name: string;
-    /** Whether the component receives `hosts` as a record with the keys below, or as an array without keys. */
-    readonly isKeyed: boolean;
+    /** If false, the component does not receive the keys in `hosts`, and names its resources by address. */
+    readonly namesResourcesByKey: boolean;
     readonly hosts: readonly (readonly [key: string, machine: string])[];
     /** Changing one of these inputs replaces every node on its own machine, delete-first. `namePrefix` sets each `nodeName`. */
     readonly installation: { readonly triggers?: string[]; readonly dataDir?: string; readonly namePrefix?: string };
@@ -25,7 +27,7 @@ export interface ComponentSpec {
 }
 
 export interface ProgramSpec {
-    readonly plane: ComponentSpec;
+    readonly controlPlane: ComponentSpec;
     readonly pool: ComponentSpec;
     /** The inputs that both components have. */
     readonly shared: RawObject;
@@ -54,7 +56,7 @@ export function entriesOf(program: ProgramSpec): Entry[] {
     return KINDS.flatMap((kind) => {
         const component = program[kind];
         return component.hosts.map(([key, machine]) => {
-            const resource = `${component.name}-${component.isKeyed ? key : machine}`;
+            const resource = `${component.name}-${component.namesResourcesByKey ? key : machine}`;
             return { kind, component, resource, machine };
         });
     });
@@ -66,9 +68,18 @@ export function machinesOf(program: ProgramSpec, kind?: Kind): string[] {
 }
 
 /** Returns a component that lists the cluster's running nodes of this kind. */
-export function initialComponent(cluster: Cluster, kind: Kind, isKeyed: boolean): ComponentSpec {
-    const machines = cluster.running.filter((name) => name.startsWith(kind === "plane" ? "c" : "w"));
-    return { name: kind, isKeyed, hosts: machines.map((machine, at) => [`n${at + 1}`, machine]), installation: {} };
+export function initialComponent(
+    cluster: Cluster,
+    kind: Kind,
+    { namesResourcesByKey }: Pick<ComponentSpec, "namesResourcesByKey">,
+): ComponentSpec {
+    const machines = cluster.running.filter((name) => name.startsWith(kind === "controlPlane" ? "c" : "w"));
+    return {
+        name: COMPONENT_NAMES[kind],
+        namesResourcesByKey,
+        hosts: machines.map((machine, at) => [`n${at + 1}`, machine]),
+        installation: {},
+    };
 }
 
 export function edit(program: ProgramSpec, kind: Kind, change: Partial<ComponentSpec>): ProgramSpec {
@@ -95,9 +106,9 @@ export function replaceHosts(
 
 export function describeProgram(program: ProgramSpec): string {
     if (program.isDeleted === true) return "no components";
-    const { plane, pool, shared, ...settings } = program;
-    const components = [plane, pool].map(({ name, isKeyed, hosts, installation, ...rest }) => {
-        const listed = hosts.map(([key, machine]) => (isKeyed ? `${key}:${machine}` : machine));
+    const { controlPlane, pool, shared, ...settings } = program;
+    const components = [controlPlane, pool].map(({ name, namesResourcesByKey, hosts, installation, ...rest }) => {
+        const listed = hosts.map(([key, machine]) => (namesResourcesByKey ? `${key}:${machine}` : machine));
         return `${name} [${listed.join(" ")}] ${JSON.stringify({ ...installation, ...rest })}`;
     });
     return [...components, JSON.stringify({ ...shared, ...settings })].join(", ");
@@ -110,7 +121,7 @@ export function* declare(program: ProgramSpec, cluster: Cluster): Generator<Reso
     const connection = cluster.sim.connectionArgs("c1");
     const shared = { connection, ...cluster.nodeInputs, ...program.shared };
     if (program.isPlain === true) {
-        const controllers = machinesOf(program, "plane").map(cluster.hostOf);
+        const controllers = machinesOf(program, "controlPlane").map(cluster.hostOf);
         for (const { kind, resource, machine } of entriesOf(program)) {
             const args = { ...shared, cluster: { controllers, connection }, host: cluster.hostOf(machine) };
             yield kind === "pool"
@@ -119,33 +130,33 @@ export function* declare(program: ProgramSpec, cluster: Cluster): Generator<Reso
         }
         return;
     }
-    const plane = new MkeControlPlane(aliasPrefix + program.plane.name, {
+    const controlPlane = new MkeControlPlane(aliasPrefix + program.controlPlane.name, {
         ...shared,
         ...cluster.controllerInputs,
-        ...argsOf(program.plane, cluster),
+        ...argsOf(program.controlPlane, cluster),
         ...(onDestroy !== undefined && { onDestroy }),
         ...(minControllers !== undefined && { cluster: { minControllers } }),
     });
-    yield* Object.values(plane.nodes);
+    yield* Object.values(controlPlane.nodes);
     const pool = new MkeWorkerPool(aliasPrefix + program.pool.name, {
         ...shared,
         ...argsOf(program.pool, cluster),
-        cluster: plane.cluster,
+        cluster: controlPlane.cluster,
         ...(maxUnavailable !== undefined && { maxUnavailable }),
     });
     yield* Object.values(pool.nodes);
 }
 
 function argsOf(component: ComponentSpec, { hostOf }: Cluster) {
-    const { isKeyed, installation, strategy, failsPreflight, mistake, inputs } = component;
+    const { namesResourcesByKey, installation, strategy, failsPreflight, mistake, inputs } = component;
     const { namePrefix, ...installationInputs } = installation;
     const entries = component.hosts.map(([key, machine]) => {
         const host = mistake === "undefined host" ? (undefined as never) : hostOf(machine);
         const nodeName = namePrefix !== undefined && { nodeName: `${namePrefix}-${key}` };
-        return [isKeyed ? key : hostOf(machine), { host, ...nodeName }] as const;
+        return [namesResourcesByKey ? key : hostOf(machine), { host, ...nodeName }] as const;
     });
     // A record whose keys are the addresses names its resources as a list does, and can carry per-host inputs.
-    const isRecord = isKeyed || namePrefix !== undefined;
+    const isRecord = namesResourcesByKey || namePrefix !== undefined;
     const hosts = isRecord ? Object.fromEntries(entries) : entries.map(([, { host }]) => host);
     return {
         ...installationInputs,

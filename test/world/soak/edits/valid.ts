@@ -39,19 +39,19 @@ function add(kind: Kind): ValidEdit["apply"] {
 
 /** Any edits can be combined. They are applied in this order. */
 export const VALID_EDITS: readonly ValidEdit[] = [
-    { title: "replace a dead controller", costsVoter: true, apply: replaceDead("plane") },
-    { title: "drop a dead controller", costsVoter: true, apply: drop("plane", "powerOff") },
+    { title: "replace a dead controller", costsVoter: true, apply: replaceDead("controlPlane") },
+    { title: "drop a dead controller", costsVoter: true, apply: drop("controlPlane", "powerOff") },
     {
         title: "rebuild a wiped controller",
         costsVoter: true,
-        apply: (_, { choose }) => void choose("plane", "replaceWithBlankMachine"),
+        apply: (_, { choose }) => void choose("controlPlane", "replaceWithBlankMachine"),
     },
-    { title: "drop a controller", apply: drop("plane") },
+    { title: "drop a controller", apply: drop("controlPlane") },
     {
         title: "replace all controllers",
-        apply: (program, { spare }) => replaceHosts(program, "plane", machinesOf(program), spare),
+        apply: (program, { spare }) => replaceHosts(program, "controlPlane", machinesOf(program), spare),
     },
-    { title: "add a controller", apply: add("plane") },
+    { title: "add a controller", apply: add("controlPlane") },
     { title: "replace a dead worker", apply: replaceDead("pool") },
     { title: "drop a worker", apply: drop("pool") },
     { title: "add a worker", apply: add("pool") },
@@ -70,7 +70,7 @@ export const VALID_EDITS: readonly ValidEdit[] = [
     {
         title: "change k0sConfig",
         apply: (program) =>
-            withInputs(program, "plane", { k0sConfig: { spec: { api: { extraArgs: { [API_FLAG]: "500" } } } } }),
+            withInputs(program, "controlPlane", { k0sConfig: { spec: { api: { extraArgs: { [API_FLAG]: "500" } } } } }),
         isDone: ({ name, files }) => name.startsWith("w") || (files.text("/etc/k0s/k0s.yaml") ?? "").includes(API_FLAG),
     },
     {

@@ -54,7 +54,7 @@ export class FaultLog {
 
     constructor(private readonly sim: Simulation) {}
 
-    get disturbances(): number {
+    get faultsAndInterruptions(): number {
         return this.injected + this.interruptions;
     }
 

@@ -1,7 +1,7 @@
-/** Disrupts the run of a valid edit, and checks that the damage does not spread to further nodes. */
+/** Disrupts the `pulumi up` of a correct program change, and checks that the damage does not spread to further nodes. */
 import type { Editor } from "../edits/editor";
 import { entriesOf, type Entry, machinesOf, type ProgramSpec } from "../edits/program";
-import { Containment } from "../invariants/containment";
+import { NoFurtherDamage } from "../invariants/no-further-damage";
 import { blockDrain, failInstall, type Repair } from "./temporary";
 
 /** "A machine fails" means that Pulumi cannot create a new node's VM, and therefore skips that node's resource. */
@@ -10,46 +10,50 @@ export type Incident = (typeof INCIDENTS)[number];
 
 const MAX_WRITES_BEFORE_CANCEL = 25;
 
-/** Runs the editor's program during the incident. `before` is the program that the cluster has reached. */
+/** Runs `pulumi up` to go from `deployedProgram` to `editor.program`, and causes the incident during that run. */
 export async function upWithIncident(
     editor: Editor,
-    before: ProgramSpec,
+    deployedProgram: ProgramSpec,
     incident: Incident,
-    continueOnError: boolean,
+    { continueOnError }: { readonly continueOnError: boolean },
 ): Promise<void> {
     const { trial, cluster } = editor;
     const { sim, stack, random, checker } = trial;
-    const [old, entries] = [entriesOf(before), entriesOf(editor.program)];
+    const [oldEntries, newEntries] = [entriesOf(deployedProgram), entriesOf(editor.program)];
     const nameOf = ({ component, machine, resource }: Entry): string =>
-        component.isKeyed ? resource : `${component.name}-${cluster.hostOf(machine)}`;
+        component.namesResourcesByKey ? resource : `${component.name}-${cluster.hostOf(machine)}`;
     // The provider cannot hold back the restart of a node that does not depend on a failed machine.
-    const containment = new Containment(checker, old, nameOf, incident === "a machine fails");
-    const added = entries.filter(({ machine }) => !machinesOf(before).includes(machine));
+    const allowsRestarts = incident === "a machine fails";
+    const noFurtherDamage = new NoFurtherDamage(checker, oldEntries, nameOf, { allowsRestarts });
+    const added = newEntries.filter(({ machine }) => !machinesOf(deployedProgram).includes(machine));
     const victim = added.length > 0 ? random.pick(added) : undefined;
     let skipped: Entry[] = [];
     let repair: Repair | undefined;
     if (incident === "a machine fails" && victim !== undefined) {
         // The inputs of every controller include the addresses of all controllers, so Pulumi skips all of them.
-        skipped = victim.kind === "plane" ? entries.filter(({ kind }) => kind === "plane") : [victim];
+        skipped = victim.kind === "controlPlane" ? newEntries.filter(({ kind }) => kind === "controlPlane") : [victim];
         // The provider does not learn that a machine has failed. It sees only that a node of that kind has not joined.
-        containment.spared = old.filter(({ kind }) => victim.kind === "plane" || kind === "pool");
+        noFurtherDamage.offLimitsNodes = oldEntries.filter(
+            ({ kind }) => victim.kind === "controlPlane" || kind === "pool",
+        );
     } else if (incident === "a join fails") {
-        repair = failInstall(sim.getHost((victim ?? random.pick(entries)).machine));
+        repair = failInstall(sim.getHost((victim ?? random.pick(newEntries)).machine));
     } else if (incident === "a drain fails") {
-        repair = blockDrain(sim.getHost(random.pick(machinesOf(before, "pool"))), sim);
+        repair = blockDrain(sim.getHost(random.pick(machinesOf(deployedProgram, "pool"))), sim);
     } else if (incident === "Ctrl-C") {
         const cancel = (): void => {
             stack.cancel();
-            containment.spareWaitingNodes();
+            noFurtherDamage.markPendingNodesOffLimits();
         };
         repair = trial.at(1 + random.below(MAX_WRITES_BEFORE_CANCEL), ({ kind }) => kind === "api-write", cancel);
     }
-    const stopChecking = checker.add(containment);
-    const onFailure = (): void => containment.spareWaitingNodes();
+    const stopChecking = checker.add(noFurtherDamage);
+    const onFailure = (): void => noFurtherDamage.markPendingNodesOffLimits();
     await editor.up(incident, { continueOnError, onFailure, withoutMachine: skipped.map(nameOf) });
     stopChecking();
     repair?.();
-    if (containment.spared !== undefined) trial.cover(incident + (continueOnError ? " under --continue-on-error" : ""));
+    if (noFurtherDamage.offLimitsNodes !== undefined)
+        trial.recordTestedCase(incident + (continueOnError ? " under --continue-on-error" : ""));
     // The error of a failed delete advises a refresh.
     await stack.refresh();
 }

@@ -56,7 +56,7 @@ export class FaultInjector {
         const { fault, host } = random.pick(candidates);
         this.recentHost = host.name;
         this.needsRunbook ||= fault.needsRunbook === true;
-        this.trial.cover(`a host ${fault.title}`, `: ${host.name}`);
+        this.trial.recordTestedCase(`a host ${fault.title}`, `: ${host.name}`);
         checker.faults.inject(() => fault.inject(host, sim, checker.faults));
     }
 

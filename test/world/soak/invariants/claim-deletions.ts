@@ -16,7 +16,7 @@ export function claimDeletions(scene: Scene, intent: Intent, trial: Trial): Inva
         const claim = /^DELETE .*\/persistentvolumeclaims\/(.+)$/.exec(what)?.[1];
         const app = claim === undefined ? undefined : scene.apps.all.find(({ volumes }) => volumes.has(claim));
         if (claim === undefined || app === undefined || app.claims.isTerminating(claim)) return;
-        trial.cover("a claim is deleted");
+        trial.recordTestedCase("a claim is deleted");
         const disk = app.claims.disks.get(claim);
         const peers = peersOf(scene.apps, app);
         // A peer counts as long as the API reports it Ready, because the provider can know no more.

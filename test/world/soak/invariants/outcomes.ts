@@ -73,7 +73,7 @@ export function failuresAreJustified(checker: Checker, hasOtherStacks: boolean):
     return {
         afterCommand(outcomes) {
             checker.report(...outcomes.flatMap(({ error }) => (error ? errorViolations(error.message) : [])));
-            if (faults.disturbances > 0) return;
+            if (faults.faultsAndInterruptions > 0) return;
             for (const { metadata, spec } of sim.cluster.store.list(RESOURCES.leases, "kube-system")) {
                 if (metadata.name.startsWith("pulumi-mke-") && (spec?.["holderIdentity"] ?? "") !== "")
                     checker.report(`the lock ${metadata.name} was not released`);

@@ -3,7 +3,7 @@
  * a second cluster, and the original program must converge once the faults end.
  */
 import { isChange } from "../../engine/events";
-import { Site } from "../../engine/site";
+import { BootstrapFixture } from "../../engine/bootstrap-fixture";
 import { type Mode, runTrial } from "../driver";
 import { cutPower } from "../faults/temporary";
 
@@ -15,8 +15,10 @@ const CHANGES = 28;
 export const bootstrapMode: Mode = (options) =>
     runTrial(options, async (trial) => {
         const { sim, stack, random, checker } = trial;
-        const site = new Site(sim, stack);
-        checker.add({ afterCommand: () => checker.require(site.clustersCreated <= 1, "a second cluster was created") });
+        const fixture = new BootstrapFixture(sim, stack);
+        checker.add({
+            afterCommand: () => checker.require(fixture.clustersCreated <= 1, "a second cluster was created"),
+        });
         for (let round = 0; round < ROUNDS && checker.isClean; round += 1) {
             if (trial.maybe(0.3, "bootstrap: state lost")) stack.state.clear();
             const off = trial.maybe(0.25, "bootstrap: power cut") ? sim.getHost(random.pick(HOSTS)) : undefined;
@@ -26,12 +28,12 @@ export const bootstrapMode: Mode = (options) =>
             const killAt = trial.maybe(0.85, "bootstrap: killed") ? 1 + random.below(CHANGES) : Infinity;
             const restorePower = off && cutPower(off);
             const cancelKill = trial.at(killAt, isChange, () => trial.kill());
-            await trial.command(`up of ${hosts.join(" ")}; off: ${off?.name ?? "none"}`, () => site.run(hosts));
+            await trial.command(`up of ${hosts.join(" ")}; off: ${off?.name ?? "none"}`, () => fixture.run(hosts));
             cancelKill();
             restorePower?.();
-            if (random.step(0.5)) await site.wait();
+            if (random.step(0.5)) await fixture.wait();
         }
-        await site.wait();
-        checker.requireSuccess(await trial.command("up", () => site.run(HOSTS)));
-        site.assertCluster(HOSTS);
+        await fixture.wait();
+        checker.requireSuccess(await trial.command("up", () => fixture.run(HOSTS)));
+        fixture.assertCluster(HOSTS);
     });

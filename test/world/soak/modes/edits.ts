@@ -22,9 +22,10 @@ export const editsMode: Mode = (options) => {
     const size = { controllers: random.pick([3, 3, 3, MAX_CONTROLLERS]), workers: random.pick([1, 2, 3]) };
     return runOnRandomCluster(options, random, { ...size, spare: ROUNDS * MAX_CONTROLLERS }, async (trial, cluster) => {
         const form = random.pick(["plain", "list", "record"]);
+        const namesResourcesByKey = form !== "list";
         const editor = new Editor(trial, cluster, {
-            plane: initialComponent(cluster, "plane", form !== "list"),
-            pool: initialComponent(cluster, "pool", form !== "list"),
+            controlPlane: initialComponent(cluster, "controlPlane", { namesResourcesByKey }),
+            pool: initialComponent(cluster, "pool", { namesResourcesByKey }),
             isPlain: form === "plain",
             shared: random.chance(0.3) ? REMOVE_UNREACHABLE : { ...REMOVE_UNREACHABLE, onUnreachable: "fail" },
         });
@@ -38,8 +39,8 @@ export const editsMode: Mode = (options) => {
 async function outage(editor: Editor): Promise<void> {
     const { trial, cluster } = editor;
     const { sim, stack, random, checker } = trial;
-    const minority = Math.floor((editor.program.plane.hosts.length - 1) / 2);
-    const controllers = sample(editor, "plane", Math.min(minority, random.pick([0, 1, 1, 2])));
+    const minority = Math.floor((editor.program.controlPlane.hosts.length - 1) / 2);
+    const controllers = sample(editor, "controlPlane", Math.min(minority, random.pick([0, 1, 1, 2])));
     const dead = [
         ...controllers,
         ...sample(editor, "pool", random.pick(controllers.length === 0 ? [1, 2] : [0, 1, 2])),
@@ -53,7 +54,7 @@ async function outage(editor: Editor): Promise<void> {
     for (const host of machinesOf(editor.program, "pool").map((name) => sim.getHost(name))) {
         if (!servers.includes(serverOf(host))) continue;
         checker.faults.inject(() => host.killK0s());
-        trial.cover("a worker loses its only controller", `: ${host.name}`);
+        trial.recordTestedCase("a worker loses its only controller", `: ${host.name}`);
     }
     await trial.wait(DETECTION_SECONDS);
     if (random.chance(0.5)) checker.requireSuccess(await trial.command("refresh", () => stack.refresh()));
@@ -70,12 +71,12 @@ async function outage(editor: Editor): Promise<void> {
 /** Healthy machines are deleted or replaced while they hold data. */
 async function plannedChange(editor: Editor): Promise<void> {
     const { sim, random, checker } = editor.trial;
-    const all = machinesOf(editor.program, "plane");
+    const all = machinesOf(editor.program, "controlPlane");
     const replacesAll = all.length < 3 || random.chance(0.4);
     // If `hosts` is an array, its addresses name the resources, so the provider needs one old entry to find the
     // cluster.
-    const replaceable = editor.program.plane.isKeyed ? all : all.slice(0, -1);
-    const controllers = replacesAll ? replaceable : sample(editor, "plane", 1);
+    const replaceable = editor.program.controlPlane.namesResourcesByKey ? all : all.slice(0, -1);
+    const controllers = replacesAll ? replaceable : sample(editor, "controlPlane", 1);
     for (const name of [...controllers, ...sample(editor, "pool", random.pick([0, 1]))]) {
         remove(editor, name, "healthy", replacesAll);
         const host = sim.getHost(name);
@@ -89,9 +90,11 @@ async function plannedChange(editor: Editor): Promise<void> {
 }
 
 function remove(editor: Editor, name: string, state: "dead" | "healthy", isReplaced: boolean): void {
-    const [kind, role] = name.startsWith("c") ? (["plane", "controller"] as const) : (["pool", "worker"] as const);
+    const [kind, role] = name.startsWith("c")
+        ? (["controlPlane", "controller"] as const)
+        : (["pool", "worker"] as const);
     editor.program = replaceHosts(editor.program, kind, [name], isReplaced ? editor.spare : undefined);
-    editor.trial.cover(`a ${state} ${role} is ${isReplaced ? "replaced" : "deleted"}`, `: ${name}`);
+    editor.trial.recordTestedCase(`a ${state} ${role} is ${isReplaced ? "replaced" : "deleted"}`, `: ${name}`);
 }
 
 /** Favours the first machine, because the other resources depend on it and workers join through it. */

@@ -31,7 +31,7 @@ export const faultsMode: Mode = (options) => {
         const { checker } = trial;
         checker.add(successesAreComplete(checker), noSecondCluster(checker), failuresAreJustified(checker, count > 1));
         runPodsOnEveryNode(cluster);
-        await new FaultScenario(trial, cluster, stacks).play();
+        await new FaultScenario(trial, cluster, stacks).run();
     });
 };
 
@@ -51,7 +51,7 @@ class FaultScenario {
         this.programs = new NodePrograms(cluster, stacks, trial.random);
     }
 
-    async play(): Promise<void> {
+    async run(): Promise<void> {
         const { trial, injector, stacks } = this;
         const { random, checker } = trial;
         const { faults, triggers, kills, change } = trial.options.planted?.focus ?? {};
@@ -101,7 +101,7 @@ class FaultScenario {
             const isStranded = last.some(({ error }) => /#stranded-workers$/.test(error?.message ?? ""));
             const topics = injector.needsRunbook || isStranded ? runbook.follow(last) : [];
             if (topics.length === 0) break;
-            trial.advice.push(...topics);
+            trial.runbooksAndOverridesUsed.push(...topics);
         }
         for (const { node, what, error } of last)
             checker.report(`${what} of ${node} never converges: ${error?.message ?? "every up repeats it"}`);

@@ -35,7 +35,7 @@ function modeOf(catalogue: readonly RiskyEdit[]): Mode {
             for (let round = 0; round < ROUNDS && checker.isClean; round += 1) {
                 // Consecutive seeds walk through the catalogue, so that a short soak covers all of it.
                 const first = (options.seed * ROUNDS + round) % edits.length;
-                if (random.step()) await playFirstApplicable(editor, [...edits.slice(first), ...edits.slice(0, first)]);
+                if (random.step()) await runFirstApplicable(editor, [...edits.slice(first), ...edits.slice(0, first)]);
             }
             if (checker.isClean && random.step(0.6)) await destroy(editor);
         });
@@ -44,13 +44,13 @@ function modeOf(catalogue: readonly RiskyEdit[]): Mode {
 
 function drawProgram(cluster: Cluster, random: TrialRandom): ProgramSpec {
     const drawComponent = (kind: Kind): ComponentSpec => ({
-        ...initialComponent(cluster, kind, random.chance(0.5)),
+        ...initialComponent(cluster, kind, { namesResourcesByKey: random.chance(0.5) }),
         ...(random.chance(0.35) && { strategy: "in-place" }),
     });
-    const plane = drawComponent("plane");
-    const { length } = plane.hosts;
+    const controlPlane = drawComponent("controlPlane");
+    const { length } = controlPlane.hosts;
     return {
-        plane,
+        controlPlane,
         pool: drawComponent("pool"),
         shared: { drain: { timeout: 30, onFailure: "fail" }, timeouts: { connect: 20 } },
         onDestroy: random.chance(0.65) ? "reset" : "fail",
@@ -59,16 +59,19 @@ function drawProgram(cluster: Cluster, random: TrialRandom): ProgramSpec {
     };
 }
 
-async function playFirstApplicable(editor: Editor, edits: readonly RiskyEdit[]): Promise<void> {
+async function runFirstApplicable(editor: Editor, edits: readonly RiskyEdit[]): Promise<void> {
     for (const { title, make } of edits) {
         const attempt = make(editor.program, { random: editor.trial.random, spare: editor.spare });
         if (attempt === undefined) continue;
-        editor.trial.cover(title, attempt.fault && `: ${attempt.fault.machine}`);
-        return play(editor, attempt);
+        editor.trial.recordTestedCase(title, attempt.fault && `: ${attempt.fault.machine}`);
+        return runAttempt(editor, attempt);
     }
 }
 
-async function play(editor: Editor, { program, fault, incident, correction, isDeliberate }: Attempt): Promise<void> {
+async function runAttempt(
+    editor: Editor,
+    { program, fault, incident, correction, isDeliberate }: Attempt,
+): Promise<void> {
     const { sim, random, checker } = editor.trial;
     const original = editor.program;
     const runs = random.pick(RUNS);
@@ -77,7 +80,7 @@ async function play(editor: Editor, { program, fault, incident, correction, isDe
     if (isDeliberate === true) {
         await editor.converge("deliberate", { continueOnError: runs[0] });
     } else if (incident !== undefined) {
-        await upWithIncident(editor, original, incident, runs[0]);
+        await upWithIncident(editor, original, incident, { continueOnError: runs[0] });
     } else {
         const repair = fault?.inject(sim.getHost(fault.machine));
         for (const continueOnError of runs) if (checker.isClean) await editor.up("mistaken", { continueOnError });
@@ -94,7 +97,7 @@ async function destroy(editor: Editor): Promise<void> {
         await editor.converge("opt-in");
     }
     if (!checker.isClean) return;
-    editor.trial.cover("destroyed with the opt-in");
+    editor.trial.recordTestedCase("destroyed with the opt-in");
     editor.program = { ...editor.program, isDeleted: true };
     checker.requireSuccess(await editor.up("destroy"));
     for (const { name, units } of sim.hosts)

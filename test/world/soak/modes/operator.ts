@@ -22,9 +22,9 @@ const RECREATE = '`drain.deleteLocalData: "recreate"`';
 /** Matches an override that an error advises: an environment variable that names the hosts whose loss is accepted. */
 const OVERRIDE = /(PULUMI_MKE_\w+)='?([^\s'`]+)'?(?=[^`\n]* pulumi up)/g;
 
-export const operatorMode: Mode = (options) => runTrial(options, play);
+export const operatorMode: Mode = (options) => runTrial(options, scenario);
 
-async function play(trial: Trial): Promise<void> {
+async function scenario(trial: Trial): Promise<void> {
     const { random } = trial;
     // Replacing workers has the most ways to harm an application.
     const favoured = REQUESTS.filter(
@@ -38,9 +38,9 @@ async function play(trial: Trial): Promise<void> {
         plane: { hooks: HOOKS },
         all: { hooks: { beforeStop: ["echo stop"], afterStart: ["echo start"] } },
     } satisfies SceneStart;
-    const protection = trial.options.protection ?? random.pick<Protection>(["strict", "standard"]);
-    trial.cover(request.title, `: ${hostsOf(start).join(" ")}, balancer ${start.balancer}`);
-    trial.cover(`protection ${protection}`);
+    const protection = trial.options.drainProtection ?? random.pick<Protection>(["strict", "standard"]);
+    trial.recordTestedCase(request.title, `: ${hostsOf(start).join(" ")}, balancer ${start.balancer}`);
+    trial.recordTestedCase(`protection ${protection}`);
     const scene = await Scene.adopt(trial.sim, trial.stack, start);
     await new Operator(trial, scene, new Intent(scene, protection, request.kind, start)).work(start, request);
 }
@@ -92,7 +92,7 @@ class Operator {
         let hasSucceeded = await this.up(random.step(afterFirstRun && !workloads.active ? 0.8 : 0.6) && isDisturbed);
         afterFirstRun?.();
         const isHarmless = afterFirstRun === undefined && checker.faults.interruptions === 0 && !isRisky;
-        if (isHarmless) this.trial.cover("a request that must succeed");
+        if (isHarmless) this.trial.recordTestedCase("a request that must succeed");
         checker.require(hasSucceeded || !isHarmless, "refused: a harmless request failed");
         for (let round = 0; round < 2 && !hasSucceeded && checker.isClean; round += 1)
             if (random.step(round === 0 ? 1 : 0.4)) hasSucceeded = await this.react();
@@ -104,7 +104,7 @@ class Operator {
         const { random } = this.trial;
         const workers = workersOf(intent.program);
         const delay = random.step(0.3) ? random.pick([10, 25]) : 0;
-        if (delay > 0) this.trial.cover("labels arrive late", `, after ${delay} s`);
+        if (delay > 0) this.trial.recordTestedCase("labels arrive late", `, after ${delay} s`);
         scene.apps.driverSeconds = delay;
         for (const { name } of scene.sim.hosts)
             scene.apps.label(
@@ -126,7 +126,7 @@ class Operator {
 
     private startAutoscaler(): void {
         const { sim } = this.scene;
-        this.trial.cover("an autoscaler runs");
+        this.trial.recordTestedCase("an autoscaler runs");
         for (let at = 0; at < 5; at += 1) {
             sim.world.clock.after(at * 60, () => launchUnmanaged(sim, `auto${at}`));
             sim.world.clock.after(at * 60 + 70, () => terminateUnmanaged(sim, `auto${at}`));
@@ -157,7 +157,7 @@ class Operator {
         const when = fault.mayBeLate ? random.pick(["before", "during", "between", "between"]) : "before";
         const inject = (): void => {
             if (this.repairs.size > 0) return;
-            this.trial.cover(fault.title, ` on ${victims.join(" ")}`);
+            this.trial.recordTestedCase(fault.title, ` on ${victims.join(" ")}`);
             this.workloads.onFault({ fault, victims, at: when === "before" ? undefined : scene.sim.now });
             for (const name of victims) this.repairs.set(name, fault.inject(scene, name));
         };
@@ -201,7 +201,7 @@ class Operator {
 
     private async revert(): Promise<void> {
         const { scene, intent } = this;
-        this.trial.cover("a revert");
+        this.trial.recordTestedCase("a revert");
         intent.program = this.previous;
         // Erased hosts join again, but the hosts that were never erased replace nothing. The provider may therefore see
         // the removal of the new nodes as a shrink, and only the rules of a shrink are certain to apply.
@@ -226,13 +226,13 @@ class Operator {
         const before = JSON.stringify(this.env);
         for (const [, variable = "", names = ""] of this.errors.matchAll(OVERRIDE)) {
             this.env[variable] = [...new Set([...(this.env[variable]?.split(",") ?? []), ...names.split(",")])].join();
-            trial.advice.push(variable);
+            trial.runbooksAndOverridesUsed.push(variable);
         }
         return JSON.stringify(this.env) === before ? undefined : errors.match(OVERRIDE)?.join();
     }
 
     private setDeleteLocalData(value: true | "recreate"): void {
-        this.trial.cover(`drain.deleteLocalData is ${value}`);
+        this.trial.recordTestedCase(`drain.deleteLocalData is ${value}`);
         this.intent.deleteLocalData = value;
     }
 
@@ -263,7 +263,7 @@ class Operator {
         const { trial, scene } = this;
         const isKill = trial.random.chance(0.5);
         return this.atRandomTrigger((when) => {
-            trial.cover(isKill ? "a kill" : "Ctrl-C", `, ${when}`);
+            trial.recordTestedCase(isKill ? "a kill" : "Ctrl-C", `, ${when}`);
             if (isKill) {
                 this.locksExpireAt = scene.sim.now + LOCK_EXPIRY_SECONDS;
                 trial.kill();

@@ -11,19 +11,20 @@ import { DETECTION_SECONDS, REMOVE_UNREACHABLE } from "./edits";
 
 /** Seeds below the number of pairs enumerate the pairs. Later seeds add a random third edit. */
 export const pairsMode: Mode = (options) => {
-    const { seed, eras = [] } = options;
+    const { seed, membershipProtocols = [] } = options;
     const random = new TrialRandom(options);
     const chosen = [...(PAIRS[seed % PAIRS.length] ?? []), ...(seed < PAIRS.length ? [] : [random.pick(VALID_EDITS)])];
     const edits = VALID_EDITS.filter((edit) => chosen.includes(edit));
     const broken = edits.filter(({ costsVoter }) => costsVoter).length;
     const size = { controllers: Math.max(3, 2 * broken + 1), workers: 2, spare: 4 + 2 * broken };
     return runOnRandomCluster(
-        { ...options, eras: eras.length > 0 ? eras : ["B", "C"] },
+        { ...options, membershipProtocols: membershipProtocols.length > 0 ? membershipProtocols : ["B", "C"] },
         random,
         size,
         (trial, cluster) => {
-            const [plane, pool] = [initialComponent(cluster, "plane", true), initialComponent(cluster, "pool", true)];
-            return combine(new Editor(trial, cluster, { plane, pool, shared: REMOVE_UNREACHABLE }), edits);
+            const controlPlane = initialComponent(cluster, "controlPlane", { namesResourcesByKey: true });
+            const pool = initialComponent(cluster, "pool", { namesResourcesByKey: true });
+            return combine(new Editor(trial, cluster, { controlPlane, pool, shared: REMOVE_UNREACHABLE }), edits);
         },
     );
 };
@@ -34,7 +35,7 @@ async function combine(editor: Editor, edits: readonly ValidEdit[]): Promise<voi
     const running = cluster.running.map((name) => sim.getHost(name));
     const context = contextOf(editor);
     const apply = (edit: ValidEdit): void => {
-        trial.cover(edit.title);
+        trial.recordTestedCase(edit.title);
         editor.program = edit.apply(editor.program, context) ?? editor.program;
     };
     await editor.converge("the first program");
@@ -60,7 +61,7 @@ async function combine(editor: Editor, edits: readonly ValidEdit[]): Promise<voi
 }
 
 function contextOf({ trial: { sim, random, checker }, program, unused }: Editor): EditContext {
-    const untouched = { plane: machinesOf(program, "plane"), pool: machinesOf(program, "pool") };
+    const untouched = { controlPlane: machinesOf(program, "controlPlane"), pool: machinesOf(program, "pool") };
     const take = (from: string[]): string => from.splice(random.below(from.length), 1).join();
     return {
         sim,

@@ -10,7 +10,7 @@ import { differences } from "../../engine/convergence";
 import { isChange } from "../../engine/events";
 import { ProviderProcess } from "../../engine/provider-process";
 import { connectionVia } from "../../engine/setup";
-import { Site } from "../../engine/site";
+import { BootstrapFixture } from "../../engine/bootstrap-fixture";
 import type { Outcome } from "../../engine/stack";
 import { K0S_VERSION } from "../../sim";
 import { splitBrainViolations } from "../../sim/invariants";
@@ -35,13 +35,15 @@ interface Restore {
 
 export const restoreMode: Mode = (options) => {
     const folder = temporaryFolder("soak-restore");
-    return runTrial(options, (trial) => play(trial, join(folder.path, "backup.tar.gz"))).finally(() => folder.remove());
+    return runTrial(options, (trial) => scenario(trial, join(folder.path, "backup.tar.gz"))).finally(() =>
+        folder.remove(),
+    );
 };
 
-async function play(trial: Trial, from: string): Promise<void> {
+async function scenario(trial: Trial, from: string): Promise<void> {
     const { sim, stack, random, checker } = trial;
-    const site = new Site(sim, stack);
-    checker.requireSuccess(await trial.command("up", () => site.run(OLD, PROGRAM)));
+    const fixture = new BootstrapFixture(sim, stack);
+    checker.requireSuccess(await trial.command("up", () => fixture.run(OLD, PROGRAM)));
     const { files } = sim.getHost("c1");
     writeFileSync(from, files.read(`${BACKUP_DIRECTORY}/${files.list(BACKUP_DIRECTORY).at(-1)}`) ?? "");
     for (const name of PROGRAM.workers) sim.getHost(name).files.write(VOLUME, name);
@@ -52,7 +54,7 @@ async function play(trial: Trial, from: string): Promise<void> {
     const isReused = trial.maybe(0.4, "restore: addresses reused");
     for (const name of dead) sim.getHost(name)[isReused ? "replaceWithBlankMachine" : "powerOff"]();
     if (isStopped) for (const name of OLD) sim.getHost(name).stopService();
-    await site.wait();
+    await fixture.wait();
 
     checker.add({ onEvent: () => checker.report(...splitBrainViolations(sim.world)) });
     const hosts = OLD.map((name, index) => (isReused || survivors.includes(name) ? name : (NEW[index] ?? "")));
@@ -61,7 +63,7 @@ async function play(trial: Trial, from: string): Promise<void> {
     for (let round = 0; round < ROUNDS && trial.maybe(0.8, "restore: killed"); round += 1) {
         await restore(trial, request, target, 1 + random.below(CHANGES));
         if (trial.maybe(0.3, "restore: survivors rebooted")) survivors.forEach((name) => sim.getHost(name).powerOn());
-        if (random.step(0.5)) await site.wait();
+        if (random.step(0.5)) await fixture.wait();
         if (trial.maybe(0.25, "restore: another target")) target = random.pick(hosts);
         // The command must refuse a cluster that serves again, and the user then stops that cluster.
         const [plan] = await restore(trial, request, target, 0);
@@ -69,9 +71,9 @@ async function play(trial: Trial, from: string): Promise<void> {
             hosts.forEach((name) => sim.getHost(name).stopService());
     }
     checker.requireSuccess(await restore(trial, request, target, Infinity));
-    await site.wait();
+    await fixture.wait();
     checker.requireSuccess(await trial.command("refresh", () => stack.refresh()));
-    checker.requireSuccess(await trial.command(`up of ${hosts.join(" ")}`, () => site.run(hosts, PROGRAM)));
+    checker.requireSuccess(await trial.command(`up of ${hosts.join(" ")}`, () => fixture.run(hosts, PROGRAM)));
     checker.report(...differences(sim, [...hosts, ...PROGRAM.workers]));
     for (const name of PROGRAM.workers)
         checker.require(sim.getHost(name).files.text(VOLUME) === name, `the volume on ${name} was lost`);

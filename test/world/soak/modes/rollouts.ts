@@ -29,7 +29,7 @@ export const rolloutsMode: Mode = (options) =>
         const program = { all: changes.reduce<Inputs>((inputs, [, change]) => ({ ...inputs, ...change(sim) }), {}) };
         const [title, damage] = random.pick(Object.entries<Damage>(DAMAGES));
         const fragile = [...controllers.slice(controllers.length === 1 ? 1 : random.pick([0, 1, 3])), ...workers];
-        trial.cover(
+        trial.recordTestedCase(
             `rollout: ${title}`,
             ` on ${fragile.join(" ")} after ${changes.map(([name]) => name).join(" and ")}`,
         );

@@ -40,9 +40,9 @@ interface UpgradeProgram {
     readonly maxUnavailable: number | undefined;
 }
 
-export const upgradesMode: Mode = (options) => runTrial(options, play, undefined, { wobble: true });
+export const upgradesMode: Mode = (options) => runTrial(options, scenario, undefined, { wobble: true });
 
-async function play(trial: Trial): Promise<void> {
+async function scenario(trial: Trial): Promise<void> {
     const { sim, stack, random, checker } = trial;
     const fault = random.pick(FAULTS);
     const [from, to] = random.pick(PATHS);
@@ -57,13 +57,13 @@ async function play(trial: Trial): Promise<void> {
     const faultAt = 1 + random.below(5 * program.machines.size);
     const isStep = isScript("write-file", "swap-binary", "service", "remove-files");
     trial.at(fault === "none" ? Infinity : faultAt, isStep, ({ what, host = "" }) => {
-        trial.cover(`upgrade: ${fault}`, ` at ${what} on ${host}`);
+        trial.recordTestedCase(`upgrade: ${fault}`, ` at ${what} on ${host}`);
         if (fault !== "machine dies") return void trial.kill();
         checker.faults.inject(() => sim.world.clock.after(0, () => sim.getHost(host).powerOff()));
         program.machines.set(host, `${host.charAt(0)}9`);
     });
     const outcomes = await up(trial, program, to);
-    if (checker.faults.disturbances === 0) {
+    if (checker.faults.faultsAndInterruptions === 0) {
         checker.requireSuccess(outcomes);
     } else {
         if (fault === "kill and lose the state") stack.state.clear();

@@ -11,9 +11,9 @@ import type { Entry } from "../edits/program";
  */
 const TURN_LEASE = /^pulumi-mke-(control-plane|drain-|away-)/;
 
-export class Containment implements Invariant {
-    /** The nodes that must not be erased. It is undefined until the run goes wrong. */
-    spared: readonly Entry[] | undefined;
+export class NoFurtherDamage implements Invariant {
+    /** Undefined until the run goes wrong. */
+    offLimitsNodes: readonly Entry[] | undefined;
     private readonly stopped = new Set<string>();
 
     /** `entries` are the nodes before the run, and `resourceName` returns their names in the stack. */
@@ -21,22 +21,22 @@ export class Containment implements Invariant {
         private readonly checker: Checker,
         private readonly entries: readonly Entry[],
         private readonly resourceName: (entry: Entry) => string,
-        private readonly allowsRestarts: boolean,
+        private readonly options: { readonly allowsRestarts: boolean },
     ) {}
 
     onEvent({ kind, what, host = "", values }: SimEvent): void {
         const isErased = kind === "host" && what === "reset";
         const isStopped =
             kind === "program" && what === "service" && /^(restart|stop|end)$/.test(values?.["ACTION"] ?? "");
-        const isSpared = this.spared?.some(({ machine }) => machine === host) === true;
-        if (isSpared && (isErased || (isStopped && !this.allowsRestarts)))
+        const isOffLimits = this.offLimitsNodes?.some(({ machine }) => machine === host) === true;
+        if (isOffLimits && (isErased || (isStopped && !this.options.allowsRestarts)))
             this.checker.report(`healthy ${host} was ${isErased ? "erased" : "stopped"} after the run had gone wrong`);
         if (isStopped) this.stopped.add(host);
     }
 
-    /** Call this when the run goes wrong. It spares every node whose operation has not begun. */
-    spareWaitingNodes(): void {
-        this.spared ??= this.entries.filter((entry) => !this.hasBegun(entry));
+    /** Call this when the run goes wrong. */
+    markPendingNodesOffLimits(): void {
+        this.offLimitsNodes ??= this.entries.filter((entry) => !this.hasBegun(entry));
     }
 
     private hasBegun(entry: Entry): boolean {

@@ -19,7 +19,7 @@ const MACHINES = ["c1", "c2", "c3", "c4", "c5", "c6"];
 const WORKERS = ["w1", "w2"];
 const SETTLE_SECONDS = 120;
 
-export interface SiteProgram extends Partial<Omit<MkeControlPlaneArgs, "hosts">> {
+export interface BootstrapUpOptions extends Partial<Omit<MkeControlPlaneArgs, "hosts">> {
     readonly stack?: Stack;
     /** Hosts of a pool that shares `k0s` and `upgrade` with the control plane. */
     readonly workers?: readonly string[];
@@ -30,19 +30,19 @@ export interface SiteProgram extends Partial<Omit<MkeControlPlaneArgs, "hosts">>
     readonly only?: readonly string[];
 }
 
-export class Site {
+export class BootstrapFixture {
     /** Adds the machines to an empty simulation. */
     constructor(
         readonly sim: Simulation,
         readonly stack: Stack,
     ) {
-        MACHINES.forEach((name, at) => sim.addHost(name, { address: `10.91.0.${11 + at}` }));
-        WORKERS.forEach((name, at) => sim.addHost(name, { address: `10.91.0.${21 + at}` }));
+        MACHINES.forEach((name, index) => sim.addHost(name, { address: `10.91.0.${11 + index}` }));
+        WORKERS.forEach((name, index) => sim.addHost(name, { address: `10.91.0.${21 + index}` }));
         publishRelease(sim, K0S_VERSION);
     }
 
-    static use<T>(seed: number, action: (site: Site) => Promise<T>): Promise<T> {
-        return withSimulation({ seed }, (sim, stack) => action(new Site(sim, stack)));
+    static use<T>(seed: number, action: (fixture: BootstrapFixture) => Promise<T>): Promise<T> {
+        return withSimulation({ seed }, (sim, stack) => action(new BootstrapFixture(sim, stack)));
     }
 
     anotherStack(name: string): Promise<Stack> {
@@ -52,7 +52,7 @@ export class Site {
     /** Runs `pulumi up`, and returns the outcome of each step. */
     async run(
         hosts: readonly string[],
-        { stack = this.stack, keys = hosts, only, workers = [], pool, ...args }: SiteProgram = {},
+        { stack = this.stack, keys = hosts, only, workers = [], pool, ...args }: BootstrapUpOptions = {},
     ): Promise<readonly Outcome[]> {
         const { sim } = this;
         const { program, dependencies } = await register(stack.name, () => {
@@ -64,7 +64,7 @@ export class Site {
             };
             const { nodes, cluster } = new MkeControlPlane("cp", {
                 ...shared,
-                hosts: Object.fromEntries(hosts.map((name, at) => [keys[at] ?? name, sim.getHost(name).address])),
+                hosts: Object.fromEntries(hosts.map((name, index) => [keys[index] ?? name, sim.getHost(name).address])),
                 bootstrap: true,
                 ...args,
             });
@@ -77,21 +77,21 @@ export class Site {
     }
 
     /** Runs `pulumi up`, and returns its errors or "". */
-    async tryUp(hosts: readonly string[], program?: SiteProgram): Promise<string> {
-        return errorsOf(await this.run(hosts, program));
+    async tryUp(hosts: readonly string[], options?: BootstrapUpOptions): Promise<string> {
+        return errorsOf(await this.run(hosts, options));
     }
 
-    async up(hosts: readonly string[], program?: SiteProgram): Promise<void> {
-        assert.equal(await this.tryUp(hosts, program), "");
+    async up(hosts: readonly string[], options?: BootstrapUpOptions): Promise<void> {
+        assert.equal(await this.tryUp(hosts, options), "");
     }
 
     /** Runs an `up` that is killed right after the first matching change. Returns whether a change matched. */
     async killedUp(
         hosts: readonly string[],
-        at: (change: SimEvent, count: number) => boolean,
-        program: SiteProgram = {},
+        shouldKill: (change: SimEvent, count: number) => boolean,
+        options: BootstrapUpOptions = {},
     ): Promise<boolean> {
-        const { stack = this.stack } = program;
+        const { stack = this.stack } = options;
         let [count, isKilled] = [0, false];
         const kill = (): void => {
             isKilled = true;
@@ -99,9 +99,9 @@ export class Site {
         };
         const unsubscribe = subscribe(
             this.sim,
-            atNth(1, (event) => isChange(event) && at(event, ++count), kill),
+            atNth(1, (event) => isChange(event) && shouldKill(event, ++count), kill),
         );
-        await this.run(hosts, program);
+        await this.run(hosts, options);
         unsubscribe();
         return isKilled;
     }
