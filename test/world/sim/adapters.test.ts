@@ -11,6 +11,8 @@ import type { Host, HostView } from "../../../provider/adapters/host";
 import { Deadline, type PollResult, waitFor } from "../../../provider/basics/deadline";
 import type { Connection } from "../../../provider/model/inputs";
 import { K0S_VERSION, type Simulation, startSimulation } from ".";
+import { RESOURCES } from "./model/store";
+import { newPod } from "./pods";
 
 const PATHS = { dataDir: "/var/lib/k0s", k0sPath: "/usr/local/bin/k0s" };
 /** The SSH command that runs a script from standard input. */
@@ -120,6 +122,18 @@ describe("a simulated host over SSH", () => {
             assert.equal(object?.memberId, sim.members()[0]?.id);
             assert.equal((await kube.controlNodes())[0]?.k0sVersion, K0S_VERSION);
             assert.equal(await kube.hasMke(), false);
+        } finally {
+            kube.close();
+        }
+    });
+
+    it("deletes a pod immediately if the query sets gracePeriodSeconds to 0", async () => {
+        const pod = newPod("c1", { name: "slow", namespace: "kube-system", terminationSeconds: 3600 });
+        sim.cluster.store.create(RESOURCES.pods, pod);
+        const kube = await connectKube(connectTo("c1"), PATHS.dataDir, deadline());
+        try {
+            await kube.system.deletePod("slow", 0);
+            assert.equal(sim.cluster.store.get(RESOURCES.pods, "slow", "kube-system"), undefined);
         } finally {
             kube.close();
         }

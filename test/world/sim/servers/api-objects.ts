@@ -44,7 +44,7 @@ export function serveObjects(cluster: SimCluster, target: ApiTarget, request: Ap
         case "PATCH":
             return write(cluster, target, object, patched(object, request));
         case "DELETE":
-            return remove(cluster, target, object, request.body as DeleteOptions | undefined);
+            return remove(cluster, target, object, deleteOptionsOf(request));
         default:
             throw notAllowed(request);
     }
@@ -150,13 +150,15 @@ function patched(object: KubeObject, { contentType, body }: ApiRequest): KubeObj
     }
 }
 
-function remove(
-    cluster: SimCluster,
-    target: ApiTarget,
-    object: KubeObject,
-    options: DeleteOptions | undefined,
-): ApiResponse {
-    const { uid, resourceVersion } = options?.preconditions ?? {};
+/** Like kube-apiserver, reads the options from the query only if the request has no body. */
+function deleteOptionsOf({ body, query }: ApiRequest): DeleteOptions {
+    if (body !== undefined) return body as DeleteOptions;
+    const gracePeriod = query.get("gracePeriodSeconds");
+    return gracePeriod === null ? {} : { gracePeriodSeconds: Number(gracePeriod) };
+}
+
+function remove(cluster: SimCluster, target: ApiTarget, object: KubeObject, options: DeleteOptions): ApiResponse {
+    const { uid, resourceVersion } = options.preconditions ?? {};
     if (uid !== undefined && uid !== object.metadata.uid) {
         throw conflict(
             target,
@@ -166,7 +168,7 @@ function remove(
     if (resourceVersion !== undefined && resourceVersion !== object.metadata.resourceVersion) {
         throw conflict(target, `Precondition failed: ResourceVersion in precondition: ${resourceVersion}`);
     }
-    if (target.resource === RESOURCES.pods) deletePod(cluster, object, options?.gracePeriodSeconds);
+    if (target.resource === RESOURCES.pods) deletePod(cluster, object, options.gracePeriodSeconds);
     else if (target.resource === RESOURCES.claims) deleteClaim(cluster, object);
     else cluster.store.delete(target.resource, object.metadata.name, object.metadata.namespace);
     return { status: 200, content: { kind: "Status", apiVersion: "v1", metadata: {}, status: "Success" } };
