@@ -6,10 +6,10 @@ import { engineAddress, EngineGoneError, requireEngine, twiceInARow } from "../.
 import { withLock } from "../../provider/lock";
 import { textLog, silentLog } from "../../provider/basics/log";
 import { stage } from "../../provider/stages/stage";
-import { scene } from "../world/support/fake-operation";
+import { buildOperation } from "../world/support/fake-operation";
 import { freePort } from "../world/support/server-process";
 
-const { inputs } = scene().operation;
+const { inputs } = buildOperation().operation;
 const PROVIDER = "/x/node_modules/@pulumi/pulumi/cmd/dynamic-provider/index.js";
 
 describe("the engine's address", () => {

@@ -4,7 +4,7 @@ import { describe, it } from "mocha";
 import { type Log, LOG_VARIABLE, readLogLevel, prefixedLog } from "../../provider/basics/log";
 import type { LogLevel } from "../../provider/basics/log-levels";
 import { loggedStage, nothingToDo, type Outcome, stage, withWarning } from "../../provider/stages/stage";
-import { scene } from "../world/support/fake-operation";
+import { buildOperation } from "../world/support/fake-operation";
 import { setLogLevel } from "../world/support/log-level";
 
 const TIME = / after \d+\.\d s$/;
@@ -16,7 +16,7 @@ async function told(level: LogLevel, action: (log: Log) => Promise<void>): Promi
     return lines;
 }
 
-const { inputs } = scene().operation;
+const { inputs } = buildOperation().operation;
 const run = (log: Log, name: string, outcome?: Outcome): Promise<void> =>
     loggedStage(name, 60, () => Promise.resolve(outcome))({ log, inputs });
 

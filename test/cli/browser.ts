@@ -12,7 +12,7 @@ export function startBrowser(): Promise<Browser> {
 
 /** What `inspect --html` prints for a cluster with a ghost, a worker that drifted and a host of another cluster. */
 export async function troubledPage(): Promise<string> {
-    const sim = await startSimulation({ wobble: false });
+    const sim = await startSimulation({ flapNewNodes: false });
     const folder = new HostsFolder();
     try {
         [...CONTROLLERS, "w1", "w2", "x1"].forEach((name, i) => sim.addHost(name, { address: `10.77.0.${11 + i}` }));

@@ -97,7 +97,7 @@ describe("pulumi-mke", function () {
         let file: string;
 
         before(async () => {
-            sim = await startSimulation({ wobble: false });
+            sim = await startSimulation({ flapNewNodes: false });
             sim.addHost("c1", { address: "10.75.0.11" });
             sim.bootstrapController("c1");
             file = folder.write(sim, { controllers: ["10.75.0.11"] });

@@ -20,7 +20,7 @@ describe("pulumi-mke defrag", function () {
         return pulumiMke(["defrag", folder.write(sim, { controllers })]);
     };
     const defragmented = (): unknown[] =>
-        sim.events.filter(({ what }) => what === "Defragment").map(({ host }) => host);
+        sim.events.filter(({ detail }) => detail === "Defragment").map(({ host }) => host);
     const lease = (): unknown => sim.cluster.store.get(RESOURCES.leases, CONTROL_PLANE_LEASE, "kube-system");
 
     function raiseAlarm(): void {
@@ -28,7 +28,7 @@ describe("pulumi-mke defrag", function () {
     }
 
     beforeEach(async () => {
-        sim = await startSimulation({ speed: 20, wobble: false });
+        sim = await startSimulation({ speed: 20, flapNewNodes: false });
         folder = new HostsFolder();
         NAMES.forEach((name, index) => sim.addHost(name, { address: `10.77.0.${11 + index}` }));
         failFast(sim);
@@ -43,19 +43,19 @@ describe("pulumi-mke defrag", function () {
 
     it("defragments each member under the lock, the leader last, without compacting", async () => {
         const locked: boolean[] = [];
-        sim.onEvent(({ what }) => {
-            if (what === "Defragment") locked.push(lease() !== undefined);
+        sim.onEvent(({ detail }) => {
+            if (detail === "Defragment") locked.push(lease() !== undefined);
         });
         const { code, stdout, stderr } = await defrag();
         assert.equal(code, 0, stderr);
         assert.match(stdout, /^MEMBER +BEFORE +AFTER\n(c\d +2.9 MiB +2.9 MiB\n){3}$/);
         assert.deepEqual([locked, defragmented().at(-1), lease()], [[true, true, true], "c1", undefined]);
-        assert.ok(!sim.events.some(({ what }) => what === "Compact"));
+        assert.ok(!sim.events.some(({ detail }) => detail === "Compact"));
     });
 
     it("names the helper controller if its k0s stops after the lock is acquired", async () => {
-        sim.onEvent(({ what, host }) => {
-            if (what !== "probe" || host !== "c1" || lease() === undefined) return;
+        sim.onEvent(({ detail, host }) => {
+            if (detail !== "probe" || host !== "c1" || lease() === undefined) return;
             sim.onEvent(undefined);
             sim.getHost("c1").killK0s();
         });

@@ -21,7 +21,7 @@ describe("pulumi-mke inspect", function () {
 
     before(async () => {
         newRun();
-        sim = await startSimulation({ wobble: false });
+        sim = await startSimulation({ flapNewNodes: false });
         [...CONTROLLERS, "w1", "w2", "n1", "x1"].forEach((name, i) =>
             sim.addHost(name, { address: `10.74.0.${11 + i}` }),
         );
@@ -67,7 +67,7 @@ describe("pulumi-mke inspect", function () {
         assert.match(ended.stderr, /^inspected 6 of 6: /m);
         assertNoSecret(ended);
         const events = sim.events.slice(began);
-        const changes = events.filter(({ kind, what }) => kind === "program" && !READ_ONLY_SCRIPTS.has(what));
+        const changes = events.filter(({ kind, detail }) => kind === "program" && !READ_ONLY_SCRIPTS.has(detail));
         assert.deepEqual([changes, events.filter(({ kind }) => /write/.test(kind))], [[], []]);
     });
 
@@ -154,7 +154,7 @@ it("pulumi-mke inspect warns about an external address that reaches no API serve
 
 it("pulumi-mke inspect reports k0s on each host without quorum, and explain fills in the controllers", async function () {
     this.timeout("2m");
-    const [sim, folder] = [await startSimulation({ speed: 200, wobble: false }), new HostsFolder()];
+    const [sim, folder] = [await startSimulation({ speed: 200, flapNewNodes: false }), new HostsFolder()];
     try {
         const workers = ["w1", "w2", "w3", "n1"];
         [...CONTROLLERS, ...workers].forEach((name, i) => sim.addHost(name, { address: `10.74.2.${11 + i}` }));

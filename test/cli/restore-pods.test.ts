@@ -14,7 +14,7 @@ describe("restoring a backup that predates a worker", function () {
     const [C1, C2, W1] = ["10.77.0.11", "10.77.0.12", "10.77.0.21"];
 
     beforeEach(async () => {
-        sim = await startSimulation({ speed: 200, wobble: false });
+        sim = await startSimulation({ speed: 200, flapNewNodes: false });
         folder = new HostsFolder();
         for (const [name, address] of Object.entries({ c1: C1, c2: C2, w0: "10.77.0.20", w1: W1 }))
             sim.addHost(name, { address });

@@ -53,7 +53,7 @@ describe("pulumi-mke restore", function () {
     }
 
     beforeEach(async () => {
-        sim = await startSimulation({ speed: 200, wobble: false });
+        sim = await startSimulation({ speed: 200, flapNewNodes: false });
         folder = new HostsFolder();
         [...OLD, "c4", "c5", "w1"].forEach((name, index) => sim.addHost(name, { address: `10.77.0.${11 + index}` }));
         failFast(sim);

@@ -17,7 +17,7 @@ describe("before a bootstrap", function () {
     let sim: Simulation;
 
     beforeEach(async () => {
-        sim = await startSimulation({ speed: 40, wobble: false });
+        sim = await startSimulation({ speed: 40, flapNewNodes: false });
         sim.addHost("c1", { address: "10.92.0.11" });
         sim.addHost("c2", { address: "10.92.0.12" });
         publishRelease(sim, K0S_VERSION);

@@ -42,7 +42,7 @@ describe("a look at a cluster", () => {
         assert.deepEqual([found.ghosts, found.locks, found.operations, found.canLoseController], [[], [], [], true]);
         const events = sim.events.slice(began);
         assert.deepEqual([...new Set(events.map(({ host }) => host))], ["c1"]);
-        assert.ok(events.every(({ kind, what }) => kind === "program" && READ_ONLY_SCRIPTS.has(what)));
+        assert.ok(events.every(({ kind, detail }) => kind === "program" && READ_ONLY_SCRIPTS.has(detail)));
     });
 
     it("leaves nothing open that would keep a program alive", async () => {

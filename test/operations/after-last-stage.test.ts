@@ -30,8 +30,8 @@ describe("a network that is cut after the last stage of an operation", function 
     }
 
     /** The last change of a join. */
-    function isLastMark({ kind, host, what, values }: SimEvent): boolean {
-        const isWritten = kind === "program" && host === "w1" && what === "write-file" && values?.["FILE"] === MARKER;
+    function isLastMark({ kind, host, detail, values }: SimEvent): boolean {
+        const isWritten = kind === "program" && host === "w1" && detail === "write-file" && values?.["FILE"] === MARKER;
         return isWritten && world.sim.getHost("w1").units.installed !== undefined;
     }
 
@@ -49,7 +49,7 @@ describe("a network that is cut after the last stage of an operation", function 
         cutAtTheEnd();
         const { outs } = await world.create("w1");
         assertEnded(outs);
-        assert.ok(world.sim.events.some(({ what }) => what.startsWith("firewall")));
+        assert.ok(world.sim.events.some(({ detail }) => detail.startsWith("firewall")));
         world.sim.assertInvariants();
     });
 
@@ -58,7 +58,7 @@ describe("a network that is cut after the last stage of an operation", function 
         const { sim } = world;
         cutAtTheEnd();
         const creating = world.create("w1");
-        await sim.waitUntil("it is cut", () => sim.events.some(({ what }) => what.startsWith("firewall")));
+        await sim.waitUntil("it is cut", () => sim.events.some(({ detail }) => detail.startsWith("firewall")));
         const cut = sim.now;
         await sim.waitUntil("25 s have passed", () => sim.now > cut + 25);
         sim.getHost("c1").clearFirewall();

@@ -16,7 +16,7 @@ describe("a controller that joins an air-gapped cluster at a newer version", () 
 
     beforeEach(async () => {
         newRun();
-        sim = await startSimulation({ speed: 100, wobble: false });
+        sim = await startSimulation({ speed: 100, flapNewNodes: false });
         sim.addHost("c1", { address: "10.77.0.11" });
         sim.addHost("c2", { address: "10.77.0.12" });
         sim.bootstrapController("c1", { spec: { images: { default_pull_policy: "Never" } } });

@@ -95,7 +95,7 @@ describe("the backups of a resource, on a simulated cluster", function () {
             /^CommandError: backing up on 10\.77\.0\.11: k0s backup failed \(exit 1\)\n {2}the disk/,
         );
         newRun();
-        const writes = sim.events.filter(({ kind, what }) => /-write$/.test(kind) && !what.includes("/leases"));
+        const writes = sim.events.filter(({ kind, detail }) => /-write$/.test(kind) && !detail.includes("/leases"));
         assert.deepEqual(writes, []);
         assert.deepEqual(sim.getHost("c2").files.list("/etc/pulumi-mke"), []);
         c1.failingScripts.delete("backup");

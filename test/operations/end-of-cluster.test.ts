@@ -21,7 +21,7 @@ describe("the end of a cluster, on a simulated one", function () {
             const { sim } = world;
             const { id, outs } = await world.create("c1", PROGRAM);
             sim.onEvent((event) => {
-                if (event.kind !== "api-write" || !event.what.includes("/leases")) return;
+                if (event.kind !== "api-write" || !event.detail.includes("/leases")) return;
                 sim.onEvent(undefined);
                 sim.addJoinedNode(name, role);
             });

@@ -34,7 +34,7 @@ describe("a controller whose etcd hangs", () => {
         await world.delete({});
         const asked = writesSince(world, start).filter(({ kind }) => kind === "etcd-write");
         assert.deepEqual(
-            asked.map(({ what, host }) => `${what} on ${host}`),
+            asked.map(({ detail, host }) => `${detail} on ${host}`),
             [`MemberRemove ${id.toString(16)} on c1`],
         );
         assert.deepEqual(world.sim.memberNames(), ["c1", "c2"]);

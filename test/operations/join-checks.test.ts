@@ -27,7 +27,7 @@ describe("the checks of a join", function () {
     /** c1 and c2 are controllers, and c3 is blank. */
     async function start(k0s = K0S_VERSION): Promise<void> {
         newRun();
-        sim = await startSimulation({ speed: 40, wobble: false });
+        sim = await startSimulation({ speed: 40, flapNewNodes: false });
         for (const name of ["c1", "c2"]) sim.addHost(name, { address: `10.77.0.1${name.slice(1)}`, k0s });
         sim.addHost("c3", { address: "10.77.0.13" });
         sim.bootstrapController("c1");
@@ -104,7 +104,7 @@ describe("the checks of a join", function () {
             message: /cannot be added again: .*typo\.yaml/,
         });
         assert.deepEqual(
-            sim.events.slice(since).filter(({ kind, what }) => kind === "program" && !READ_ONLY_SCRIPTS.has(what)),
+            sim.events.slice(since).filter(({ kind, detail }) => kind === "program" && !READ_ONLY_SCRIPTS.has(detail)),
             [],
         );
     });

@@ -107,7 +107,7 @@ describe("a controller that is the only one there is, and whose k0s is stopped",
         });
         const programs = sim.events.slice(before).filter(({ kind }) => kind === "program");
         assert.deepEqual(
-            [...new Set(programs.map(({ what }) => what))].filter((what) => !READ_ONLY_SCRIPTS.has(what)),
+            [...new Set(programs.map(({ detail }) => detail))].filter((what) => !READ_ONLY_SCRIPTS.has(what)),
             [],
         );
         const seen = await world.refresh("c1", one);

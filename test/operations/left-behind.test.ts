@@ -37,8 +37,8 @@ describe("the Node of a wiped host", function () {
         const clusterId = String(outs["clusterId"]);
         const departing = (): string[] => currentRun().inFlight.listNodesInTransition(clusterId);
         const seen: (readonly string[])[] = [];
-        sim.onEvent(({ kind, what }) => {
-            if (kind === "api-write" && what.includes("/leases")) seen.push(departing());
+        sim.onEvent(({ kind, detail }) => {
+            if (kind === "api-write" && detail.includes("/leases")) seen.push(departing());
         });
         const moved = async (operation: () => Promise<unknown>): Promise<void> => {
             seen.length = 0;

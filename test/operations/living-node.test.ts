@@ -41,10 +41,10 @@ describe("a node that lives and cannot be asked", function () {
     function watch(): string[] {
         const seen: string[] = [];
         const { sim } = world;
-        sim.onEvent(({ kind, what }) => {
+        sim.onEvent(({ kind, detail }) => {
             const lives = sim.cluster.kubelets.get("c3")?.running === true;
-            if (kind === "api-write" && what.endsWith("/eviction")) seen.push(`evicted, kubelet lives: ${lives}`);
-            if (kind === "api-write" && /^PATCH .*etcdmembers\/c3$/.test(what)) seen.push("asked to leave");
+            if (kind === "api-write" && detail.endsWith("/eviction")) seen.push(`evicted, kubelet lives: ${lives}`);
+            if (kind === "api-write" && /^PATCH .*etcdmembers\/c3$/.test(detail)) seen.push("asked to leave");
         });
         return seen;
     }
@@ -71,13 +71,13 @@ describe("a node that lives and cannot be asked", function () {
         sim.getHost("c3").addFirewallRule({ port: 22 });
         closeAll();
         const seen: string[] = [];
-        sim.onEvent(({ kind, what }) => {
+        sim.onEvent(({ kind, detail }) => {
             if (kind !== "api-write") return;
-            if (what.endsWith("/eviction")) {
+            if (detail.endsWith("/eviction")) {
                 seen.push("eviction");
                 sim.getHost("c3").powerOff();
             }
-            if (what.endsWith("/etcdmembers/c3")) {
+            if (detail.endsWith("/etcdmembers/c3")) {
                 seen.push("leave");
                 sim.world.runAtomically(() => sim.cluster.store.delete(RESOURCES.pods, "db-0", "default"));
             }

@@ -28,7 +28,7 @@ describe("a controller that helps and goes meanwhile", () => {
         const { id, outs } = await world.create("c3", { cluster: { controllers } });
         let isStopped = false;
         when(
-            ({ kind, what, host }) => kind === "program" && what === "probe" && host === "c3",
+            ({ kind, detail, host }) => kind === "program" && detail === "probe" && host === "c3",
             () => {
                 sim.getHost("c2").stopService();
                 isStopped = true;
@@ -44,8 +44,8 @@ describe("a controller that helps and goes meanwhile", () => {
         const [one, two] = [await world.create("c1", { onLastController: "reset" }), await world.create("c2")];
         let removing: Promise<void> | undefined;
         when(
-            ({ kind, what, host, values }) =>
-                kind === "program" && what === "service" && host === "c2" && values?.["ACTION"] === "end",
+            ({ kind, detail, host, values }) =>
+                kind === "program" && detail === "service" && host === "c2" && values?.["ACTION"] === "end",
             () => {
                 removing = controller.delete(one.id, one.outs);
                 removing.catch(() => undefined);

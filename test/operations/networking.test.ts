@@ -16,7 +16,7 @@ describe("networking of a simulated cluster", () => {
 
     beforeEach(async () => {
         newRun();
-        sim = await startSimulation({ speed: 60, wobble: false });
+        sim = await startSimulation({ speed: 60, flapNewNodes: false });
         ["c1", "c2", "w1", "w2"].forEach((name, index) => sim.addHost(name, { address: `10.77.0.1${index + 1}` }));
         sim.bootstrapController("c1", CONFIG);
     });

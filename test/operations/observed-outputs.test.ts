@@ -8,7 +8,7 @@ import {
 } from "../../provider/operations/observed-outputs";
 import { inputsFromOutputs, buildNodeOutputs } from "../../provider/state/outputs";
 import { address, BINARY, CA, cluster, CLUSTER_ID, controllerHost, node, TOKEN, workerHost } from "../decide/build";
-import { scene } from "../world/support/fake-operation";
+import { buildOperation } from "../world/support/fake-operation";
 import { OBSERVED_OUTPUTS, storedOutputs } from "../world/support/node-builders";
 
 const common = {
@@ -19,7 +19,7 @@ const common = {
 
 describe("the outputs of a node that is ready", () => {
     it("say of a controller which member etcd has at its address", async () => {
-        const { operation } = scene({ hostFacts: controllerHost("c3") });
+        const { operation } = buildOperation({ hostFacts: controllerHost("c3") });
         assert.deepEqual(await readReadyOutputs(operation, new Run()), {
             ...common,
             nodeName: "c3",
@@ -36,7 +36,7 @@ describe("the outputs of a node that is ready", () => {
 
     it("say of a worker through which API server it joined", async () => {
         const hostFacts = workerHost("w1", { apiServer: "https://10.0.0.1:6443" });
-        const found = await readReadyOutputs(scene({ name: "w1", hostFacts }).operation, new Run());
+        const found = await readReadyOutputs(buildOperation({ name: "w1", hostFacts }).operation, new Run());
         assert.deepEqual([found.memberId, found.apiServer], [undefined, "https://10.0.0.1:6443"]);
     });
 
@@ -44,7 +44,7 @@ describe("the outputs of a node that is ready", () => {
         const hostFacts = { ...workerHost("w1"), addresses: ["172.17.0.1", address("w1")] };
         const facts = cluster();
         const options = { name: "w1", hostFacts, cluster: { ...facts, nodes: [...facts.nodes, node("w1")] } };
-        const { operation } = scene(options);
+        const { operation } = buildOperation(options);
         const found = await readReadyOutputs({ ...operation, peerAddress: "172.17.0.1" }, new Run());
         assert.equal(found.peerAddress, address("w1"));
     });
@@ -53,7 +53,7 @@ describe("the outputs of a node that is ready", () => {
         const hostFacts = { ...controllerHost("c3"), addresses: [address("c3"), "10.9.0.3"] };
         const nodes = [node("c3", { addresses: ["10.9.0.3"] })];
         const found = await readReadyOutputs(
-            scene({ hostFacts, cluster: { ...cluster(), nodes } }).operation,
+            buildOperation({ hostFacts, cluster: { ...cluster(), nodes } }).operation,
             new Run(),
         );
         assert.equal(found.peerAddress, address("c3"));
@@ -64,12 +64,12 @@ describe("the outputs of a node that is ready", () => {
             status: { state: "unresponsive", reason: "no socket" },
             binary: { ...BINARY, version: "v1.35.4+k0s.0" },
         });
-        const { operation } = scene({ hostFacts: silent });
+        const { operation } = buildOperation({ hostFacts: silent });
         assert.equal((await readReadyOutputs(operation, new Run())).k0sVersion, "v1.35.4+k0s.0");
     });
 
     it("remember that the k0s program is ours", async () => {
-        const { operation } = scene();
+        const { operation } = buildOperation();
         operation.progress.installedBinary = true;
         assert.equal((await readReadyOutputs(operation, new Run())).installedBinary, true);
     });
@@ -77,7 +77,7 @@ describe("the outputs of a node that is ready", () => {
 
 describe("the outputs of a node that is half made", () => {
     it("are enough to find it again, and are made without asking anybody", () => {
-        const { operation, calls } = scene();
+        const { operation, calls } = buildOperation();
         assert.deepEqual(outputsOfPartialJoin(operation), {
             ...common,
             nodeName: "c3",

@@ -41,7 +41,7 @@ describe("a control plane that is down", function () {
 
     beforeEach(async () => {
         nextRun();
-        sim = await startSimulation({ speed: 200, wobble: false });
+        sim = await startSimulation({ speed: 200, flapNewNodes: false });
         folder = new HostsFolder();
         [...OLD, "c4", "w1"].forEach((name, index) => sim.addHost(name, { address: `10.77.0.${11 + index}` }));
         failFast(sim);

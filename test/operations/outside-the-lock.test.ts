@@ -36,7 +36,7 @@ describe("what the control plane's lock covers", function () {
     describe("copying image bundles to controllers that join together", () => {
         let folder: string;
         let files: RawObject;
-        const isBundleCopy = ({ kind, what }: SimEvent): boolean => kind === "stream" && what.includes(IMAGES);
+        const isBundleCopy = ({ kind, detail }: SimEvent): boolean => kind === "stream" && detail.includes(IMAGES);
         const joinBoth = (more: RawObject = {}): Promise<unknown>[] =>
             NAMES.map((name) => world.create(name, { files, ...more }));
 
@@ -83,7 +83,7 @@ describe("what the control plane's lock covers", function () {
     });
 
     describe("resetting a controller while another one waits to leave", () => {
-        const isReset = ({ kind, what }: SimEvent): boolean => kind === "program" && what === "reset";
+        const isReset = ({ kind, detail }: SimEvent): boolean => kind === "program" && detail === "reset";
 
         async function adopt(more: RawObject = {}): Promise<() => Promise<unknown>> {
             world = await TestCluster.start(NAMES);

@@ -14,7 +14,7 @@ describe("controllers that join in the same run", () => {
 
     beforeEach(async () => {
         newRun();
-        sim = await startSimulation({ speed: 60, wobble: false });
+        sim = await startSimulation({ speed: 60, flapNewNodes: false });
         for (const index of [1, 2, 3, 4]) sim.addHost(`c${index}`, { address: `10.77.0.1${index}` });
         sim.bootstrapController("c1");
         addDaemonSet(sim.cluster, "kube-proxy");

@@ -26,12 +26,12 @@ import {
     workerHost,
 } from "../decide/build";
 import { refused } from "../decide/situations";
-import { type SceneOptions, scene } from "../world/support/fake-operation";
+import { type OperationFixtureOptions, buildOperation } from "../world/support/fake-operation";
 
 const STATE = { memberId: "f03", machineId: "machine-c3", token: TOKEN };
 
-const session = ({ inputs = {}, ...options }: SceneOptions = {}): Session => {
-    const { operation } = scene({ ...options, inputs: { owner: OWNER, ...inputs } });
+const session = ({ inputs = {}, ...options }: OperationFixtureOptions = {}): Session => {
+    const { operation } = buildOperation({ ...options, inputs: { owner: OWNER, ...inputs } });
     const node = newNode(new Run(), operation.inputs, STATE);
     const probe = (): Promise<HostFacts> => Promise.resolve(operation.hostFacts);
     return {

@@ -77,7 +77,7 @@ describe("copying a worker's image bundle in advance", function () {
         });
     }
     const bundleCopies = () =>
-        world.sim.events.filter(({ kind, what }) => kind === "stream" && what.includes(IMAGES)).length;
+        world.sim.events.filter(({ kind, detail }) => kind === "stream" && detail.includes(IMAGES)).length;
 
     it("saves the worker's join the copy, also in a later run", async () => {
         await supply(() => Promise.resolve());

@@ -98,9 +98,9 @@ describe("files in the directories that a reset empties", function () {
         w1.files.write(`${DATA}/token`, "used");
         const { id, outs } = await world.create("w1");
         let criSocket: string | undefined;
-        sim.onEvent(({ what, values }) => {
+        sim.onEvent(({ detail, values }) => {
             if (values?.["ACTION"] === "stop") w1.files.write(`${DATA}/customers.db`, "data");
-            criSocket ??= what === "reset" ? values?.["CRI_SOCKET"] : undefined;
+            criSocket ??= detail === "reset" ? values?.["CRI_SOCKET"] : undefined;
         });
         await worker.delete(id, outs);
         assert.deepEqual([preserved(w1), criSocket], [["customers.db"], "remote:/run/cri.sock"]);

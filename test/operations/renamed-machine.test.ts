@@ -59,7 +59,7 @@ describe("a machine that was renamed", function () {
             await assert.rejects(world.update("w1", w1.id, w1.outs, change), refusal);
         const disruptions = sim.events
             .slice(since)
-            .filter((event) => isRestart(event) || event.what.includes("/nodes/w1"));
+            .filter((event) => isRestart(event) || event.detail.includes("/nodes/w1"));
         assert.deepEqual(disruptions, []);
         const tainted = await world.update("w1", w1.id, w1.outs, { taints: ["a:NoSchedule"] });
 
@@ -73,8 +73,8 @@ describe("a machine that was renamed", function () {
         const { sim } = world;
         const { id, outs } = await world.create("c3", { backup: { skip: true } });
         const host = sim.getHost("c3");
-        sim.onEvent(({ what }) => {
-            if (!what.startsWith("PATCH /api/v1/nodes/")) return;
+        sim.onEvent(({ detail }) => {
+            if (!detail.startsWith("PATCH /api/v1/nodes/")) return;
             sim.onEvent(undefined);
             host.hostName = "c3-again";
             const { daemon } = host.units;

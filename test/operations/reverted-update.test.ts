@@ -35,7 +35,7 @@ describe("reverting a failed update", function () {
     ): Promise<{ id: string; outs: RawObject }> {
         const { sim } = world;
         const { id, outs } = await world.create(name);
-        sim.onEvent(({ what }) => what === "swap-binary" && fault());
+        sim.onEvent(({ detail }) => detail === "swap-binary" && fault());
         const inputs = { ...upgradeTo(sim, version), timeouts: { ready: 3, api: 5 } };
         const failed = await outputsAfterFailure(world.update(name, id, outs, inputs), /rollout has stopped/);
         sim.onEvent(undefined);

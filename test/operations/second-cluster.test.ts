@@ -84,8 +84,8 @@ describe("a controller that serves a second cluster of the same CA, and whose ss
         const { sim } = world;
         c3 = sim.getHost("c3");
         const created = await world.create("c3", { backup: { skip: true } });
-        sim.onEvent(({ what }) => {
-            if (!/^PATCH \S+\/etcdmembers\/c3$/.test(what)) return;
+        sim.onEvent(({ detail }) => {
+            if (!/^PATCH \S+\/etcdmembers\/c3$/.test(detail)) return;
             sim.onEvent(undefined);
             sim.world.runAtomically(() => startStandalone(c3));
         });

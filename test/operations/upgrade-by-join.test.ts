@@ -44,7 +44,8 @@ describe("a node that joins at the target version", function () {
         world = await TestCluster.start(["c2"]);
         const { sim } = world;
         sim.onEvent(
-            ({ what }) => what === "install-service" && sim.getHost("c3").failingScripts.set("service", "cannot start"),
+            ({ detail }) =>
+                detail === "install-service" && sim.getHost("c3").failingScripts.set("service", "cannot start"),
         );
         const failure = (await world.create("c3", upgradeTo(sim, NEXT_PATCH)).catch((error: unknown) => error)) as {
             id: string;

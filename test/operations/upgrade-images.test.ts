@@ -90,7 +90,7 @@ describe("image bundles in an upgrade", function () {
                 backups.map(({ values }) => [values?.["BUNDLES"], values?.["NEW_BUNDLES"]]),
                 [["include", createHash("sha256").update("new").digest("hex")]],
             );
-            const uploads = world.sim.events.filter(({ what, host }) => what === "upload-finish" && host === "w1");
+            const uploads = world.sim.events.filter(({ detail, host }) => detail === "upload-finish" && host === "w1");
             assert.deepEqual(
                 uploads.map(({ values }) => values?.["TEMPORARY"]?.replace(/[^/]*$/, "")),
                 [`${IMAGES}/.pulumi-mke-partial/`, `${IMAGES}/.pulumi-mke-partial/`],
@@ -183,8 +183,8 @@ describe("image bundles in an upgrade", function () {
         const quick = { ...target, timeouts: { ready: 2 } };
         await assert.rejects(update("w1", quick), /ErrImageNeverPull/);
 
-        sim.onEvent(({ what }) => {
-            if (what === "upload-finish" && w1.missingImages.delete("kube-proxy"))
+        sim.onEvent(({ detail }) => {
+            if (detail === "upload-finish" && w1.missingImages.delete("kube-proxy"))
                 syncSystemPods(sim.cluster, w1, "w1");
         });
         newRun();

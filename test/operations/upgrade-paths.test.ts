@@ -106,11 +106,11 @@ describe("the hooks of an upgrade", function () {
     function record(): string[] {
         const seen: string[] = [];
         world.sim.onEvent((event) => {
-            const { host = "", what, values } = event;
+            const { host = "", detail, values } = event;
             const node = world.sim.cluster.store.get(RESOURCES.nodes, host);
             const cordon = node?.spec?.["unschedulable"] === true ? ", cordoned" : "";
             if (isRestart(event)) seen.push(`${host} restart`);
-            if (what === "run-command") seen.push(`${host} ${values?.["COMMAND"] ?? ""}${cordon}`);
+            if (detail === "run-command") seen.push(`${host} ${values?.["COMMAND"] ?? ""}${cordon}`);
         });
         return seen;
     }

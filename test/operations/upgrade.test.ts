@@ -69,8 +69,8 @@ describe("upgrading a node", function () {
         const [c1, w1] = await Promise.all([world.create("c1"), world.create("w1")]);
         await world.update("c1", c1.id, c1.outs, target);
         // The kubelet's certificate does not cover the name that it gets at this restart.
-        sim.onEvent(({ what }) => {
-            if (what === "swap-binary") sim.getHost("w1").hostName = "other";
+        sim.onEvent(({ detail }) => {
+            if (detail === "swap-binary") sim.getHost("w1").hostName = "other";
         });
         await assert.rejects(world.update("w1", w1.id, w1.outs, { ...target, timeouts: { ready: 3 } }), {
             topic: "upgrade-failed",

@@ -17,7 +17,7 @@ const ADDRESSES: Record<string, string> = { c1: "10.93.0.11", c2: "10.93.0.12", 
 let sim: Simulation;
 
 async function start(hosts: Record<string, Partial<HostOptions>>, spec = {}, flags: string[] = []): Promise<void> {
-    sim = await startSimulation({ speed: 40, wobble: false });
+    sim = await startSimulation({ speed: 40, flapNewNodes: false });
     for (const [name, address] of Object.entries(ADDRESSES)) sim.addHost(name, { address, ...hosts[name] });
     sim.bootstrapController("c1", { spec }, { flags });
 }

@@ -7,7 +7,12 @@ import { addController, resumeControllerJoin } from "../../provider/pipelines/ad
 import { blankHost, cluster, controllerHost, etcdMember, member, memberId } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
 import { memberListEntry } from "../world/support/fake-etcd";
-import { ownServers, type OperationFixture, type SceneOptions, stagesOf } from "../world/support/fake-operation";
+import {
+    ownServers,
+    type OperationFixture,
+    type OperationFixtureOptions,
+    stagesOf,
+} from "../world/support/fake-operation";
 import { freePort } from "../world/support/server-process";
 import { joining } from "./joining";
 
@@ -102,7 +107,7 @@ describe("adding a controller", () => {
         ]);
     });
 
-    const failing: Readonly<Record<string, SceneOptions>> = {
+    const failing: Readonly<Record<string, OperationFixtureOptions>> = {
         "pre-flight": { hostFacts: blankHost("c3", { cpus: 0 }) },
         "checking the cluster": { cluster: { ...two, members: [member("c1"), member("c2", { name: "" })] } },
         "checking reachability": { helper: { probePort: async () => "blocked" } },

@@ -7,7 +7,12 @@ import { addController, resumeControllerJoin } from "../../provider/pipelines/ad
 import { backUpAfter, backUpBefore } from "../../provider/stages/membership/backup";
 import { cluster, member, memberId, record } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
-import { type OperationFixture, type SceneOptions, scene, stagesOf } from "../world/support/fake-operation";
+import {
+    type OperationFixture,
+    type OperationFixtureOptions,
+    buildOperation,
+    stagesOf,
+} from "../world/support/fake-operation";
 import { freePort } from "../world/support/server-process";
 import { joining } from "./joining";
 import { leave, leaving, removeC3 } from "./leaving";
@@ -21,7 +26,7 @@ const CONFIG = { spec: { api: { extraArgs: { "audit-policy-file": AUDIT } } } };
 const noSpace = new CommandError({ stage: "backing up", host: "10.0.0.1", what: "the disk is full" });
 
 /** The helper has no space left, at once or after that many backups. */
-function failing(after = 0): NonNullable<SceneOptions["helper"]> {
+function failing(after = 0): NonNullable<OperationFixtureOptions["helper"]> {
     let made = 0;
     return {
         backUp: async () => {
@@ -52,7 +57,7 @@ describe("the backups of an operation", () => {
 
     it("say which of these files are not there", async () => {
         const archive = { path: "/b", size: 3, sha256: "ab", missingFiles: ["/run/kms.sock"] };
-        const world = scene({ helper: { backUp: async () => archive } });
+        const world = buildOperation({ helper: { backUp: async () => archive } });
         await backUpBefore(world.operation, "remove");
         assert.ok(world.lines.some((line) => line.includes("omits /run/kms.sock")));
     });
@@ -64,7 +69,7 @@ describe("the backups of an operation", () => {
             return { path: "/b", size: 3, sha256: "ab", missingFiles: [] };
         };
         for (const change of ["add", "remove", "upgrade", "destroy"] as const)
-            await backUpBefore(scene({ helper: { backUp } }).operation, change);
+            await backUpBefore(buildOperation({ helper: { backUp } }).operation, change);
         assert.deepEqual(requests, [
             "c3-before-add without bundles",
             "c3-before-remove without bundles",
@@ -111,7 +116,7 @@ describe("the backups of an operation", () => {
 
     it("are not begun when the engine is gone", async () => {
         const port = await freePort();
-        const world = scene();
+        const world = buildOperation();
         process.argv = ["node", "/x/cmd/dynamic-provider/index.js", `127.0.0.1:${port}`];
         for (const backUp of [backUpBefore, backUpAfter])
             await assert.rejects(backUp(world.operation, "remove"), EngineGoneError);
@@ -143,7 +148,7 @@ describe("the backups of an operation", () => {
     });
 
     it("may be taken on the target itself, when that is the helper", async () => {
-        const world = scene();
+        const world = buildOperation();
         const own = {
             ...world.operation,
             cluster: { ...world.operation.cluster, helperController: world.operation.target },

@@ -1,10 +1,15 @@
 import { cluster, controlNode, etcdMember, member, node } from "../decide/build";
 import { memberListEntry } from "../world/support/fake-etcd";
-import { ownServers, type OperationFixture, type SceneOptions, scene } from "../world/support/fake-operation";
+import {
+    ownServers,
+    type OperationFixture,
+    type OperationFixtureOptions,
+    buildOperation,
+} from "../world/support/fake-operation";
 
 /** A blank c3 beside c1 and c2; it becomes a member and a Node as soon as its service starts. */
-export function joining(options: SceneOptions = {}): OperationFixture {
-    const world: OperationFixture = scene({
+export function joining(options: OperationFixtureOptions = {}): OperationFixture {
+    const world: OperationFixture = buildOperation({
         cluster: cluster({}, ["c1", "c2"]),
         ...options,
         target: {

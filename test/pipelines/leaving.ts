@@ -1,11 +1,16 @@
 import { type ControllerRemoval, removeController } from "../../provider/pipelines/remove-controller";
 import { controllerHost, controlNode, etcdMember, member, memberId, node } from "../decide/build";
-import { ownServers, type OperationFixture, type SceneOptions, scene } from "../world/support/fake-operation";
+import {
+    ownServers,
+    type OperationFixture,
+    type OperationFixtureOptions,
+    buildOperation,
+} from "../world/support/fake-operation";
 import { HAPPY_CONTROLLER } from "./scenes";
 
 /** c3 of three; k0s does what its object says. */
-export function leaving(options: SceneOptions = {}): OperationFixture {
-    const world: OperationFixture = scene({
+export function leaving(options: OperationFixtureOptions = {}): OperationFixture {
+    const world: OperationFixture = buildOperation({
         hostFacts: controllerHost("c3"),
         ...options,
         kube: {

@@ -7,7 +7,12 @@ import { removeWorker } from "../../provider/pipelines/remove-worker";
 import { cluster, controllerHost, marker, memberId, node, record } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
 import { fakeMke, mkeConfig, workload } from "../world/support/fake-mke";
-import { type OperationFixture, scene, type SceneOptions, stagesOf } from "../world/support/fake-operation";
+import {
+    type OperationFixture,
+    buildOperation,
+    type OperationFixtureOptions,
+    stagesOf,
+} from "../world/support/fake-operation";
 import { HAPPY_WORKER, workerScene } from "./scenes";
 
 const entry = (address: string, role: string): object => ({ role, ssh: { address, keyPath: "/k" } });
@@ -20,11 +25,11 @@ function withMke(world: OperationFixture, hosts: readonly unknown[] = []): Opera
     Object.assign(world.operation.cluster.kube, { mke: fakeMke(world.calls, objects) });
     return world;
 }
-const mkeCluster = (): SceneOptions => ({ cluster: cluster({ mke: true }) });
+const mkeCluster = (): OperationFixtureOptions => ({ cluster: cluster({ mke: true }) });
 
 describe("MKE's side of an add and a removal", () => {
     it("is not there on plain k0s: no stage, no request", async () => {
-        const world = scene();
+        const world = buildOperation();
         await dryRunMkeRegistration(world.operation);
         await registerWithMke(world.operation, { membershipChanged: true });
         await deregisterFromMke(world.operation, { membershipChanged: true });
@@ -33,17 +38,17 @@ describe("MKE's side of an add and a removal", () => {
 
     it("is all stages where etcd has a new member, or one less", async () => {
         const all = [...PATCH, "waiting for the add-ons", "redistributing workloads"];
-        const added = withMke(scene(mkeCluster()));
+        const added = withMke(buildOperation(mkeCluster()));
         await registerWithMke(added.operation, { membershipChanged: true });
         assert.deepEqual(stagesOf(added), all);
-        const removed = withMke(scene(mkeCluster()), [entry("10.0.0.3", "controller+worker")]);
+        const removed = withMke(buildOperation(mkeCluster()), [entry("10.0.0.3", "controller+worker")]);
         await deregisterFromMke(removed.operation, { membershipChanged: true });
         assert.deepEqual(stagesOf(removed), all);
     });
 
     it("restarts nothing where the program says so", async () => {
         const mke = { redistributeWorkloads: false };
-        const world = withMke(scene({ ...mkeCluster(), inputs: { mke } }));
+        const world = withMke(buildOperation({ ...mkeCluster(), inputs: { mke } }));
         await registerWithMke(world.operation, { membershipChanged: true });
         assert.deepEqual(stagesOf(world), [...PATCH, "waiting for the add-ons"]);
         assert.deepEqual(callsStartingWith(world.calls, "mke restart"), []);
@@ -56,11 +61,11 @@ describe("MKE's side of an add and a removal", () => {
     });
 
     it("changes nothing for a controller that is listed, and scales for one that was not", async () => {
-        const listed = withMke(scene(mkeCluster()), [entry("10.0.0.3", "controller+worker")]);
+        const listed = withMke(buildOperation(mkeCluster()), [entry("10.0.0.3", "controller+worker")]);
         await registerWithMke(listed.operation, { membershipChanged: false });
         assert.deepEqual(stagesOf(listed), PATCH);
         assert.deepEqual(callsStartingWith(listed.calls, "mke patchConfig"), []);
-        const unlisted = withMke(scene(mkeCluster()));
+        const unlisted = withMke(buildOperation(mkeCluster()));
         await registerWithMke(unlisted.operation, { membershipChanged: false });
         assert.deepEqual(stagesOf(unlisted), [...PATCH, "waiting for the add-ons"]);
     });
@@ -73,7 +78,9 @@ describe("MKE's side of an add and a removal", () => {
             [earlier, false],
             [marker("c3", "controller"), false],
         ] as const) {
-            const world = withMke(scene({ ...mkeCluster(), hostFacts: controllerHost("c3", { marker: found }) }));
+            const world = withMke(
+                buildOperation({ ...mkeCluster(), hostFacts: controllerHost("c3", { marker: found }) }),
+            );
             await reconcileNode(world.operation, "adopt");
             assert.equal(stagesOf(world).includes("redistributing workloads"), restarts);
         }

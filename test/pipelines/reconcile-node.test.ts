@@ -7,9 +7,9 @@ import { undoJoin } from "../../provider/pipelines/undo-join";
 import type { RepairAction } from "../../provider/decide/tables/repair-actions";
 import { cluster, controllerHost, etcdMember, member, node, workerHost } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
-import { type OperationFixture, scene, stagesOf } from "../world/support/fake-operation";
+import { type OperationFixture, buildOperation, stagesOf } from "../world/support/fake-operation";
 
-const world = (): OperationFixture => scene({ hostFacts: controllerHost("c3") });
+const world = (): OperationFixture => buildOperation({ hostFacts: controllerHost("c3") });
 /** What touches the machine or the membership. */
 const touching = ({ calls }: OperationFixture): string[] =>
     callsStartingWith(
@@ -61,11 +61,11 @@ describe("a restart of a controller", () => {
         const others = { isReady: async () => false };
         const { inputs } = world().operation;
         const timeouts = { ...inputs.timeouts, api: 0 };
-        const controller = scene({ hostFacts: controllerHost("c3"), others, inputs: { timeouts } });
+        const controller = buildOperation({ hostFacts: controllerHost("c3"), others, inputs: { timeouts } });
         await assert.rejects(reconcileNode(controller.operation, "restart"), { name: "RefusedError", topic: "quorum" });
         assert.deepEqual(touching(controller), []);
         const nodes = [...cluster().nodes, node("w1")];
-        const w1 = scene({ name: "w1", hostFacts: workerHost("w1"), cluster: cluster({ nodes }), others });
+        const w1 = buildOperation({ name: "w1", hostFacts: workerHost("w1"), cluster: cluster({ nodes }), others });
         await reconcileNode(w1.operation, "restart");
         assert.ok(w1.calls.includes("w1 service restart worker"));
     });
@@ -73,7 +73,7 @@ describe("a restart of a controller", () => {
 
 describe("a node that is what it should be", () => {
     it("is marked only once its Node is Ready", async () => {
-        const { operation, calls } = scene({
+        const { operation, calls } = buildOperation({
             hostFacts: controllerHost("c3"),
             cluster: cluster({ nodes: [] }),
             inputs: { timeouts: { ...world().operation.inputs.timeouts, ready: 0 } },
@@ -84,7 +84,7 @@ describe("a node that is what it should be", () => {
     });
 
     it("gets the labels of the program and loses those of before", async () => {
-        const node = scene({ inputs: { labels: { zone: "b" } } });
+        const node = buildOperation({ inputs: { labels: { zone: "b" } } });
         await reconcileLabels(node.operation, { disk: "ssd" });
         assert.deepEqual(node.calls, [
             "kube node c3",
@@ -95,7 +95,9 @@ describe("a node that is what it should be", () => {
 
     it("keeps no object of an earlier member, once k0s says that it left", async () => {
         const stale = etcdMember("c3", { leave: true, joined: "False" });
-        const node = scene({ cluster: cluster({ etcdMembers: [stale], members: [member("c1"), member("c2")] }) });
+        const node = buildOperation({
+            cluster: cluster({ etcdMembers: [stale], members: [member("c1"), member("c2")] }),
+        });
         await deleteStaleEtcdMember(node.operation, stale);
         assert.deepEqual(touching(node), ["kube deleteEtcdMember c3 uid-etcdmember-c3"]);
     });
@@ -114,7 +116,7 @@ describe("taking back an interrupted join", () => {
 
     it("changes nothing if the reset could not preserve files", async () => {
         const checkReset = () => Promise.resolve({ unpreservable: "no space left" });
-        const node = scene({ hostFacts: controllerHost("c3"), target: { checkReset } });
+        const node = buildOperation({ hostFacts: controllerHost("c3"), target: { checkReset } });
         await assert.rejects(undoJoin(node.operation, { member: unstarted, resetHost: true }), {
             topic: "directories",
         });
@@ -123,7 +125,7 @@ describe("taking back an interrupted join", () => {
 
     it("stops before cleaning up if a volume stays mounted", async () => {
         const reset = () => Promise.resolve({ mounted: ["/data/k0s/volume"] });
-        const node = scene({ hostFacts: controllerHost("c3"), target: { reset } });
+        const node = buildOperation({ hostFacts: controllerHost("c3"), target: { reset } });
         await assert.rejects(undoJoin(node.operation, { resetHost: true }), {
             topic: "directories",
             message: /cannot unmount \/data\/k0s\/volume/,

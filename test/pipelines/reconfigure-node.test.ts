@@ -9,7 +9,7 @@ import { reconfigureNode } from "../../provider/pipelines/reconfigure-node";
 import type { ReconfigurePlan } from "../../provider/stages/service/plan-reconfigure";
 import { cluster, controllerHost, node, stopped, workerHost } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
-import { ownServers, type OperationFixture, scene, stagesOf } from "../world/support/fake-operation";
+import { ownServers, type OperationFixture, buildOperation, stagesOf } from "../world/support/fake-operation";
 import { freePort } from "../world/support/server-process";
 
 const UNIT = "/etc/systemd/system/k0scontroller.service";
@@ -32,7 +32,7 @@ describe("a restart of a controller with other settings", () => {
         const port = await freePort();
         const dead = ["node", "/x/cmd/dynamic-provider/index.js", `127.0.0.1:${port}`];
         const healthy = controllerHost("c3");
-        const world: OperationFixture = scene({
+        const world: OperationFixture = buildOperation({
             cluster: cluster({}, ["c1", "c3"]),
             hostFacts: healthy,
             target: {
@@ -73,7 +73,7 @@ describe("a restart of a controller with other settings", () => {
         ];
         for (const [members, sick, restarts, told] of cases) {
             let isSick = false;
-            const world: OperationFixture = scene({
+            const world: OperationFixture = buildOperation({
                 cluster: cluster({}, members),
                 hostFacts: controllerHost("c3"),
                 others: { isReady: async () => !isSick },
@@ -105,7 +105,7 @@ describe("a restart of a worker with other settings", () => {
     };
     const worker = (target: (isNew: () => boolean) => Partial<Host>): OperationFixture => {
         const isNew = (): boolean => world.files.get(unit) === "new";
-        const world: OperationFixture = scene({
+        const world: OperationFixture = buildOperation({
             name: "w1",
             hostFacts: workerHost("w1"),
             cluster: cluster({ nodes: [node("w1")] }),
@@ -172,7 +172,7 @@ describe("a settings change that breaks the kubelet of a Ready Node", () => {
     for (const name of ["w1", "c3"]) {
         const broken = (fault: "silent" | "NotReady", ready = true): OperationFixture => {
             const isNew = (): boolean => world.files.get(UNIT) === "new";
-            const world: OperationFixture = scene({
+            const world: OperationFixture = buildOperation({
                 name,
                 hostFacts: name === "w1" ? workerHost(name) : controllerHost(name),
                 cluster: cluster({ nodes: [node("c1"), node("c2"), node(name, { ready })] }),
@@ -204,7 +204,7 @@ describe("a settings change that breaks the kubelet of a Ready Node", () => {
 });
 
 function renewedWhile(isAlive: () => Promise<boolean>): Kube["lease"] {
-    const { lease } = scene().operation.heldLock;
+    const { lease } = buildOperation().operation.heldLock;
     let renewals = 0;
     return async (namespace) => {
         if (namespace !== "kube-node-lease") return lease;

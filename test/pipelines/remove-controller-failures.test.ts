@@ -4,7 +4,7 @@ import { ConnectionError } from "../../provider/basics/errors";
 import { address, cluster, node, record } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
 import { memberListEntry } from "../world/support/fake-etcd";
-import type { OperationFixture, SceneOptions } from "../world/support/fake-operation";
+import type { OperationFixture, OperationFixtureOptions } from "../world/support/fake-operation";
 import { LEASE, leaving, NODE, OBJECT, removeC3 } from "./leaving";
 import { LEFT_ALREADY } from "./scenes";
 
@@ -81,14 +81,14 @@ describe("a controller's removal that goes wrong", () => {
         [
             "no Node",
             NODE,
-            (lose: () => void): SceneOptions => ({
+            (lose: () => void): OperationFixtureOptions => ({
                 lock: { setLeaseDuration: async (life) => (life > 60 ? undefined : lose()) },
             }),
         ],
         [
             "no lease of a controller",
             LEASE,
-            (lose: () => void): SceneOptions => ({ kube: { deleteControlNode: async () => lose() } }),
+            (lose: () => void): OperationFixtureOptions => ({ kube: { deleteControlNode: async () => lose() } }),
         ],
     ] as const) {
         it(`deletes ${what} when the lock was lost just before`, async () => {

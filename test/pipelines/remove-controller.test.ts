@@ -4,7 +4,7 @@ import type { LeaseObject, PodObject } from "../../provider/adapters/kube";
 import { parseRemovedControllers } from "../../provider/cluster/removed-controllers";
 import { BRIDGE, cluster, controllerHost, etcdMember, member, memberId, node, NOW, record } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
-import { type OperationFixture, type SceneOptions, stagesOf } from "../world/support/fake-operation";
+import { type OperationFixture, type OperationFixtureOptions, stagesOf } from "../world/support/fake-operation";
 import { DELETED, LEASE, leave, leaving, NODE, OBJECT, removeC3, RESET } from "./leaving";
 import { HAPPY_CONTROLLER, LEFT_ALREADY } from "./scenes";
 
@@ -113,7 +113,7 @@ describe("removing a controller", () => {
             ({ renewTime: new Date(NOW - age).toISOString() }) as Partial<LeaseObject> as LeaseObject;
         const drained = async (
             seen: readonly (LeaseObject | undefined)[],
-            options: SceneOptions = {},
+            options: OperationFixtureOptions = {},
         ): Promise<OperationFixture> => {
             const left = [...seen];
             const world: OperationFixture = leaving({
@@ -214,8 +214,8 @@ describe("removing a controller", () => {
 
     const NAMES = ["c1", "c2", "c3", "c4", "c5"];
     const DEAD = ["c3", "c4"];
-    /** Their kubelets are gone for longer than a Node may wobble; c4 has a Node as long as nobody removes it. */
-    const twoDead = (members = NAMES): SceneOptions => ({
+    /** Their kubelets are gone for longer than a Node may flapNewNodes; c4 has a Node as long as nobody removes it. */
+    const twoDead = (members = NAMES): OperationFixtureOptions => ({
         cluster: cluster(
             {
                 members: members.map((name) => member(name, DEAD.includes(name) ? { health: "unhealthy" } : {})),

@@ -1,7 +1,7 @@
 import { DELETE_OBJECT, removeRunningNode, LEAVE } from "../../provider/decide/tables/matrix-steps";
 import type { Action, RemoveSteps } from "../../provider/decide/tables/matrix-steps";
 import { cluster, node, workerHost } from "../decide/build";
-import { type OperationFixture, type SceneOptions, scene } from "../world/support/fake-operation";
+import { type OperationFixture, type OperationFixtureOptions, buildOperation } from "../world/support/fake-operation";
 
 /** Steps of a healthy node's removal, as the matrix has them. */
 export const HAPPY_WORKER = stepsOf(removeRunningNode({ leave: "none", deleteObject: false }));
@@ -12,9 +12,9 @@ export const LEFT_ALREADY = stepsOf(removeRunningNode(DELETE_OBJECT));
 export function workerScene({
     joins = false,
     ...options
-}: SceneOptions & { readonly joins?: boolean } = {}): OperationFixture {
+}: OperationFixtureOptions & { readonly joins?: boolean } = {}): OperationFixture {
     const { nodes } = cluster();
-    const world: OperationFixture = scene({
+    const world: OperationFixture = buildOperation({
         name: "w1",
         cluster: cluster({ nodes: joins ? nodes : [...nodes, node("w1")] }),
         ...(joins ? {} : { hostFacts: workerHost("w1") }),

@@ -19,8 +19,8 @@ import { controller, newRun, worker } from "../world/support/provider";
 export function writesSince(sim: Simulation, since: number): string[] {
     return sim.events
         .slice(since)
-        .filter(({ kind, what }) => kind.endsWith("-write") || (kind === "program" && !READ_ONLY_SCRIPTS.has(what)))
-        .map(({ kind, what }) => `${kind} ${what}`);
+        .filter(({ kind, detail }) => kind.endsWith("-write") || (kind === "program" && !READ_ONLY_SCRIPTS.has(detail)))
+        .map(({ kind, detail }) => `${kind} ${detail}`);
 }
 
 /** Adds a Ready pod with a local volume. Its budget requires `desiredHealthy` of two pods, of which one is healthy. */
@@ -51,7 +51,7 @@ export class LiveScene {
     constructor() {
         beforeEach(async () => {
             this.run = newRun();
-            this.sim = await startSimulation({ speed: 30, wobble: false });
+            this.sim = await startSimulation({ speed: 30, flapNewNodes: false });
             this.host("c1");
             this.sim.bootstrapController("c1");
         });

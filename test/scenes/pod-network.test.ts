@@ -16,7 +16,7 @@ describe("a worker's pod network", () => {
 
     beforeEach(async () => {
         newRun();
-        sim = await startSimulation({ speed: 100, wobble: false });
+        sim = await startSimulation({ speed: 100, flapNewNodes: false });
         sim.addHost("c1", { address: "10.77.0.11" });
         sim.addHost("w1", { address: "10.77.0.31" });
         sim.bootstrapController("c1");
@@ -48,7 +48,7 @@ describe("a worker's pod network", () => {
             .list(RESOURCES.pods)
             .flatMap(({ metadata: { name } }) => (name.includes("probe") ? name : []));
     const podWrites = (): string[] =>
-        sim.events.flatMap(({ kind, what }) => (kind === "api-write" && what.includes("/pods") ? what : []));
+        sim.events.flatMap(({ kind, detail }) => (kind === "api-write" && detail.includes("/pods") ? detail : []));
     const assertRange = (cidr: string): void => {
         assert.equal(sim.cluster.store.get(RESOURCES.nodes, "w1")?.spec?.["podCIDR"], cidr);
         assert.deepEqual(
@@ -115,8 +115,8 @@ describe("a worker's pod network", () => {
 
     it("rolls back a settings change after which pods get no address", async () => {
         const joined = await join();
-        sim.onEvent(({ what, values }) => {
-            if (what === "service" && values?.["ACTION"] === "restart")
+        sim.onEvent(({ detail, values }) => {
+            if (detail === "service" && values?.["ACTION"] === "restart")
                 sim.getHost("w1").cniError = sim.getHost("w1").cniError === undefined ? "broken" : undefined;
         });
         await assert.rejects(up(joined, NEW_FLAG), /gets no address[^]*Its old settings were restored/);
@@ -147,7 +147,7 @@ describe("a worker's pod network", () => {
         ]);
         await up(drifted);
         assert.deepEqual(sim.getHost("w1").routes, ["10.244.0.0/24"]);
-        assert.ok(!sim.events.some(({ what }) => what === "release-pod-addresses"));
+        assert.ok(!sim.events.some(({ detail }) => detail === "release-pod-addresses"));
     });
 
     for (const [kind, provider] of Object.entries({ worker, controller })) {
@@ -192,7 +192,7 @@ describe("a worker's pod network", () => {
         const repaired = await up(drifted);
         assertRange("10.244.1.0/24");
         assert.notEqual(store.get(RESOURCES.pods, "new", "kube-system"), undefined);
-        assert.ok(!sim.events.slice(since).some(({ what }) => what === "service"));
+        assert.ok(!sim.events.slice(since).some(({ detail }) => detail === "service"));
         assert.deepEqual((await refresh(repaired)).outs["drift"], []);
     });
 });

@@ -14,7 +14,7 @@ describe("a worker and the pods that k0s runs on it", () => {
 
     beforeEach(async () => {
         newRun();
-        sim = await startSimulation({ speed: 60, wobble: false });
+        sim = await startSimulation({ speed: 60, flapNewNodes: false });
         sim.addHost("c1", { address: "10.77.0.11" });
         sim.addHost("w1", { address: "10.77.0.31" });
         sim.bootstrapController("c1", BALANCED);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { ApiError, LockError } from "../../provider/basics/errors";
 import { requireLockHeld } from "../../provider/stages/hold-lock";
-import { scene } from "../world/support/fake-operation";
+import { buildOperation } from "../world/support/fake-operation";
 
 describe("proving the lock before going on", () => {
     const away = new ApiError({ stage: "asking", what: "503", code: 503, retryable: true });
@@ -13,12 +13,12 @@ describe("proving the lock before going on", () => {
             asked += 1;
             if (asked === 1) throw away;
         };
-        await requireLockHeld(scene({ lock: { assertHeld } }).operation);
+        await requireLockHeld(buildOperation({ lock: { assertHeld } }).operation);
         assert.equal(asked, 2);
     });
 
     it("fails immediately if the lock is lost", async () => {
-        const world = scene();
+        const world = buildOperation();
         world.loseLock();
         await assert.rejects(requireLockHeld(world.operation), LockError);
         assert.deepEqual(world.calls, ["lock assertHeld"]);

@@ -10,13 +10,13 @@ import {
     describeSkippedHooks,
 } from "../../provider/stages/hooks";
 import { callsStartingWith } from "../world/support/fake-calls";
-import { scene, type OperationFixture, type SceneOptions } from "../world/support/fake-operation";
+import { buildOperation, type OperationFixture, type OperationFixtureOptions } from "../world/support/fake-operation";
 
 const NONE: HookInputs = { beforeAdd: [], afterAdd: [], beforeRemove: [], afterRemove: [] };
 const environment = { HTTP_PROXY: "http://user:word@proxy" };
 
-const worker = (hooks: Partial<HookInputs>, options: SceneOptions = {}): OperationFixture =>
-    scene({ name: "w1", inputs: { hooks: { ...NONE, ...hooks }, environment }, ...options });
+const worker = (hooks: Partial<HookInputs>, options: OperationFixtureOptions = {}): OperationFixture =>
+    buildOperation({ name: "w1", inputs: { hooks: { ...NONE, ...hooks }, environment }, ...options });
 
 describe("hook commands", () => {
     it("run in order, and their output is logged without secrets", async () => {

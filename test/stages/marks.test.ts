@@ -16,7 +16,7 @@ import {
 } from "../../provider/stages/record-operation";
 import { blankHost, cluster, CLUSTER_ID, memberId, NOW, TOKEN } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
-import { type OperationFixture, type SceneOptions, scene } from "../world/support/fake-operation";
+import { type OperationFixture, type OperationFixtureOptions, buildOperation } from "../world/support/fake-operation";
 import { stageOutcome } from "../world/support/outcome";
 
 const soon = (): Deadline => Deadline.after(5000);
@@ -24,7 +24,7 @@ const OWNER = "organization/mke/test/n";
 
 describe("the record of an operation", () => {
     it("contains the owner, action, target and previous members", () => {
-        const { operation } = scene();
+        const { operation } = buildOperation();
         const add = {
             id: "operation-1",
             kind: "add",
@@ -43,7 +43,7 @@ describe("the record of an operation", () => {
 
     it("stores a reconfiguration's settings only on the host, not in the Lease", async () => {
         const records: unknown[] = [];
-        const { operation } = scene({
+        const { operation } = buildOperation({
             lock: { record: async (record) => void records.push(record) },
             target: { writeMarker: async ({ operation: record }) => void records.push(record) },
         });
@@ -56,7 +56,7 @@ describe("the record of an operation", () => {
 
     it("is written to the lock, unless the lock was lost", async () => {
         const lost = new LockError({ stage: "holding the lock", what: "lost" });
-        const world = scene({ lock: { record: () => Promise.reject(lost) } });
+        const world = buildOperation({ lock: { record: () => Promise.reject(lost) } });
         await assert.rejects(recordJoin(world.operation), lost);
         assert.deepEqual(world.calls, ["lock record add"]);
     });
@@ -68,7 +68,7 @@ describe("writing a host's marker", () => {
             [new OtherMachineError({ stage: "marking", what: "another machine" }), false],
             [new ConnectionError({ stage: "marking", what: "cut off" }), true],
         ] as const) {
-            const { operation } = scene({ target: { writeMarker: () => Promise.reject(thrown) } });
+            const { operation } = buildOperation({ target: { writeMarker: () => Promise.reject(thrown) } });
             await assert.rejects(writeHostMarker(operation, buildOperationRecord(operation, "add"), soon()), thrown);
             assert.equal(operation.progress.hostChanged, changed);
         }
@@ -80,7 +80,7 @@ describe("the list of managed items on a host", () => {
 
     it("is recorded with the running operation, and kept after it completes", async () => {
         const markers: HostMarker[] = [];
-        const { operation } = scene({ target: { writeMarker: async (marker) => void markers.push(marker) } });
+        const { operation } = buildOperation({ target: { writeMarker: async (marker) => void markers.push(marker) } });
         await writeHostMarker(operation, buildOperationRecord(operation, "add"), soon());
         await recordCreatedItems(operation, { files: ["/a"] }, soon());
         await recordCreatedItems(operation, { files: ["/a", "/b"], directories: ["/d"] }, soon());
@@ -105,7 +105,7 @@ describe("the list of managed items on a host", () => {
             nodeName: "c3",
             clusterId: CLUSTER_ID,
         } as const;
-        const record = { ...buildOperationRecord(scene().operation, "add"), id: "earlier" };
+        const record = { ...buildOperationRecord(buildOperation().operation, "add"), id: "earlier" };
         const marker = {
             version: 1,
             ...identity,
@@ -115,19 +115,27 @@ describe("the list of managed items on a host", () => {
         } as const;
         const markers: HostMarker[] = [];
         const target = { writeMarker: async (written: HostMarker): Promise<void> => void markers.push(written) };
-        const { operation } = scene({ hostFacts: blankHost("c3", { marker }), target });
+        const { operation } = buildOperation({ hostFacts: blankHost("c3", { marker }), target });
         await recordCreatedItems(operation, { files: ["/b"] }, soon());
         assert.deepEqual(markers[0]?.put?.files, ["/a", "/b"]);
         assert.equal(markers[0].operation?.id, "earlier");
         const copied = { ...marker, machineId: "another" };
-        assert.equal(getCreatedItems(scene({ hostFacts: blankHost("c3", { marker: copied }) }).operation), undefined);
+        assert.equal(
+            getCreatedItems(buildOperation({ hostFacts: blankHost("c3", { marker: copied }) }).operation),
+            undefined,
+        );
     });
 });
 
 describe("a host's marker", () => {
-    const marked = async (options: SceneOptions = {}): Promise<{ world: OperationFixture; markers: HostMarker[] }> => {
+    const marked = async (
+        options: OperationFixtureOptions = {},
+    ): Promise<{ world: OperationFixture; markers: HostMarker[] }> => {
         const markers: HostMarker[] = [];
-        const world = scene({ ...options, target: { writeMarker: async (marker) => void markers.push(marker) } });
+        const world = buildOperation({
+            ...options,
+            target: { writeMarker: async (marker) => void markers.push(marker) },
+        });
         await writeHostMarker(world.operation, buildOperationRecord(world.operation, "add"), soon());
         await writeHostMarker(world.operation, undefined, soon());
         return { world, markers };
@@ -148,7 +156,7 @@ describe("a host's marker", () => {
     });
 
     it("counts as a change even if its write fails, because the write may have been applied", async () => {
-        const world = scene({ target: { writeMarker: () => Promise.reject(new Error("connection lost")) } });
+        const world = buildOperation({ target: { writeMarker: () => Promise.reject(new Error("connection lost")) } });
         assert.equal(world.operation.progress.hostChanged, false);
         await assert.rejects(writeHostMarker(world.operation, undefined, soon()), /connection lost/);
         assert.equal(world.operation.progress.hostChanged, true);
@@ -163,7 +171,7 @@ describe("marking a Node", () => {
 
     /** What is written on the Node of a host whose kubelet uses that server. */
     const markedBeside = async (name: string, apiServer: string | undefined): Promise<string[]> => {
-        const world = scene({ name, hostFacts: { ...blankHost(name), apiServer } });
+        const world = buildOperation({ name, hostFacts: { ...blankHost(name), apiServer } });
         await markAdopted(world.operation, undefined);
         return changes(world);
     };
@@ -180,13 +188,13 @@ describe("marking a Node", () => {
     });
 
     it("records the pool", async () => {
-        const world = scene({ name: "w1", inputs: { pool: { name: "web", maxUnavailable: 1 } } });
+        const world = buildOperation({ name: "w1", inputs: { pool: { name: "web", maxUnavailable: 1 } } });
         await markAdopted(world.operation, undefined);
         assert.deepEqual(changes(world), [annotated("w1", { ...owner, "pulumi-mke/pool": "web" })]);
     });
 
     it("applies the program's labels", async () => {
-        const world = scene({ inputs: { labels: { "node-role.kubernetes.io/infra": "" } } });
+        const world = buildOperation({ inputs: { labels: { "node-role.kubernetes.io/infra": "" } } });
         await markAdopted(world.operation, undefined);
         assert.deepEqual(changes(world).slice(0, 2), [
             'kube labelNode c3 {"node-role.kubernetes.io/infra":""}',
@@ -195,20 +203,20 @@ describe("marking a Node", () => {
     });
 
     it("is skipped for a controller without a Node", async () => {
-        const world = scene({ inputs: { role: "controller", labels: { zone: "a" } } });
+        const world = buildOperation({ inputs: { role: "controller", labels: { zone: "a" } } });
         await markAdopted(world.operation, undefined);
         assert.deepEqual(world.calls, ["c3 writeMarker controller settled"]);
     });
 
     it("drops the labels that the program no longer has, and only those", async () => {
-        const world = scene({ inputs: { labels: { zone: "b" } } });
+        const world = buildOperation({ inputs: { labels: { zone: "b" } } });
         await reconcileLabels(world.operation, { zone: "a", disk: "ssd" });
         assert.deepEqual(changes(world), [
             'kube labelNode c3 {"disk":null,"zone":"b"}',
             annotated("c3", { "pulumi-mke/labels": "zone" }),
         ]);
         assert.deepEqual(
-            await stageOutcome(scene(), (operation) => reconcileLabels(operation, {})),
+            await stageOutcome(buildOperation(), (operation) => reconcileLabels(operation, {})),
             nothingToDo("no labels"),
         );
     });
@@ -218,7 +226,7 @@ describe("marking a Node", () => {
         const nodes = facts.nodes.map((node) =>
             node.name === "c3" ? { ...node, annotations: { "pulumi-mke/labels": "disk,zone" } } : node,
         );
-        const world = scene({ cluster: { ...facts, nodes }, inputs: { labels: { zone: "b" } } });
+        const world = buildOperation({ cluster: { ...facts, nodes }, inputs: { labels: { zone: "b" } } });
         await reconcileLabels(world.operation, {});
         assert.equal(changes(world)[0], 'kube labelNode c3 {"disk":null,"zone":"b"}');
     });
@@ -226,21 +234,21 @@ describe("marking a Node", () => {
 
 describe("pre-flight", () => {
     it("refuses a host and lists all its problems", async () => {
-        const world = scene({ hostFacts: blankHost("c3", { cpus: 0, memoryMiB: 10 }) });
+        const world = buildOperation({ hostFacts: blankHost("c3", { cpus: 0, memoryMiB: 10 }) });
         await assert.rejects(
             preflight(world.operation),
             (error: Error) =>
                 error instanceof RefusedError && /CPUs: 0 found.*; memory: 10 MiB found/.test(error.message),
         );
         assert.deepEqual(world.calls, ["c3 probe"]);
-        await preflight(scene().operation);
+        await preflight(buildOperation().operation);
     });
 
     it("rereads the clocks, because the plan's facts may be minutes old", async () => {
         const old = blankHost("c3", { clock: 1 });
         const now = blankHost("c3");
-        await preflight(scene({ hostFacts: old, target: { probe: async () => now } }).operation);
-        const slow = scene({ hostFacts: now, target: { probe: async () => old } });
+        await preflight(buildOperation({ hostFacts: old, target: { probe: async () => now } }).operation);
+        const slow = buildOperation({ hostFacts: now, target: { probe: async () => old } });
         await assert.rejects(preflight(slow.operation), /its clock is \d+ s behind the API server's/);
         const checks = { ...slow.operation.inputs.preflight, maxClockSkew: false } as const;
         const off = { ...slow.operation, inputs: { ...slow.operation.inputs, preflight: checks } };
@@ -257,7 +265,7 @@ describe("pre-flight", () => {
                 now += answeredAfter * 1000;
                 return blankHost("c3", { clock });
             };
-            return preflight(scene({ target: { probe }, kube: { now: () => now } }).operation);
+            return preflight(buildOperation({ target: { probe }, kube: { now: () => now } }).operation);
         };
         await check(50, 20);
         await check(-31, 20);

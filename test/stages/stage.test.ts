@@ -3,11 +3,11 @@ import { beforeEach, describe, it } from "mocha";
 import { textLog } from "../../provider/basics/log";
 import type { Deadline } from "../../provider/basics/deadline";
 import { stageValue, nothingToDo, onlyIf, stage } from "../../provider/stages/stage";
-import { scene } from "../world/support/fake-operation";
+import { buildOperation } from "../world/support/fake-operation";
 
 describe("a stage", () => {
     let lines: string[];
-    const { inputs } = scene().operation;
+    const { inputs } = buildOperation().operation;
     const operation = { inputs, log: textLog((text) => void lines.push(text)) };
     type On = typeof operation;
 

@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { awaitWithDeadline, type Deadline } from "../../provider/basics/deadline";
 import { ConnectionError, TimeoutError } from "../../provider/basics/errors";
 import { type TimeLimit, stage, type StageContext } from "../../provider/stages/stage";
-import { scene } from "../world/support/fake-operation";
+import { buildOperation } from "../world/support/fake-operation";
 import { withTimeouts } from "../world/support/outcome";
 
 const DETAILS = { stage: "working", what: "no response" };
@@ -12,7 +12,7 @@ const RESET: TimeLimit = ({ timeouts }) => timeouts.reset;
 function timeOut(limit: TimeLimit, error: Error): Promise<void> {
     const hang = (_: StageContext, deadline: Deadline) =>
         awaitWithDeadline(deadline, new Promise<void>(() => undefined), () => error);
-    return stage("working", limit, hang)(withTimeouts(scene().operation, 0.01));
+    return stage("working", limit, hang)(withTimeouts(buildOperation().operation, 0.01));
 }
 
 describe("a stage that runs out of time", () => {
@@ -38,7 +38,7 @@ describe("a stage that runs out of time", () => {
         await assert.rejects(timeOut(RESET, named), { message: named.message });
         const plain = new TimeoutError(DETAILS);
         await assert.rejects(timeOut(0.01, plain), { message: plain.message });
-        await assert.rejects(stage("working", RESET, () => Promise.reject(plain))(scene().operation), {
+        await assert.rejects(stage("working", RESET, () => Promise.reject(plain))(buildOperation().operation), {
             message: plain.message,
         });
     });

@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import type { Upgrade } from "../../provider/decide/plans/plan-upgrade";
 import { verifyVersion } from "../../provider/stages/upgrade/progress";
 import { cluster, node, workerHost } from "../decide/build";
-import { scene } from "../world/support/fake-operation";
+import { buildOperation } from "../world/support/fake-operation";
 import { withTimeouts } from "../world/support/outcome";
 
 describe("verifying the version after an upgrade", () => {
@@ -18,7 +18,7 @@ describe("verifying the version after an upgrade", () => {
         const hostFacts = { ...host, status: { ...host.status, version: to } };
         const nodes = [node("w1", { kubeletVersion })];
         return verifyVersion(
-            withTimeouts(scene({ name: "w1", hostFacts, cluster: cluster({ nodes }) }).operation, 0),
+            withTimeouts(buildOperation({ name: "w1", hostFacts, cluster: cluster({ nodes }) }).operation, 0),
             upgrade,
         );
     };

@@ -4,7 +4,7 @@ import { Deadline, waitFor } from "../../../provider/basics/deadline";
 import { deleteNode } from "../../../provider/stages/node/delete-node";
 import { waitForVolumeDetach } from "../../../provider/stages/node/volumes";
 import type { Operation } from "../../../provider/stages/operation";
-import { scene } from "../../world/support/fake-operation";
+import { buildOperation } from "../../world/support/fake-operation";
 import { withTimeouts } from "../../world/support/outcome";
 import { describeReal } from "./real-server";
 
@@ -23,7 +23,7 @@ describeReal("@long node removal, with the objects", (real) => {
 
     /** Its waits time out after the first check. */
     function operationOn(nodeName: string): Operation {
-        const { cluster, inputs, ...operation } = withTimeouts(scene().operation, 0);
+        const { cluster, inputs, ...operation } = withTimeouts(buildOperation().operation, 0);
         const drain = { ...inputs.drain, onFailure: "fail" } as const;
         return { ...operation, nodeName, inputs: { ...inputs, drain }, cluster: { ...cluster, kube: real.open() } };
     }

@@ -23,8 +23,8 @@ function restarted({ sim }: Operator): string[] {
 async function failFirstController(operator: Operator): Promise<string> {
     const { sim } = operator;
     await requestUpgrade(operator, K0S_VERSION);
-    sim.onEvent(({ what, host = "" }) => {
-        if (what === "swap-binary") sim.getHost(host).files.write(DROP_IN, LEGACY_DROP_IN);
+    sim.onEvent(({ detail, host = "" }) => {
+        if (detail === "swap-binary") sim.getHost(host).files.write(DROP_IN, LEGACY_DROP_IN);
     });
     await operator.expectRefusal();
     sim.onEvent(undefined);

@@ -10,7 +10,7 @@ const SUCCESSORS = ["c4", "c5", "c6"];
 async function takenBy({ sim }: BootstrapFixture, action: () => Promise<void>): Promise<string[]> {
     const since = sim.events.length;
     await action();
-    const backups = sim.events.slice(since).filter(({ kind, what }) => kind === "program" && what === "backup");
+    const backups = sim.events.slice(since).filter(({ kind, detail }) => kind === "program" && detail === "backup");
     return backups.map(({ values }) => values?.["NAME"] ?? "");
 }
 

@@ -13,8 +13,8 @@ export const ONE = ["c1"];
 export const TWO = ["c1", "c2"];
 export const THREE = ["c1", "c2", "c3"];
 
-export function isStart({ what, values }: SimEvent): boolean {
-    return what === "service" && values?.["ACTION"] === "start";
+export function isStart({ detail, values }: SimEvent): boolean {
+    return detail === "service" && values?.["ACTION"] === "start";
 }
 
 /** Too late for the checks that precede a bootstrap, so that the joins are refused. */

@@ -58,10 +58,10 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
                 THREE.map(() => "node-local"),
             );
             const onJoiners = site.sim.events.filter(
-                ({ host, what }) => host !== "c1" && /^(upload-finish|install-service)$/.test(what),
+                ({ host, detail }) => host !== "c1" && /^(upload-finish|install-service)$/.test(detail),
             );
             assert.deepEqual(
-                onJoiners.map(({ what }) => what),
+                onJoiners.map(({ detail }) => detail),
                 ["upload-finish", "upload-finish", "install-service", "install-service"],
             );
             const { changes } = site;
@@ -75,7 +75,7 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
         async play(site) {
             blockPeerPortOnStart(site);
             assert.match(await site.tryUp(THREE), /2380/);
-            assert.ok(site.sim.events.some(({ what }) => what === "upload-finish"));
+            assert.ok(site.sim.events.some(({ detail }) => detail === "upload-finish"));
             assert.deepEqual(
                 ["c2", "c3"].flatMap((name) => site.sim.getHost(name).files.list("/usr/local/bin")),
                 [],

@@ -40,7 +40,7 @@ async function around(
     const at = events.findIndex(milestone);
     assert.notEqual(at, -1);
     const hosts = (some: typeof events) =>
-        [...new Set(some.filter(({ what }) => what === script).map(({ host }) => host))].sort();
+        [...new Set(some.filter(({ detail }) => detail === script).map(({ host }) => host))].sort();
     return [hosts(events.slice(0, at)), hosts(events.slice(at))];
 }
 
@@ -53,15 +53,15 @@ export const DEPENDENT_CASES: readonly BootstrapCase[] = [
         async play(site) {
             const writesOn =
                 (hosts: readonly string[]): typeof isRestart =>
-                ({ what, host = "" }) =>
-                    what === "write-file" && hosts.includes(host);
+                ({ detail, host = "" }) =>
+                    detail === "write-file" && hosts.includes(host);
             assert.deepEqual(
                 await around(site, "upload-finish", writesOn(["c2", "c3"]), () => site.up(THREE, { workers: WORKERS })),
                 [["c2", "c3", "w1", "w2"], []],
             );
             const successors = ["c4", "c5", "c6"];
-            const firstIsDone: typeof isRestart = ({ what, values }) =>
-                what === "backup" && JSON.stringify(values).includes("after-add");
+            const firstIsDone: typeof isRestart = ({ detail, values }) =>
+                detail === "backup" && JSON.stringify(values).includes("after-add");
             assert.deepEqual(
                 await around(site, "upload-finish", firstIsDone, () =>
                     site.up(successors, { keys: THREE, workers: WORKERS }),
@@ -76,7 +76,7 @@ export const DEPENDENT_CASES: readonly BootstrapCase[] = [
         async play(site) {
             blockPeerPortOnStart(site);
             assert.match(await site.tryUp(TWO, { workers: WORKERS }), /2380/);
-            assert.ok(site.sim.events.some(({ what, host }) => what === "upload-finish" && host === "w1"));
+            assert.ok(site.sim.events.some(({ detail, host }) => detail === "upload-finish" && host === "w1"));
             assert.deepEqual(upgradeLeftovers(site.sim), []);
         },
     },

@@ -166,8 +166,8 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
     {
         title: "stops if a cluster appears while the binary is downloaded",
         async play(site) {
-            site.sim.onEvent(({ what }) => {
-                if (what !== "download") return;
+            site.sim.onEvent(({ detail }) => {
+                if (detail !== "download") return;
                 site.sim.onEvent(undefined);
                 site.sim.bootstrapController("c2");
             });

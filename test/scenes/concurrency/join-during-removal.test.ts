@@ -13,7 +13,7 @@ describe("a worker's join during the removal of a controller that the worker cou
     let run: ProviderProcess;
 
     beforeEach(async () => {
-        sim = await startSimulation({ speed: 20, wobble: false });
+        sim = await startSimulation({ speed: 20, flapNewNodes: false });
         for (const name of ["c1", "c2"]) sim.addHost(name, { address: `10.77.0.1${name.slice(1)}` });
         sim.addHost("w1", { address: "10.77.0.31" });
         sim.bootstrapController("c1");

@@ -21,7 +21,7 @@ describe("two provider processes on one cluster", function () {
     let processB: ProviderProcess;
 
     beforeEach(async () => {
-        sim = await startSimulation({ speed: SPEED, wobble: false });
+        sim = await startSimulation({ speed: SPEED, flapNewNodes: false });
         for (const name of ["c1", "c2", "c3"]) sim.addHost(name, { address: `10.77.0.1${name.slice(1)}` });
         for (const name of ["w1", "w2"]) sim.addHost(name, { address: `10.77.0.3${name.slice(1)}` });
         sim.bootstrapController("c1");
@@ -49,17 +49,17 @@ describe("two provider processes on one cluster", function () {
     /** Returns every write to a host, to etcd or to a Kubernetes object other than a Lease. */
     function changes(): { readonly position: number; readonly target: string }[] {
         const mutating = /^(write-file|install-service|service|reset|clean-up|upload-begin|remove-files)$/;
-        return sim.events.flatMap(({ kind, host, what }, position) => {
-            if (kind === "program" && mutating.test(what)) return [{ position, target: host ?? "" }];
-            if (kind === "etcd-write" || (kind === "api-write" && !what.includes("/leases")))
-                return [{ position, target: what }];
+        return sim.events.flatMap(({ kind, host, detail }, position) => {
+            if (kind === "program" && mutating.test(detail)) return [{ position, target: host ?? "" }];
+            if (kind === "etcd-write" || (kind === "api-write" && !detail.includes("/leases")))
+                return [{ position, target: detail }];
             return [];
         });
     }
 
     const releaseIndex = (name: string): number =>
         sim.events.findIndex(
-            ({ kind, what }) => kind === "api-write" && what.startsWith("DELETE") && what.endsWith(name),
+            ({ kind, detail }) => kind === "api-write" && detail.startsWith("DELETE") && detail.endsWith(name),
         );
 
     it("join two controllers one after the other", async () => {
@@ -200,8 +200,8 @@ describe("two provider processes on one cluster", function () {
             ),
         );
         const evictions = () =>
-            sim.events.flatMap(({ what }, position) => {
-                const pod = /(?<pod>app-w\d)\/eviction$/.exec(what)?.groups?.["pod"];
+            sim.events.flatMap(({ detail }, position) => {
+                const pod = /(?<pod>app-w\d)\/eviction$/.exec(detail)?.groups?.["pod"];
                 return pod === undefined ? [] : [{ position, pod }];
             });
         const evicted = (): string[] => [...new Set(evictions().map(({ pod }) => pod))];

@@ -88,7 +88,7 @@ export class ConfiguredCluster {
 
     static async start(fixture: ConfigFixture): Promise<ConfiguredCluster> {
         newRun();
-        const sim = await startSimulation({ speed: SPEED, wobble: false });
+        const sim = await startSimulation({ speed: SPEED, flapNewNodes: false });
         const log = new LogLines(/[cw]\d/);
         log.start();
         const cluster = new ConfiguredCluster(fixture, sim, log);

@@ -17,7 +17,7 @@ function pools({ sim }: EndToEndScene, all: Readonly<Record<string, MkeWorkerPoo
 
 describeEngine("advice that depends on Pulumi's order of steps @long", (start) => {
     it("renames a key, and moves a worker to another pool, with the alias that the error prints", async () => {
-        const scene = await start(["w1"], { wobble: false });
+        const scene = await start(["w1"], { flapNewNodes: false });
         const { sim, engine } = scene;
         sim.addJoinedNode("w1", "worker");
         const host = sim.getHost("w1").address;

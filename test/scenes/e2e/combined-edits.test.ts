@@ -36,7 +36,7 @@ describeEngine("combined edits in one run @long", (start) => {
     }
 
     it("redirects the workers of a controller that it replaces, without a load balancer", async () => {
-        const scene = await start(["c2", "w1"], { wobble: false });
+        const scene = await start(["c2", "w1"], { flapNewNodes: false });
         await scene.engine.up(programOf(scene, { controllers: { a: "c1" }, workers: ["w1"] }));
         const edit = { controllers: { a: "c2" }, workers: ["w1"] };
         const preview = await outputOf(scene, () => scene.engine.preview(programOf(scene, edit)));

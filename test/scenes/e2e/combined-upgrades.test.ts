@@ -75,7 +75,7 @@ describeEngine(
         const FROM = { controllers: { a: "c1", b: "c2" }, workers: ["w1"], plane };
 
         async function startOld(blank: readonly string[]): Promise<EndToEndScene> {
-            const scene = await start(["c2", "w1", ...blank], { isBlank: true, wobble: false });
+            const scene = await start(["c2", "w1", ...blank], { isBlank: true, flapNewNodes: false });
             await scene.engine.up(programOf(scene, at(scene, PREVIOUS_MINOR, FROM)));
             return scene;
         }
@@ -83,8 +83,8 @@ describeEngine(
         it("removes the replaced controllers before any worker starts the new version", async () => {
             const scene = await startOld(["c3", "c4", "w2"]);
             const seen = new Map<string, string[]>();
-            scene.sim.onEvent(({ what, host = "", values }) => {
-                const starts = what === "service" && /start$/.test(values?.["ACTION"] ?? "");
+            scene.sim.onEvent(({ detail, host = "", values }) => {
+                const starts = detail === "service" && /start$/.test(values?.["ACTION"] ?? "");
                 if (starts && host.startsWith("w")) seen.set(host, scene.sim.memberNames());
             });
             await converge(scene, K0S_VERSION, { controllers: { a: "c3", b: "c4" }, workers: ["w1", "w2"], plane });

@@ -42,7 +42,7 @@ describeEngine(
         });
 
         it("replaces the dead instance of its first host in one up @long", async () => {
-            const scene = await start([], { wobble: false });
+            const scene = await start([], { flapNewNodes: false });
             const { sim, engine } = scene;
             cloud = await Cloud.start(sim, "c1");
             const args = { hosts: ["a", "b", "c"], onUnreachable: "remove-from-cluster" } as const;

@@ -20,7 +20,10 @@ export interface Edit {
 
 export const RESET = { onDestroy: "reset" } as const;
 /** Workers then depend on no single controller. */
-export const BALANCED = { config: { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } }, wobble: false };
+export const BALANCED = {
+    config: { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } },
+    flapNewNodes: false,
+};
 
 export function sharedInputs({ sim }: EndToEndScene) {
     const preflight = { os: false, minDiskMiB: false } as const;

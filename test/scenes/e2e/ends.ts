@@ -19,7 +19,7 @@ export type Moment = (event: SimEvent) => boolean;
 
 /** A program of the fixed vocabulary runs on that host. */
 export function runs(name: string, what: string): Moment {
-    return ({ kind, host, what: program }) => kind === "program" && host === name && program === what;
+    return ({ kind, host, detail: program }) => kind === "program" && host === name && program === what;
 }
 
 /** Does it once, at that moment. Answers whether it came to that. */

@@ -45,7 +45,7 @@ describeKills("a replacement whose run is killed after its create half", (start)
         sim.addJoinedNode("c2", "controller+worker");
         await engine.up(nodeOn(scene, "c2"));
         const moved = nodeOn(scene, "c3");
-        const aMemberIsGone = ({ kind, what }: SimEvent): boolean => kind === "etcd" && what.endsWith(" removed");
+        const aMemberIsGone = ({ kind, detail }: SimEvent): boolean => kind === "etcd" && detail.endsWith(" removed");
         await killed(scene, "cli and provider", aMemberIsGone, () => engine.up(moved));
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c3"]);
         assert.deepEqual(await oldHalves(engine), ["node"]);
@@ -74,10 +74,10 @@ describeKills("a change of k0s settings whose run is killed", (start) => {
         await engine.up(nodes([]));
         const members = sim.members();
         let most = 0;
-        const aRestart: Moment = ({ kind, what, host, values }) => {
+        const aRestart: Moment = ({ kind, detail, host, values }) => {
             const { voters } = sim.cluster.etcd;
             most = Math.max(most, voters.filter(({ id }) => !sim.cluster.etcd.isAlive(id)).length);
-            return host !== "w1" && kind === "program" && what === "service" && values?.["ACTION"] === "restart";
+            return host !== "w1" && kind === "program" && detail === "service" && values?.["ACTION"] === "restart";
         };
         for (const [whom, flags] of [
             ["cli and provider", ["--debug"]],
@@ -106,8 +106,8 @@ function valueOf(flag: string): string {
 /** The first look at the host after the create, which ends with its lock. */
 function theDeleteLooksAt(name: string): Moment {
     let hasEnded = false;
-    return ({ kind, what, host }) => {
-        hasEnded ||= kind === "api-write" && /^DELETE .*\/leases\/pulumi-mke-control-plane$/.test(what);
+    return ({ kind, detail, host }) => {
+        hasEnded ||= kind === "api-write" && /^DELETE .*\/leases\/pulumi-mke-control-plane$/.test(detail);
         return hasEnded && kind === "program" && host === name;
     };
 }

@@ -19,8 +19,8 @@ import { describeEngine, writesOn } from "./scene";
 
 const OPTIONS = { engine: { preload: [SHORT_LOCKS] } };
 
-function aMemberIsGone({ kind, what }: SimEvent): boolean {
-    return kind === "etcd" && what.endsWith(" removed");
+function aMemberIsGone({ kind, detail }: SimEvent): boolean {
+    return kind === "etcd" && detail.endsWith(" removed");
 }
 
 function aControllerIsInstalled(event: SimEvent): boolean {
@@ -70,7 +70,7 @@ describeKills("a `pulumi up` that creates, its CLI killed", (start) => {
         const scene = await start(["c2", "w1"], OPTIONS);
         const { sim, engine, program } = scene;
         const nodes = program(["c2"], ["w1"]);
-        const learns = ({ kind, what }: SimEvent): boolean => kind === "etcd" && what.includes("10.77.0.12");
+        const learns = ({ kind, detail }: SimEvent): boolean => kind === "etcd" && detail.includes("10.77.0.12");
         await killed(scene, "cli and provider", learns, () => engine.up(nodes));
         assert.notEqual(locks(sim)["pulumi-mke-control-plane"], "");
         await engine.cancel();
@@ -87,7 +87,7 @@ describeKills("a `pulumi up` that removes, its CLI killed", (start) => {
         sim.addJoinedNode("w1", "worker");
         await engine.up(program([], ["w1"]));
         sim.addPod("w1", { name: "db", blocked: true });
-        const evicting = ({ kind, what }: SimEvent): boolean => kind === "api-write" && what.endsWith("/eviction");
+        const evicting = ({ kind, detail }: SimEvent): boolean => kind === "api-write" && detail.endsWith("/eviction");
         await killed(scene, "cli", evicting, () => engine.up(program([], [])));
         assertUnlocked(sim);
         assert.equal(sim.getHost("w1").units.installed?.active, "active");
@@ -105,8 +105,8 @@ describeKills("a `pulumi up` that removes, its CLI killed", (start) => {
         const { sim, engine, program } = scene;
         for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
         await engine.up(program(["c2", "c3"]));
-        const leaving = ({ kind, what }: SimEvent): boolean =>
-            kind === "api-write" && /PATCH.*etcdmembers\/c3$/.test(what);
+        const leaving = ({ kind, detail }: SimEvent): boolean =>
+            kind === "api-write" && /PATCH.*etcdmembers\/c3$/.test(detail);
         await killed(scene, "cli", leaving, () => engine.up(program(["c2"])));
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2"]);
         assert.notEqual(sim.getHost("c3").units.installed, undefined);

@@ -74,7 +74,7 @@ describeEngine("a live preview through the engine", (start) => {
     });
 
     it("fails through the input for a strict shrink that would lose a volume, unless the variable turns it off", async () => {
-        const scene = await start(["w1", "w2"], { wobble: false });
+        const scene = await start(["w1", "w2"], { flapNewNodes: false });
         const withWorkers = (...workers: string[]): PulumiFn =>
             components(scene, { a: "c1" }, workers, { preview: "live", drain: { protection: "strict" } });
         await scene.engine.up(withWorkers("w1", "w2"));
@@ -84,7 +84,7 @@ describeEngine("a live preview through the engine", (start) => {
     });
 
     it("predicts a bootstrap, a full replacement and a shrinking pool without a false warning @long", async () => {
-        const scene = await start(["c2", "c3", "c4", "w1", "w2"], { isBlank: true, wobble: false });
+        const scene = await start(["c2", "c3", "c4", "w1", "w2"], { isBlank: true, flapNewNodes: false });
         const { sim, engine } = scene;
         const settings = { bootstrap: true, k0s: { version: K0S_VERSION } };
         const first = components(scene, { a: "c1", b: "c2" }, ["w1", "w2"], settings);
@@ -106,7 +106,7 @@ describeEngine("a live preview through the engine", (start) => {
     });
 
     it("predicts an upgrade with a new worker, and a controller that takes another's place @long", async () => {
-        const scene = await start(["c2", "c3", "c4", "w1", "w2"], { wobble: false });
+        const scene = await start(["c2", "c3", "c4", "w1", "w2"], { flapNewNodes: false });
         const { sim, engine } = scene;
         for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
         sim.addJoinedNode("w1", "worker");
@@ -131,7 +131,7 @@ describeEngine("a live preview through the engine", (start) => {
     });
 
     it("checks an in-place reinstall of every node, and reports the worker that it would strand @long", async () => {
-        const scene = await start(["c2", "c3", "w1"], { wobble: false });
+        const scene = await start(["c2", "c3", "w1"], { flapNewNodes: false });
         const controllers = { a: "c1", b: "c2", c: "c3" };
         await scene.engine.up(components(scene, controllers, ["w1"], { strategy: "in-place" }));
         const moved = components(scene, controllers, ["w1"], { strategy: "in-place", dataDir: "/data/k0s" });

@@ -38,7 +38,7 @@ describeEngine(
             const firstLeave = sim.events.findIndex(({ kind }, at) => at >= began && kind === "etcd");
             const later = sim.events
                 .slice(firstLeave)
-                .filter(({ kind, what }) => kind === "node" && /^w.* deleted$/.test(what));
+                .filter(({ kind, detail }) => kind === "node" && /^w.* deleted$/.test(detail));
             assert.deepEqual(later, [], "no controller leaves before the workers are gone");
             assert.match(engine.output.join(""), /c\d .*waiting for this run's operations on w\d+/);
             assert.deepEqual(await engine.refresh(), { same: 2 });
@@ -104,8 +104,8 @@ const ON_ITS_OWN = /^(install-service|service|reset|clean-up)$/;
 
 /** How many of these hosts were between their first change and their last, at most. `since`: an earlier number of events. */
 function atOnce({ sim }: EndToEndScene, names: readonly string[], since = 0, programs = /./): number {
-    const changes = sim.events.map(({ kind, what, host = "" }, at) => {
-        const isChange = at >= since && kind === "program" && !READ_ONLY_SCRIPTS.has(what) && programs.test(what);
+    const changes = sim.events.map(({ kind, detail, host = "" }, at) => {
+        const isChange = at >= since && kind === "program" && !READ_ONLY_SCRIPTS.has(detail) && programs.test(detail);
         return isChange ? host : "";
     });
     const spans = names

@@ -37,7 +37,7 @@ export class Outage {
         start: (blank: readonly string[], options: SceneOptions) => Promise<EndToEndScene>,
         layout: Layout,
     ): Promise<Outage> {
-        const scene = await start(MACHINES, { wobble: false, speed: 60 });
+        const scene = await start(MACHINES, { flapNewNodes: false, speed: 60 });
         const { sim } = scene;
         failFast(sim);
         for (const name of Object.values(layout.controllers).filter((one) => one !== "c1"))

@@ -33,8 +33,8 @@ describeEngine("a pool of workers that may miss one", (start) => {
 /** Each time that a worker's k0s is started or stopped, and who has a turn to be away then. */
 function watchServices({ sim }: EndToEndScene): { readonly host: string; readonly turns: readonly string[] }[] {
     const seen: { readonly host: string; readonly turns: readonly string[] }[] = [];
-    sim.onEvent(({ kind, what, host = "" }) => {
-        if (kind !== "program" || what !== "service" || !WORKERS.includes(host)) return;
+    sim.onEvent(({ kind, detail, host = "" }) => {
+        if (kind !== "program" || detail !== "service" || !WORKERS.includes(host)) return;
         const turns = sim.cluster.store
             .list(RESOURCES.leases, "kube-system")
             .filter(({ metadata: { name }, spec }) => name.includes("-away-") && spec?.["holderIdentity"])

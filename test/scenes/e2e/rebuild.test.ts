@@ -24,7 +24,9 @@ describeEngine("a controller's disk wiped behind Pulumi's back, its host key ano
         assert.match(engine.output.join(""), new RegExp(`c3: will be updated: rebuild: ${OTHER_MACHINE}`));
         assert.deepEqual(scene.sim.memberNames(), ["c1", "c2", "c3"]);
         assert.notEqual(memberId(scene), dead);
-        const sizes = sim.events.slice(began).filter(({ kind, what }) => kind === "etcd" && what.includes("removed"));
+        const sizes = sim.events
+            .slice(began)
+            .filter(({ kind, detail }) => kind === "etcd" && detail.includes("removed"));
         assert.equal(sizes.length, 1);
         const { status, origin } = await engine.outputsOf("c3");
         assert.deepEqual([status, origin], ["ready", "rebuilt"]);

@@ -165,11 +165,11 @@ function leaderOf({ sim }: EndToEndScene): string {
 function watch({ sim }: EndToEndScene): { readonly voters: number[]; elections: boolean } {
     const seen = { voters: [] as number[], elections: false };
     let last = sim.cluster.etcd.voters.length;
-    sim.onEvent(({ kind, what }) => {
+    sim.onEvent(({ kind, detail }) => {
         const { length } = sim.cluster.etcd.voters;
         if (length !== last) seen.voters.push(length);
         last = length;
-        if (kind === "leader" && what === "etcd has no leader") seen.elections = true;
+        if (kind === "leader" && detail === "etcd has no leader") seen.elections = true;
     });
     return seen;
 }
@@ -202,5 +202,5 @@ function apiWrites({ sim }: EndToEndScene, since: number): string[] {
     return sim.events
         .slice(since)
         .filter(({ kind }) => kind === "api-write" || kind === "etcd-write")
-        .map(({ what }) => what);
+        .map(({ detail }) => detail);
 }

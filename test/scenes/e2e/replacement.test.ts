@@ -20,7 +20,7 @@ describeEngine("replacing the machines of all controllers in one up", (start) =>
 
     it("goes from three to six and back to three, and loses no worker behind an external address", async () => {
         // What a fresh Node does by itself would look like a worker that was lost.
-        const scene = await start(["w1"], { config: THROUGH_BALANCER, wobble: false });
+        const scene = await start(["w1"], { config: THROUGH_BALANCER, flapNewNodes: false });
         const { sim, engine } = scene;
         await startInCloud(scene, balanceAll);
         balanceAll(scene);
@@ -40,7 +40,9 @@ describeEngine("replacing the machines of all controllers in one up", (start) =>
             cloud.ended.flatMap(({ left }) => left),
             [],
         );
-        const ofWorker = sim.events.slice(began).filter(({ kind, what }) => kind === "node" && what.startsWith("w1 "));
+        const ofWorker = sim.events
+            .slice(began)
+            .filter(({ kind, detail }) => kind === "node" && detail.startsWith("w1 "));
         assert.deepEqual(ofWorker, []);
         assert.deepEqual((await engine.up(program(scene, cloud, "new"))).changes, { same: 8 });
     });

@@ -38,7 +38,7 @@ describeEngine(
         async function backedUp(): Promise<EndToEndScene> {
             const scene = await start(["c2", "c3", "c4", "c5", "c6", ...WORKERS], {
                 isBlank: true,
-                wobble: false,
+                flapNewNodes: false,
                 speed: 60,
             });
             failFast(scene.sim);

@@ -35,7 +35,7 @@ export interface SceneOptions {
     /** k0s.yaml of the first controller. */
     readonly config?: K0sConfig;
     /** As in the simulation; default true. */
-    readonly wobble?: boolean;
+    readonly flapNewNodes?: boolean;
 }
 
 type Start = (blank: readonly string[], options?: SceneOptions) => Promise<EndToEndScene>;
@@ -105,7 +105,7 @@ export async function startScene(
     blank: readonly string[],
     options: SceneOptions = {},
 ): Promise<EndToEndScene> {
-    const sim = await startSimulation({ speed: options.speed ?? 30, wobble: options.wobble ?? true });
+    const sim = await startSimulation({ speed: options.speed ?? 30, flapNewNodes: options.flapNewNodes ?? true });
     ["c1", ...blank].forEach((name, index) => sim.addHost(name, { address: `10.77.0.${11 + index}` }));
     if (options.isBlank === true) publishRelease(sim, K0S_VERSION);
     else sim.bootstrapController("c1", options.config);
@@ -153,8 +153,8 @@ function addressOf(
 export function writesIn(sim: Simulation, since = 0): string[] {
     return sim.events
         .slice(since)
-        .filter(({ kind, what }) => kind === "program" && !READ_ONLY_SCRIPTS.has(what))
-        .map(({ host, what }) => `${host ?? ""}: ${what}`);
+        .filter(({ kind, detail }) => kind === "program" && !READ_ONLY_SCRIPTS.has(detail))
+        .map(({ host, detail }) => `${host ?? ""}: ${detail}`);
 }
 
 /** Programs that changed something on that host. `since`: an earlier length of `sim.events`. */

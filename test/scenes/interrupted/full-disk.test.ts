@@ -28,7 +28,7 @@ describe("a full disk at any step of a worker's join @long", () => {
 
     before(async () => {
         newRun();
-        sim = await startSimulation({ speed: 100, wobble: false });
+        sim = await startSimulation({ speed: 100, flapNewNodes: false });
         sim.addHost("c1", { address: "10.77.0.11" });
         sim.bootstrapController("c1");
     });
@@ -44,7 +44,7 @@ describe("a full disk at any step of a worker's join @long", () => {
         await worker.create(await inputsOf("w0"));
         const executed = sim.events
             .filter(({ kind, host }) => kind === "program" && host === "w0")
-            .map(({ what }) => what);
+            .map(({ detail }) => detail);
         const scripts = [...new Set(executed)].filter((name) => !isReadOnlyScript(name as ScriptName));
         assert.ok(scripts.length >= 7, scripts.join());
         await mapConcurrently(scripts, 4, async (script) => {

@@ -96,8 +96,8 @@ describe("an address that leads to another machine while an operation runs", fun
         assert.equal(status, "ready");
         const done = sim.events
             .slice(began)
-            .filter(({ kind, host, what }) => host === "w1" && kind === "program" && !READ_ONLY_SCRIPTS.has(what));
-        assert.deepEqual([done[0]?.what, done[0]?.values?.["FILE"]], ["write-file", "/etc/pulumi-mke/node.json"]);
+            .filter(({ kind, host, detail }) => host === "w1" && kind === "program" && !READ_ONLY_SCRIPTS.has(detail));
+        assert.deepEqual([done[0]?.detail, done[0]?.values?.["FILE"]], ["write-file", "/etc/pulumi-mke/node.json"]);
     });
 
     it("leaves another controller alone, and etcd its quorum", async () => {
@@ -145,7 +145,7 @@ describe("an address that leads to another machine while an operation runs", fun
         const running = action();
         running.catch(() => undefined);
         await sim.waitUntil("the drain is held up", () =>
-            sim.events.some(({ kind, what }) => kind === "api-write" && what.includes("eviction")),
+            sim.events.some(({ kind, detail }) => kind === "api-write" && detail.includes("eviction")),
         );
         sim.addLoadBalancer(addressIn(ELASTIC), [other]);
         sim.world.disconnect(sim.getHost(name));
@@ -155,8 +155,8 @@ describe("an address that leads to another machine while an operation runs", fun
 
     function assertUntouched({ name, units }: SimHost): void {
         const done = world.sim.events.filter(
-            ({ kind, host, what }) =>
-                host === name && (kind === "stream" || (kind === "program" && !READ_ONLY_SCRIPTS.has(what))),
+            ({ kind, host, detail }) =>
+                host === name && (kind === "stream" || (kind === "program" && !READ_ONLY_SCRIPTS.has(detail))),
         );
         assert.deepEqual(done, []);
         assert.equal(units.installed?.active, "active");

@@ -63,9 +63,9 @@ describe("while somebody else works on a cluster", function () {
 
     const changes = (): SimEvent[] =>
         world.sim.events.filter(
-            ({ kind, what }) =>
-                (["api-write", "etcd-write", "stream"].includes(kind) && !what.includes("/leases")) ||
-                (kind === "program" && !READ_ONLY_SCRIPTS.has(what)),
+            ({ kind, detail }) =>
+                (["api-write", "etcd-write", "stream"].includes(kind) && !detail.includes("/leases")) ||
+                (kind === "program" && !READ_ONLY_SCRIPTS.has(detail)),
         );
 
     async function refusedWithout(begin: Begun, topic: string, what: RegExp): Promise<void> {

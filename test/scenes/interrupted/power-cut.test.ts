@@ -18,8 +18,8 @@ describe("a controller whose power is cut in the middle of its removal", functio
         const c3 = sim.getHost("c3");
         const inputs = { backup: { skip: true }, timeouts: { connect: 5, ready: 5 }, allowStrandedWorkers: true };
         const { id, outs } = await world.create("c3", inputs);
-        sim.onEvent(({ kind, what, host }) => {
-            if (kind === "program" && what === "service" && host === "c3" && !sim.memberNames().includes("c3"))
+        sim.onEvent(({ kind, detail, host }) => {
+            if (kind === "program" && detail === "service" && host === "c3" && !sim.memberNames().includes("c3"))
                 c3.powerOff();
         });
         await assert.rejects(controller.delete(id, outs), { name: /^(Connection|Timeout)Error$/ });
@@ -53,8 +53,8 @@ describe("a controller that is restarted for other settings, while the only othe
         const inputs = { backup: { skip: true }, timeouts: { connect: 5, ready: 5 } };
         const { id, outs } = await world.create("c2", inputs);
         const changed = { ...inputs, installFlags: ["--debug"] };
-        sim.onEvent(({ kind, what, host }) => {
-            if (kind === "host" && host === "c2" && what === "k0scontroller runs")
+        sim.onEvent(({ kind, detail, host }) => {
+            if (kind === "host" && host === "c2" && detail === "k0scontroller runs")
                 sim.world.clock.after(0, () => c1.powerOff());
         });
         await assert.rejects(world.update("c2", id, outs, changed), (error: unknown) => {
@@ -82,8 +82,8 @@ describe("a controller whose way to the others' etcd closes while it joins", fun
         const { sim } = world;
         const others = [sim.getHost("c1"), sim.getHost("c2")];
         const from = sim.getHost("c3").address;
-        sim.onEvent(({ kind, what, host }) => {
-            if (kind !== "host" || host !== "c3" || what !== "k0scontroller installed") return;
+        sim.onEvent(({ kind, detail, host }) => {
+            if (kind !== "host" || host !== "c3" || detail !== "k0scontroller installed") return;
             for (const other of others) sim.world.clock.after(0, () => other.addFirewallRule({ port: 2380, from }));
         });
         const inputs = { backup: { skip: true }, timeouts: { connect: 5, ready: 5 } };

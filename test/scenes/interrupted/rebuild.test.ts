@@ -140,8 +140,8 @@ describe("a node that was lost behind our back", function () {
             host.replaceWithBlankMachine();
             await world.settle();
             const outs = await world.refresh("w1", made);
-            world.sim.onEvent(({ what }) => {
-                if (what.includes("DELETE /api/v1/nodes/w1")) refuse(host);
+            world.sim.onEvent(({ detail }) => {
+                if (detail.includes("DELETE /api/v1/nodes/w1")) refuse(host);
             });
             await assert.rejects(world.update("w1", made.id, outs, { timeouts: { ready: 3 } }), (error: Error) => {
                 assert.match(error.message, words);
@@ -158,10 +158,10 @@ describe("a node that was lost behind our back", function () {
             writes = () =>
                 world.sim.events
                     .filter(
-                        ({ kind, what }) =>
-                            kind === "etcd-write" || (kind === "program" && !READ_ONLY_SCRIPTS.has(what)),
+                        ({ kind, detail }) =>
+                            kind === "etcd-write" || (kind === "program" && !READ_ONLY_SCRIPTS.has(detail)),
                     )
-                    .map(({ host, what }) => `${host ?? ""}: ${what}`);
+                    .map(({ host, detail }) => `${host ?? ""}: ${detail}`);
         });
 
         it("where somebody else removed it from etcd and the objects disagree", async () => {

@@ -116,9 +116,14 @@ describe("a change of k0s settings", function () {
         const made = await world.create("w1");
         const before = argsOf("w1");
         const { sim } = world;
-        sim.onEvent(({ kind, what, host }) => {
+        sim.onEvent(({ kind, detail, host }) => {
             const { installed } = sim.getHost("w1").units;
-            if (kind === "host" && host === "w1" && what === "k0sworker runs" && installed?.flag("profile") === "wrong")
+            if (
+                kind === "host" &&
+                host === "w1" &&
+                detail === "k0sworker runs" &&
+                installed?.flag("profile") === "wrong"
+            )
                 sim.world.clock.after(0, () => installed.crash("Error: cannot start"));
         });
         await assert.rejects(
@@ -143,12 +148,12 @@ describe("a change of k0s settings", function () {
         const before = argsOf("c3");
         const { sim } = world;
         // k0s ends at each start for as long as it has the flag.
-        sim.onEvent(({ kind, what, host }) => {
+        sim.onEvent(({ kind, detail, host }) => {
             const { installed } = sim.getHost("c3").units;
             if (
                 kind === "host" &&
                 host === "c3" &&
-                what === "k0scontroller runs" &&
+                detail === "k0scontroller runs" &&
                 installed?.flag("debug") === "true"
             )
                 sim.world.clock.after(0, () => installed.crash("Error: cannot start"));
@@ -176,9 +181,14 @@ describe("a change of k0s settings", function () {
     it("is given to a node whose join failed because of what k0s was given", async () => {
         world = await TestCluster.start([]);
         const { sim } = world;
-        sim.onEvent(({ kind, what, host }) => {
+        sim.onEvent(({ kind, detail, host }) => {
             const { installed } = sim.getHost("w1").units;
-            if (kind === "host" && host === "w1" && what === "k0sworker runs" && installed?.flag("profile") === "wrong")
+            if (
+                kind === "host" &&
+                host === "w1" &&
+                detail === "k0sworker runs" &&
+                installed?.flag("profile") === "wrong"
+            )
                 sim.world.clock.after(0, () => installed.crash("Error: cannot start"));
         });
         const timeouts = { ready: 5 };

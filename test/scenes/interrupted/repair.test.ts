@@ -20,9 +20,9 @@ describe("a node in state", function () {
 
     const changes = (): SimEvent[] =>
         world.sim.events.filter(
-            ({ kind, what }) =>
+            ({ kind, detail }) =>
                 ["api-write", "etcd-write", "stream"].includes(kind) ||
-                (kind === "program" && !READ_ONLY_SCRIPTS.has(what)),
+                (kind === "program" && !READ_ONLY_SCRIPTS.has(detail)),
         );
 
     for (const name of ["c2", "w1"]) {
@@ -30,9 +30,9 @@ describe("a node in state", function () {
             world = await TestCluster.start([name]);
             const stages = await captureStages(async () => world.create(name));
             assert.deepEqual(stages, ["marking the node"]);
-            const written = changes().filter(({ what }) => !what.includes("/leases"));
+            const written = changes().filter(({ detail }) => !detail.includes("/leases"));
             assert.deepEqual(
-                written.map(({ kind, what, values }) => `${kind} ${what} ${values?.["FILE"] ?? ""}`.trim()),
+                written.map(({ kind, detail, values }) => `${kind} ${detail} ${values?.["FILE"] ?? ""}`.trim()),
                 ["program write-file /etc/pulumi-mke/node.json", `api-write PATCH /api/v1/nodes/${name}`],
             );
         });

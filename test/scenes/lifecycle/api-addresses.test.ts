@@ -58,7 +58,7 @@ describe("the provider on a cluster with custom API settings", function () {
 
     for (const [title, { config, api }] of Object.entries(VARIANTS)) {
         it(title, async () => {
-            sim = await startSimulation({ speed: SPEED, wobble: false });
+            sim = await startSimulation({ speed: SPEED, flapNewNodes: false });
             NAMES.forEach((name, index) => sim.addHost(name, { address: `10.70.0.${11 + index}` }));
             const { address } = sim.getHost("c1");
             sim.bootstrapController("c1", config(address));
@@ -93,7 +93,7 @@ describe("the provider on a cluster with custom API settings", function () {
     }
 
     it("discovers the other controllers through the node's own API on a custom port if the listed controller is down", async () => {
-        sim = await startSimulation({ speed: SPEED, wobble: false });
+        sim = await startSimulation({ speed: SPEED, flapNewNodes: false });
         for (const name of ["c1", "c2", "c3"]) sim.addHost(name, { address: `10.70.0.1${name.slice(1)}` });
         sim.bootstrapController("c1", { spec: { api: { port: 7443 } } });
         for (const name of ["c2", "c3"])

@@ -32,7 +32,9 @@ describe("clock skew", function () {
         Object.assign(sim.getHost("w1").options, { clockSkew: -600 });
         const start = sim.events.length;
         await assert.rejects(world.create("w1"), /pre-flight on .*: its clock is (599|60\d) s behind the API server's/);
-        const written = sim.events.slice(start).filter(({ kind, what }) => kind === "stream" || /install/.test(what));
+        const written = sim.events
+            .slice(start)
+            .filter(({ kind, detail }) => kind === "stream" || /install/.test(detail));
         assert.deepEqual(written, []);
         await world.create("w1", { preflight: { os: false, minDiskMiB: false, maxClockSkew: false } });
     });

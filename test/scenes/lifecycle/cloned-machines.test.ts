@@ -11,7 +11,7 @@ describe("two cloned machines with the same machine ID", () => {
 
     before(async () => {
         newRun();
-        sim = await startSimulation({ speed: 60, wobble: false });
+        sim = await startSimulation({ speed: 60, flapNewNodes: false });
         sim.addHost("c1", { address: "10.77.0.11" });
         for (const last of [1, 2]) sim.addHost(`w${last}`, { address: `10.77.0.3${last}`, machineId: "c0ffee" });
         sim.bootstrapController("c1");

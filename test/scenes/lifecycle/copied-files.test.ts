@@ -153,8 +153,8 @@ describe("copying cluster files to a new node", () => {
         await controller.delete(id, outs);
         assert.deepEqual(filesOf(c2), []);
         const actions = sim.events
-            .filter(({ what, host }) => host === "c2" && what.startsWith("unit "))
-            .map(({ what }) => what);
+            .filter(({ detail, host }) => host === "c2" && detail.startsWith("unit "))
+            .map(({ detail }) => detail);
         assert.deepEqual(
             actions,
             ["up", "down", "forget"].map((action) => `unit etcd-maintenance.service ${action}`),

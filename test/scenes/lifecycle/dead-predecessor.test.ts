@@ -100,8 +100,8 @@ describe("the replacement of an unreachable node", function () {
         await adopt("c3");
         await powerOff();
         const { sim } = world;
-        sim.onEvent(({ kind, what }) => {
-            if (kind !== "program" || what !== "backup") return;
+        sim.onEvent(({ kind, detail }) => {
+            if (kind !== "program" || detail !== "backup") return;
             sim.onEvent(undefined);
             setImmediate(() => {
                 sim.getHost("c3").powerOn();

@@ -17,7 +17,7 @@ describe("removing a worker", () => {
 
     beforeEach(async () => {
         newRun();
-        sim = await startSimulation({ speed: 30, wobble: false });
+        sim = await startSimulation({ speed: 30, flapNewNodes: false });
         sim.addHost("c1", { address: "10.77.0.11" });
         sim.bootstrapController("c1");
     });
@@ -43,7 +43,7 @@ describe("removing a worker", () => {
     }
 
     const node = (name: string) => sim.cluster.store.get(RESOURCES.nodes, name);
-    const writes = (): string[] => sim.events.filter(({ kind }) => kind === "api-write").map(({ what }) => what);
+    const writes = (): string[] => sim.events.filter(({ kind }) => kind === "api-write").map(({ detail }) => detail);
     const indexOfWrite = (pattern: RegExp): number => writes().findIndex((write) => pattern.test(write));
 
     it("with onFailure 'fail' names the blocking pods and uncordons the Node, and the next run completes the removal", async () => {

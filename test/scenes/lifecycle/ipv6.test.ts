@@ -67,7 +67,7 @@ describe("an IPv6 single-stack cluster", function () {
     };
 
     it("does not replace a controller when only the notation of its address changes", async () => {
-        sim = await startSimulation({ speed: 60, wobble: false });
+        sim = await startSimulation({ speed: 60, flapNewNodes: false });
         for (const name of ["c1", "c2"] as const) sim.addHost(name, { address: ADDRESSES[name] });
         sim.bootstrapController("c1", { spec: { api: { address: ADDRESSES.c1 }, network: NETWORK } }, { flags: FLAGS });
         const args = {
@@ -86,7 +86,7 @@ describe("an IPv6 single-stack cluster", function () {
 
     for (const [title, { api, notation = (address: string) => address }] of Object.entries(VARIANTS)) {
         it(title, async () => {
-            sim = await startSimulation({ speed: 60, wobble: false });
+            sim = await startSimulation({ speed: 60, flapNewNodes: false });
             for (const [name, address] of Object.entries(ADDRESSES)) sim.addHost(name, { address });
             sim.bootstrapController("c1", { spec: { api: api(ADDRESSES.c1), network: NETWORK } }, { flags: FLAGS });
             const connectionInputs = (name: string): RawObject => ({

@@ -59,8 +59,8 @@ describe("the provider on a simulated MKE cluster", () => {
     const addresses = (): unknown[] => mke.hosts.map((host) => (host as { ssh: { address: string } }).ssh.address);
     const writes = (): string[] =>
         sim.events
-            .filter(({ kind, what }) => kind === "api-write" && what.includes("mkeconfigs"))
-            .map(({ what }) => what);
+            .filter(({ kind, detail }) => kind === "api-write" && detail.includes("mkeconfigs"))
+            .map(({ detail }) => detail);
     const restarted = (namespace: string, name: string): boolean =>
         JSON.stringify(mke.deployment(namespace, name).spec?.["template"] ?? {}).includes(RESTARTED);
 

@@ -10,7 +10,7 @@ describe("removing a controller while a worker reaches the API through a DNS nam
 
     beforeEach(async () => {
         newRun();
-        sim = await startSimulation({ speed: 60, wobble: false });
+        sim = await startSimulation({ speed: 60, flapNewNodes: false });
         sim.addHost("c1", { address: "10.77.0.11" });
         sim.addHost("c2", { address: "10.77.0.12" });
         sim.addHost("w1", { address: "10.77.0.31" });

@@ -133,7 +133,7 @@ function describe(world: MatrixWorld, expected: Expected, start: number, waited:
         return `${wait}${steps.length === 0 ? "nothing but the mark on the host" : steps.join(", ")}`;
     }
     const actions = writesSince(world, start)
-        .filter(({ kind, what }) => kind === "program" && /service/.test(what))
+        .filter(({ kind, detail }) => kind === "program" && /service/.test(detail))
         .map(describeEvent);
     return `${wait}${actions.length === 0 ? "marked" : actions.join(", ")}; Ready`;
 }

@@ -40,7 +40,7 @@ describe("deviations from the words of the node matrix", () => {
 describe("the judge of the node matrix", () => {
     const world = (...events: readonly Partial<SimEvent>[]): MatrixWorld =>
         ({ name: "c3", target: { name: "c3" }, sim: { events } }) as unknown as MatrixWorld;
-    const program = (what: string, host = "c3"): Partial<SimEvent> => ({ kind: "program", what, host });
+    const program = (detail: string, host = "c3"): Partial<SimEvent> => ({ kind: "program", detail, host });
     const judge = (events: readonly Partial<SimEvent>[]): string[] =>
         judgeWrites(world(...events), ["reset"], [{ adds: ["folders"], always: true }], 0);
 
@@ -49,13 +49,13 @@ describe("the judge of the node matrix", () => {
     });
 
     for (const [what, event] of [
-        ["a step too many", { kind: "api-write", what: "DELETE /api/v1/nodes/c3", host: "c1" }],
+        ["a step too many", { kind: "api-write", detail: "DELETE /api/v1/nodes/c3", host: "c1" }],
         ["a program that nobody knows", program("mow-the-lawn")],
         ["the right program on another host", program("reset", "c1")],
-        ["another node's object", { kind: "api-write", what: "DELETE /api/v1/nodes/c2", host: "c1" }],
+        ["another node's object", { kind: "api-write", detail: "DELETE /api/v1/nodes/c2", host: "c1" }],
         [
             "somebody else's Lease",
-            { kind: "api-write", what: "DELETE /x/namespaces/kube-system/leases/other", host: "c1" },
+            { kind: "api-write", detail: "DELETE /x/namespaces/kube-system/leases/other", host: "c1" },
         ],
         ["a file that is not ours", { ...program("write-file"), values: { FILE: "/etc/passwd" } }],
     ] as const) {

@@ -17,8 +17,8 @@ const READS: ReadonlySet<string> = new Set([
 
 /** What a client did since that event: commands that write, files sent or fetched, changes through the API and in etcd. */
 export function writesSince(world: MatrixWorld, start: number): readonly SimEvent[] {
-    return world.sim.events.slice(start).filter(({ kind, what }) => {
-        if (kind === "program") return !READS.has(what);
+    return world.sim.events.slice(start).filter(({ kind, detail }) => {
+        if (kind === "program") return !READS.has(detail);
         return kind === "stream" || kind === "api-write" || kind === "etcd-write" || kind === "problem";
     });
 }
@@ -52,7 +52,7 @@ export function differences(before: readonly string[], after: readonly string[])
     return [...gone, ...after.filter((line) => !then.has(line)).map((line) => `+ ${line}`)];
 }
 
-export function describeEvent({ kind, host, what, values }: SimEvent): string {
+export function describeEvent({ kind, host, detail, values }: SimEvent): string {
     const action = kind === "program" && values?.["ACTION"] !== undefined ? ` ${values["ACTION"]}` : "";
-    return `${kind} ${what}${action}${host === undefined ? "" : ` on ${host}`}`;
+    return `${kind} ${detail}${action}${host === undefined ? "" : ` on ${host}`}`;
 }

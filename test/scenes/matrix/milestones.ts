@@ -21,9 +21,9 @@ export function milestonesSince(world: MatrixWorld, start: number): Milestones {
 const WRITTEN = ["leave", "drain", "delete-node", "reset", "folders", "stop"] as const;
 
 function stepOf(world: MatrixWorld, event: SimEvent): RemoveStep | "stop" | undefined {
-    const { kind, what } = event;
-    if (kind === "etcd") return what.endsWith(" removed") ? "wait-left" : undefined;
-    if (kind === "object") return isOurObject(world, what) ? objectStep(what) : undefined;
+    const { kind, detail } = event;
+    if (kind === "etcd") return detail.endsWith(" removed") ? "wait-left" : undefined;
+    if (kind === "object") return isOurObject(world, detail) ? objectStep(detail) : undefined;
     const write = writeOf(world, event);
     return WRITTEN.find((step) => step === write);
 }

@@ -33,7 +33,7 @@ export class MatrixWorld {
         worlds += 1;
         const number = worlds;
         const network = `10.${100 + Math.floor(number / 250)}.${number % 250}`;
-        const sim = await startSimulation({ speed, seed: number, wobble: false });
+        const sim = await startSimulation({ speed, seed: number, flapNewNodes: false });
         const world = new MatrixWorld(sim, kind, `matrix-${number}`, network);
         ["c1", "c2", world.name].forEach((name, index) => world.machine(name, 11 + index));
         sim.bootstrapController("c1");

@@ -29,20 +29,20 @@ export type Write =
     | "spread"; // MKE's workloads, over its controllers
 
 /** undefined: nothing that an operation on this node should ever do. */
-export function writeOf({ name, target }: MatrixWorld, { kind, what, host, values }: SimEvent): Write | undefined {
+export function writeOf({ name, target }: MatrixWorld, { kind, detail, host, values }: SimEvent): Write | undefined {
     switch (kind) {
         case "etcd-write":
-            return what.startsWith("MemberRemove")
+            return detail.startsWith("MemberRemove")
                 ? "leave"
-                : what.startsWith("MoveLeader")
+                : detail.startsWith("MoveLeader")
                   ? "move-leader"
                   : undefined;
         case "api-write":
-            return apiWrite(name, what, values?.["body"] ?? "");
+            return apiWrite(name, detail, values?.["body"] ?? "");
         case "stream":
             return "join";
         case "program":
-            return host === target.name ? programWrite(what, values ?? {}) : HELPER_PROGRAMS[what];
+            return host === target.name ? programWrite(detail, values ?? {}) : HELPER_PROGRAMS[detail];
         default:
             return undefined;
     }

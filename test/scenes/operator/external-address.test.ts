@@ -26,7 +26,7 @@ function zonal(name: string, ...targets: string[]): (sim: Simulation) => string 
 }
 
 function assertUnharmed({ erased, sim }: Scene): void {
-    assert.deepEqual([erased, sim.events.filter(({ what }) => what === "reject-connections")], [[], []]);
+    assert.deepEqual([erased, sim.events.filter(({ detail }) => detail === "reject-connections")], [[], []]);
 }
 
 describeScenes("the external address", __filename, [
@@ -92,7 +92,7 @@ describeScenes("the external address", __filename, [
         async play(scene) {
             const reboot = { all: { maintenance: { id: "a", reboot: "always" } } } as const;
             scene.once(
-                ({ what }) => what === "power off",
+                ({ detail }) => detail === "power off",
                 () => scene.retarget(""),
             );
             for (const run of ["first", "second"])

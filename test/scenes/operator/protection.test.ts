@@ -204,7 +204,7 @@ describeScenes("drain.protection", __filename, [
                 scene.sim.cluster.store.list(RESOURCES.volumes).map(({ metadata }) => metadata.name);
             const before = volumeNames();
             const change = { args: { pool: { dataDir: "/srv/k0s" } } };
-            scene.once(({ what }) => what === "reset", scene.kill);
+            scene.once(({ detail }) => detail === "reset", scene.kill);
             await scene.tryUp(change);
             await scene.up(change);
             assert.deepEqual([volumeNames(), db.serving, db.minServing, scene.usable], [before, 3, 2, OLD]);

@@ -18,8 +18,8 @@ const DB: AppOptions = {
 };
 const PG: AppOptions = { ...CLOUDNATIVE_PG, name: "pg", on: OLD };
 
-function isClaimDeletion({ what }: SimEvent): boolean {
-    return /^DELETE .*\/persistentvolumeclaims\//.test(what);
+function isClaimDeletion({ detail }: SimEvent): boolean {
+    return /^DELETE .*\/persistentvolumeclaims\//.test(detail);
 }
 
 /** How many pods of the application served at each reset. */

@@ -16,7 +16,7 @@ describeScenes("a node with a successor", __filename, [
         title: `stays if ${whose} successor dies or loses its Node before the retry`,
         start,
         async play(scene: Scene) {
-            scene.once(({ what }) => what === "w2 Ready", scene.cancel);
+            scene.once(({ detail }) => detail === "w2 Ready", scene.cancel);
             await scene.tryUp(change);
             scene.sim.getHost("w2").powerOff();
             await scene.wait();
@@ -125,7 +125,7 @@ describeScenes("a node with a successor", __filename, [
         title: "leaves in one run if a new controller dies before the retry, and the advice is followed",
         start: { cp: "c1 c2 c3", pools: { pool: "w1" }, balancer: "nlb" },
         async play(scene) {
-            scene.once(({ what }) => what === "c6 Ready", scene.cancel);
+            scene.once(({ detail }) => detail === "c6 Ready", scene.cancel);
             await scene.tryUp({ cp: "c4 c5 c6" });
             scene.sim.getHost("c4").powerOff();
             await scene.wait();

@@ -15,7 +15,7 @@ const NO_ADDRESS = DAMAGES["pods get no address"];
 const ADD_ON = DAMAGES["a DaemonSet in another namespace fails"];
 
 const inPool = (pool: SharedInputs) => ({ args: { pool } });
-const isReboot = ({ what }: SimEvent): boolean => what === "reboot";
+const isReboot = ({ detail }: SimEvent): boolean => detail === "reboot";
 
 /** Breaks the pod network of each host with such an event. Returns the growing set of them. */
 function harmAt(scene: Scene, matches: (event: SimEvent) => boolean): Set<string> {
@@ -183,7 +183,9 @@ describeScenes("a node's turn", __filename, [
         start: { cp: "c1 c2 c3" },
         async play(scene) {
             await scene.up({ per: { c1: SETTING } });
-            const events = scene.sim.events.filter((event) => isRestart(event) || event.what.startsWith("MoveLeader"));
+            const events = scene.sim.events.filter(
+                (event) => isRestart(event) || event.detail.startsWith("MoveLeader"),
+            );
             assert.deepEqual(events.map(isRestart), [false, true]);
         },
     },

@@ -50,7 +50,7 @@ async function undoUpgrade(
         );
     }
     assert.equal(sim.getHost("w1").files.text(VOLUME), "data");
-    return sim.events.slice(since).some(({ host, what }) => host === "w1" && what === "reset");
+    return sim.events.slice(since).some(({ host, detail }) => host === "w1" && detail === "reset");
 }
 
 export const RESTORE_CASES: readonly RestoreCase[] = [

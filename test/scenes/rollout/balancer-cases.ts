@@ -24,7 +24,7 @@ const withTargets =
 /** The hooks that ran on a host, and the changes to its service. */
 const historyOf = ({ events }: Simulation, name: string): string[] =>
     events
-        .filter(({ host, what }) => host === name && ["run-command", "service"].includes(what))
+        .filter(({ host, detail }) => host === name && ["run-command", "service"].includes(detail))
         .map(({ values }) => values?.["COMMAND"] ?? values?.["ACTION"] ?? "")
         .filter((step) => /echo|start|stop/.test(step));
 
@@ -106,7 +106,7 @@ export const BALANCER_CASES: readonly RolloutCase[] = [
             const program = { plane: { restartTriggers: [1] } };
             await fleet.wait();
             fleet.once(
-                ({ what }) => what === "run-command",
+                ({ detail }) => detail === "run-command",
                 ({ host }) => {
                     sim.addNetworkLoadBalancer(ADDRESS).register(
                         ...THREE.filter((name) => name !== host).map((name) => sim.getHost(name)),

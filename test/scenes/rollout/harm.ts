@@ -78,9 +78,9 @@ export const DAMAGES = {
     },
 } satisfies Record<string, Damage>;
 
-export function isInterruption({ kind, what, values }: SimEvent): boolean {
-    const starts = what === "service" && /start/.test(values?.["ACTION"] ?? "");
-    return kind === "program" && (starts || what === "reboot" || what === "run-command");
+export function isInterruption({ kind, detail, values }: SimEvent): boolean {
+    const starts = detail === "service" && /start/.test(values?.["ACTION"] ?? "");
+    return kind === "program" && (starts || detail === "reboot" || detail === "run-command");
 }
 
 /** Gives the cluster probe pods, kube-proxy, and a Calico like MKE's. */

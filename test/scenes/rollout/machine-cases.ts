@@ -39,7 +39,7 @@ export const MACHINE_CASES: readonly RolloutCase[] = [
         async play(fleet) {
             const { sim } = fleet;
             fleet.once(
-                ({ what, host }) => what === event && host === "w1",
+                ({ detail, host }) => detail === event && host === "w1",
                 () => (sim.getHost("w1").hostName = DNS_NAME),
             );
             await fleet.converge({ workers: ["w1"], pool: { hooks: { beforeAdd: ["echo rename"] } } });

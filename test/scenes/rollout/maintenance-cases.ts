@@ -25,7 +25,7 @@ function hostsOf({ sim }: Fleet, matches: (event: SimEvent) => boolean): string[
     return sim.events.filter(matches).map(({ host = "" }) => host);
 }
 
-const isReboot = ({ what }: SimEvent): boolean => what === "reboot";
+const isReboot = ({ detail }: SimEvent): boolean => detail === "reboot";
 const rebooted = (fleet: Fleet): string[] => hostsOf(fleet, isReboot);
 const patched = (fleet: Fleet): string[] => hostsOf(fleet, ({ values }) => values?.["COMMAND"] === PATCH.commands[0]);
 
@@ -44,8 +44,8 @@ function outOfService({ sim }: Fleet): string[] {
 function watchTurns(fleet: Fleet, names: readonly string[]): string[] {
     const { sim } = fleet;
     const violations: string[] = [];
-    sim.onEvent(({ what, host = "" }) => {
-        if (what !== "reboot" && what !== "run-command") return;
+    sim.onEvent(({ detail, host = "" }) => {
+        if (detail !== "reboot" && detail !== "run-command") return;
         const { etcd, store } = sim.cluster;
         const checks = {
             "beside a node that is down": names.some((name) => runningVersion(sim.getHost(name)) === undefined),
@@ -53,7 +53,7 @@ function watchTurns(fleet: Fleet, names: readonly string[]): string[] {
             "without a drain": store.get(RESOURCES.pods, `app-${host}`, "default") !== undefined,
             "on the etcd leader": etcd.members.some(({ id, name }) => name === host && id === etcd.leaderId),
         };
-        for (const [how, isTrue] of Object.entries(checks)) if (isTrue) violations.push(`${what} on ${host} ${how}`);
+        for (const [how, isTrue] of Object.entries(checks)) if (isTrue) violations.push(`${detail} on ${host} ${how}`);
     });
     return violations;
 }
@@ -194,7 +194,7 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
         title: "resumes a run that was killed while a controller was down for its reboot",
         start: { controllers: THREE, workers: ["w1"] },
         async play(fleet) {
-            await killAt(fleet, ({ what, host }) => what === "power off" && host !== "c1", everywhere());
+            await killAt(fleet, ({ detail, host }) => detail === "power off" && host !== "c1", everywhere());
             assert.equal(rebooted(fleet).length, 2);
             await fleet.converge(everywhere());
             const all = [...THREE, "w1"];
@@ -238,7 +238,7 @@ export const MAINTENANCE_CASES: readonly RolloutCase[] = [
             const { sim } = fleet;
             await fleet.converge({ all: upgradeTo(sim, NEXT_PATCH), ...onWorkers() });
             const cordons = sim.events.filter(({ values }) => values?.["body"]?.includes('"unschedulable":true'));
-            assert.equal(cordons.filter(({ what }) => what.includes("/nodes/w")).length, WORKERS.length);
+            assert.equal(cordons.filter(({ detail }) => detail.includes("/nodes/w")).length, WORKERS.length);
             assert.deepEqual([rebooted(fleet).sort(), outOfService(fleet), upgradeLeftovers(sim)], [WORKERS, [], []]);
             for (const name of WORKERS) assert.equal(runningVersion(sim.getHost(name)), NEXT_PATCH);
         },

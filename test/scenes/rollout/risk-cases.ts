@@ -92,7 +92,7 @@ export const RISK_CASES: readonly RolloutCase[] = [
         isUnbalanced: true,
         async play(fleet) {
             await fleet.up({ controllers: ["c4", "c2", "c3"] });
-            const onWorker = fleet.sim.events.filter(({ host, what }) => host === "w1" && what === "service");
+            const onWorker = fleet.sim.events.filter(({ host, detail }) => host === "w1" && detail === "service");
             assert.deepEqual([onWorker, fleet.sim.memberNames()], [[], ["c2", "c3", "c4"]]);
         },
     },

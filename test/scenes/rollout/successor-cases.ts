@@ -27,7 +27,7 @@ export const SUCCESSOR_CASES: readonly RolloutCase[] = [
                     const { sim } = fleet;
                     addSystemPods(sim);
                     fleet.once(
-                        ({ what: event }) => event === "w2 Ready",
+                        ({ detail: event }) => event === "w2 Ready",
                         () => damage.set(sim.getHost("w2"), true, sim),
                     );
                     assert.match(await fleet.tryUp(program), damage.error);

@@ -94,7 +94,7 @@ function refusedCase({ names, program, ...row }: Row): RolloutCase {
                     assert.match(await fleet.tryUp(program(sim, inputs)), error, `${String(error)}, ${run}`);
                 const touched = sim.events.filter((event) => {
                     const cordoned = event.values?.["body"]?.includes('"unschedulable":true')
-                        ? /nodes\/(\w+)/.exec(event.what)?.[1]
+                        ? /nodes\/(\w+)/.exec(event.detail)?.[1]
                         : undefined;
                     return names.includes((isInterruption(event) ? event.host : cordoned) ?? "");
                 });

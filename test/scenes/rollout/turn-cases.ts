@@ -20,10 +20,10 @@ const patch = (more: Partial<MaintenanceArgs> = {}) =>
 /** The cordons, commands, restarts and reboots of one node, in order. */
 function stepsOn({ sim }: Fleet, name: string): string[] {
     return sim.events.flatMap((event) => {
-        const { what, host, values = {} } = event;
-        if (isInterruption(event)) return host === name ? (values["COMMAND"] ?? values["ACTION"] ?? what) : [];
+        const { detail, host, values = {} } = event;
+        if (isInterruption(event)) return host === name ? (values["COMMAND"] ?? values["ACTION"] ?? detail) : [];
         const [, cordon] = /"unschedulable":(\w+)/.exec(values["body"] ?? "") ?? [];
-        return cordon === undefined || !what.includes(`/nodes/${name}`)
+        return cordon === undefined || !detail.includes(`/nodes/${name}`)
             ? []
             : cordon === "true"
               ? "cordon"
@@ -110,13 +110,13 @@ const CASES: readonly RolloutCase[] = [
         start: TWO,
         async play(fleet) {
             fleet.once(
-                ({ what }) => what === "power off",
+                ({ detail }) => detail === "power off",
                 ({ host = "" }) => fleet.sim.getHost(host).missingImages.add("nllb"),
             );
             assert.match(await fleet.tryUp({ pool: patch() }), /under a new `maintenance.id`/);
             await fleet.wait();
             fleet.once(
-                ({ what }) => what === "run-command",
+                ({ detail }) => detail === "run-command",
                 ({ host = "" }) => fleet.sim.getHost(host).missingImages.clear(),
             );
             await fleet.up({ pool: patch({ id: "undo" }) });
@@ -195,7 +195,7 @@ const CASES: readonly RolloutCase[] = [
                 w1.commandRunsUntil = sim.now + 120;
                 sim.world.disconnect(w1);
                 fleet.once(
-                    ({ what }) => what === "reboot",
+                    ({ detail }) => detail === "reboot",
                     () => (w1.bootSeconds = sim.now < w1.commandRunsUntil ? Infinity : 45),
                 );
             });
@@ -210,7 +210,7 @@ const CASES: readonly RolloutCase[] = [
             const { sim } = fleet;
             let [failures, until] = [0, 0];
             fleet.once(
-                ({ what }) => what === "power on",
+                ({ detail }) => detail === "power on",
                 () => (until = sim.now + 60),
             );
             sim.cluster.admission = (kind) => {
@@ -229,12 +229,12 @@ const CASES: readonly RolloutCase[] = [
             const { sim } = fleet;
             addSystemPods(sim);
             fleet.once(
-                ({ what }) => what === "power off",
+                ({ detail }) => detail === "power off",
                 () => sim.cluster.store.delete(RESOURCES.nodes, "w1"),
             );
             await fleet.converge({ pool: patch() });
             fleet.once(
-                ({ what }) => what === "power off",
+                ({ detail }) => detail === "power off",
                 () => (sim.getHost("w1").hostName = "ip-21"),
             );
             assert.match(await fleet.tryUp({ pool: patch({ id: "feb" }) }), /renamed to ip-21/);

@@ -19,7 +19,7 @@ describe("control characters in the responses of hosts and controllers", () => {
 
     before(async () => {
         newRun();
-        sim = await startSimulation({ speed: 60, wobble: false });
+        sim = await startSimulation({ speed: 60, flapNewNodes: false });
         sim.addHost("c1", { address: "10.77.0.11" });
         sim.addHost("w1", { address: "10.77.0.31", osRelease: `ID=${PAYLOAD}\nPRETTY_NAME="${PAYLOAD}"\n` });
         sim.bootstrapController("c1");

@@ -69,7 +69,7 @@ describe("a shell injection payload @long", () => {
         folder = temporaryFolder("hostile-inputs");
         process.chdir(folder.path);
         newRun();
-        sim = await startSimulation({ speed: 100, wobble: false });
+        sim = await startSimulation({ speed: 100, flapNewNodes: false });
         sim.addHost("c1", { address: "10.77.0.11" });
         sim.bootstrapController("c1");
     });
@@ -125,7 +125,7 @@ describe("a shell injection payload @long", () => {
                 summary,
             );
             // The simulated host logs a problem for any command or script that is not in the provider's format with quoted values.
-            const problems = sim.events.filter((event) => event.kind === "problem").map(({ what }) => what);
+            const problems = sim.events.filter((event) => event.kind === "problem").map(({ detail }) => detail);
             assert.deepEqual(problems, []);
             const lines = sim.hosts.flatMap((host) => host.commandLines).filter((line) => line.includes("owned"));
             assert.deepEqual(lines, []);

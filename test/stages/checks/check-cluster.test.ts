@@ -16,14 +16,18 @@ import {
 } from "../../../provider/stages/checks/check-cluster";
 import { cluster, etcdMember, member, memberId, node, NOW } from "../../decide/build";
 import { memberListEntry } from "../../world/support/fake-etcd";
-import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    type OperationFixtureOptions,
+    buildOperation,
+} from "../../world/support/fake-operation";
 import { stageOutcome, withTimeouts } from "../../world/support/outcome";
 
 const two = cluster({}, ["c1", "c2"]);
 const NO_ONE: HealthExemptions = { nodeNames: [], memberIds: [] };
 
-const require_ = (facts: ClusterFacts, exempt = NO_ONE, options: SceneOptions = {}): Promise<unknown> =>
-    requireStableCluster(withTimeouts(scene({ cluster: facts, ...options }).operation, 0.2), exempt);
+const require_ = (facts: ClusterFacts, exempt = NO_ONE, options: OperationFixtureOptions = {}): Promise<unknown> =>
+    requireStableCluster(withTimeouts(buildOperation({ cluster: facts, ...options }).operation, 0.2), exempt);
 
 const notReady = (readySince: number): ClusterFacts =>
     cluster({ nodes: [node("c1"), node("c2"), node("w1", { ready: false, readySince })] });
@@ -34,7 +38,9 @@ describe("a cluster that is to be changed", () => {
     });
 
     it("is refused immediately for a permanent problem, with its runbook section", async () => {
-        const world = scene({ cluster: cluster({ members: [member("c1"), member("c2", { learner: true })] }) });
+        const world = buildOperation({
+            cluster: cluster({ members: [member("c1"), member("c2", { learner: true })] }),
+        });
         await assert.rejects(requireStableCluster(world.operation, NO_ONE), (error: Error) => {
             assert.ok(error instanceof RefusedError);
             assert.match(error.message, /^checking the cluster on 10\.0\.0\.1: etcd member c2 .* is a learner/);
@@ -63,7 +69,7 @@ describe("a cluster that is to be changed", () => {
 
     it("honours preflight.maxNotReadyWorkers, and names the value that is needed", async () => {
         await assert.rejects(require_(notReady(1)), /`preflight: \{ maxNotReadyWorkers: 1 \}`/);
-        const { operation } = scene({ cluster: notReady(1) });
+        const { operation } = buildOperation({ cluster: notReady(1) });
         const preflight = { ...operation.inputs.preflight, maxNotReadyWorkers: 1 };
         await requireStableCluster({ ...operation, inputs: { ...operation.inputs, preflight } }, NO_ONE);
     });
@@ -73,7 +79,7 @@ describe("a cluster that is to be changed", () => {
         let looks = 0;
         const nodes = async (): Promise<ClusterFacts["nodes"]> =>
             (looks += 1) === 1 ? wobbling.nodes : cluster().nodes;
-        const { operation } = scene({ cluster: wobbling, kube: { nodes } });
+        const { operation } = buildOperation({ cluster: wobbling, kube: { nodes } });
         await requireStableCluster(operation, NO_ONE);
         assert.equal(looks, 2);
     });
@@ -92,7 +98,9 @@ describe("nodes that other operations are changing", () => {
         renewTime: new Date().toISOString(),
         ...change,
     });
-    const withLeases = (...leases: LeaseObject[]): SceneOptions => ({ kube: { leases: async () => leases } });
+    const withLeases = (...leases: LeaseObject[]): OperationFixtureOptions => ({
+        kube: { leases: async () => leases },
+    });
     const old = { renewTime: "2020-01-01T00:00:00.000000Z" };
 
     it("are exempt while their operation is running", async () => {
@@ -101,7 +109,7 @@ describe("nodes that other operations are changing", () => {
     });
 
     it("are exempt only while their removal or rebuild is queued in this process", async () => {
-        const operation = withTimeouts(scene({ cluster: notReady(1) }).operation, 0.2);
+        const operation = withTimeouts(buildOperation({ cluster: notReady(1) }).operation, 0.2);
         await requireStableCluster(
             {
                 ...operation,
@@ -129,7 +137,7 @@ describe("nodes that other operations are changing", () => {
             namespace === "kube-system"
                 ? [held("pulumi-mke-node-w1", { renewTime: `2020-01-01T00:00:0${(renewals += 1)}.000000Z` })]
                 : [];
-        const { operation } = scene({ cluster: notReady(1), kube: { leases } });
+        const { operation } = buildOperation({ cluster: notReady(1), kube: { leases } });
         await requireStableCluster(operation, NO_ONE);
         assert.equal(renewals, 2);
     });
@@ -159,7 +167,7 @@ describe("nodes that other operations are changing", () => {
     });
 
     it("do not count after a membership change either", async () => {
-        const world = scene(withLeases(held("pulumi-mke-node-w1")));
+        const world = buildOperation(withLeases(held("pulumi-mke-node-w1")));
         world.etcd.members = world.etcd.members.slice(0, 2);
         world.kube.nodes = [...world.kube.nodes, node("w1", { ready: false, readySince: 1 })];
         await verifyMembership(withTimeouts(world.operation, 0), { removed: memberId("c3") });
@@ -172,14 +180,14 @@ describe("a cluster that was changed", () => {
 
     /** c3 joined after the decision. */
     const joined = (): OperationFixture => {
-        const world = scene({ cluster: two });
+        const world = buildOperation({ cluster: two });
         world.etcd.members = [...world.etcd.members, memberListEntry(member("c3"))];
         world.kube.etcdMembers = [...world.kube.etcdMembers, etcdMember("c3")];
         return world;
     };
 
     const left = (): OperationFixture => {
-        const world = scene();
+        const world = buildOperation();
         world.etcd.members = world.etcd.members.slice(0, 2);
         return world;
     };
@@ -195,7 +203,7 @@ describe("a cluster that was changed", () => {
     });
 
     it("fails verification while another node is unhealthy", async () => {
-        const world = scene({ others: { isReady: async () => false } });
+        const world = buildOperation({ others: { isReady: async () => false } });
         world.etcd.members = world.etcd.members.slice(0, 2);
         await assert.rejects(verify(world, { removed: memberId("c3") }), /etcd member c2 .* is not healthy/);
     });
@@ -209,7 +217,7 @@ describe("a cluster that was changed", () => {
 
 describe("immediately before a call that cannot be undone", () => {
     it("the lock is proven first, then the members are compared by ID in any order", async () => {
-        const world = scene();
+        const world = buildOperation();
         world.etcd.members = [...world.etcd.members].reverse();
         await requireUnchangedMembership(world.operation, "leaving etcd");
         assert.equal(world.calls[0], "lock assertHeld");
@@ -217,7 +225,7 @@ describe("immediately before a call that cannot be undone", () => {
     });
 
     it("a member that was replaced by another of the same name is a change", async () => {
-        const world = scene();
+        const world = buildOperation();
         world.etcd.members = world.etcd.members.map((one) => (one.name === "c2" ? { ...one, id: 0xbadn } : one));
         await assert.rejects(
             requireUnchangedMembership(world.operation, "leaving etcd"),
@@ -226,7 +234,7 @@ describe("immediately before a call that cannot be undone", () => {
     });
 
     it("a removal is refused when another controller died since it was decided", async () => {
-        const world = scene({ others: { isReady: () => Promise.resolve(false) } });
+        const world = buildOperation({ others: { isReady: () => Promise.resolve(false) } });
         for (const method of ["spec-leave", "member-remove"] as const) {
             const proof = requireRemovable(world.operation, "leaving etcd", 0xf03n, method);
             await assert.rejects(proof, { name: "RefusedError", topic: "quorum" });
@@ -234,16 +242,16 @@ describe("immediately before a call that cannot be undone", () => {
     });
 
     it("a removal is allowed while all controllers are healthy", async () => {
-        await requireRemovable(scene().operation, "leaving etcd", 0xf03n, "spec-leave");
+        await requireRemovable(buildOperation().operation, "leaving etcd", 0xf03n, "spec-leave");
     });
 
     it("a join is refused when a controller died since it was decided", async () => {
-        const world = scene({ others: { isReady: () => Promise.resolve(false) } });
+        const world = buildOperation({ others: { isReady: () => Promise.resolve(false) } });
         await assert.rejects(requireJoinable(world.operation, "starting k0s"), { topic: "quorum" });
     });
 
     it("a lost lock is enough to stop", async () => {
-        const world = scene();
+        const world = buildOperation();
         world.loseLock();
         await assert.rejects(requireUnchangedMembership(world.operation, "leaving etcd"), { name: "LockError" });
     });

@@ -6,7 +6,11 @@ import { checkReachability } from "../../../provider/stages/checks/check-reachab
 import { blankHost, cluster } from "../../decide/build";
 import { type Calls, callsStartingWith } from "../../world/support/fake-calls";
 import { fakeHost } from "../../world/support/fake-host";
-import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    type OperationFixtureOptions,
+    buildOperation,
+} from "../../world/support/fake-operation";
 import { stageOutcome, notesOf } from "../../world/support/outcome";
 
 type Answer = Awaited<ReturnType<Host["probePort"]>>;
@@ -21,11 +25,11 @@ const reach = (closed: Closed): Pick<Host, "probePort"> => ({
 /** c3 is about to join c1 and c2, which both can be logged in to. */
 async function check(
     closed: Closed,
-    options: SceneOptions = {},
+    options: OperationFixtureOptions = {},
     listed: readonly string[] = [],
     others: Readonly<Record<string, Partial<Host>>> = {},
 ): Promise<{ calls: Calls; outcome: unknown; lines: readonly string[] }> {
-    const world: OperationFixture = scene({ cluster: two, ...options, target: reach(closed) });
+    const world: OperationFixture = buildOperation({ cluster: two, ...options, target: reach(closed) });
     const controllers = ["c1", "c2", ...listed].map((name) =>
         fakeHost(name, world.calls, { facts: blankHost(name), overrides: { ...reach(closed), ...others[name] } }),
     );
@@ -106,7 +110,7 @@ describe("connectivity of a new controller", () => {
         await assert.rejects(
             check(
                 { "k8s.example.com:9443": "refused" },
-                { config, inputs: { timeouts: { ...scene().operation.inputs.timeouts, api: 1 } } },
+                { config, inputs: { timeouts: { ...buildOperation().operation.inputs.timeouts, api: 1 } } },
             ),
             refusal("10.0.0.3 → k8s.example.com:9443 is refused"),
         );

@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { virtualAddressesOf } from "../../../provider/adapters/k0s/network";
 import { checkKonnectivity, warnOfStaleKubeProxy } from "../../../provider/stages/checks/load-balancing";
 import type { HostOperation } from "../../../provider/stages/operation";
-import { scene } from "../../world/support/fake-operation";
+import { buildOperation } from "../../world/support/fake-operation";
 
 const NODE_LOCAL = { network: { nodeLocalLoadBalancing: { enabled: true } } };
 const EXTERNAL = { api: { externalAddress: "api.example.com:8443" } };
@@ -18,7 +18,7 @@ interface Setup {
 
 async function warnings(check: (operation: HostOperation) => Promise<void>, setup: Setup): Promise<string> {
     const { spec = {}, dynamic, args = [], k0sVersion = "v1.32.3+k0s.0", reach = "open" } = setup;
-    const { operation, lines } = scene({ kube: { dynamicConfig: async () => ({ spec: dynamic }) } });
+    const { operation, lines } = buildOperation({ kube: { dynamicConfig: async () => ({ spec: dynamic }) } });
     const { cluster, clusterFacts, target } = operation;
     const helperControllerFacts = { ...cluster.helperControllerFacts, args, k0sVersion };
     const helperController = { ...cluster.helperController, probePort: async () => reach };

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { logMissingImageBundle } from "../../../provider/stages/files/configuration-notes";
-import { scene } from "../../world/support/fake-operation";
+import { buildOperation } from "../../world/support/fake-operation";
 
 describe("the note about an empty images directory", () => {
     const logWith = async (path: string, role: "worker" | "controller" = "worker"): Promise<string> => {
         const config = { spec: { images: { default_pull_policy: "Never" } } };
-        const { operation, lines } = scene({
+        const { operation, lines } = buildOperation({
             name: "w1",
             config,
             inputs: { role, files: { [path]: { content: "x", mode: "0644", owner: "root", group: "root" } } },

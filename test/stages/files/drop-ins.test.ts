@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { summarizeDropIn } from "../../../provider/adapters/k0s/containerd-config";
 import { findDropInProblem } from "../../../provider/decide/host/drop-ins";
 import { checkDropIns, type DropInChange } from "../../../provider/stages/files/drop-ins";
-import { scene } from "../../world/support/fake-operation";
+import { buildOperation } from "../../world/support/fake-operation";
 
 const OLD = "v1.35.7+k0s.0";
 const NEW = "v1.36.3+k0s.2";
@@ -44,7 +44,7 @@ describe("a containerd drop-in", () => {
 
     /** Returns "refused", "warned" or "passed". */
     async function check(change: Partial<DropInChange>, onHost?: string): Promise<string> {
-        const { operation, files, lines } = scene({ name: "w1" });
+        const { operation, files, lines } = buildOperation({ name: "w1" });
         if (onHost !== undefined) files.set(PATH, onHost);
         const desired = { [PATH]: { content: TYPO, mode: "0600", owner: "root", group: "root" } };
         const defaults = { version: NEW, files: desired, existingPaths: [], startsK0s: false, isUpdate: true };

@@ -11,7 +11,11 @@ import { BINARY, blankHost, cluster } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { HELPER_VERSION } from "../../world/support/fake-host";
 import { fakeMke, mkeConfig, type MkeObjects } from "../../world/support/fake-mke";
-import { type OperationFixture, scene, type SceneOptions } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    buildOperation,
+    type OperationFixtureOptions,
+} from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 import { artifact, index, tarball } from "../../world/support/registry-content";
 import { fakeRegistry, CREDENTIALS, REPOSITORY, type TestRegistry } from "../../world/support/registry-server";
@@ -36,12 +40,12 @@ describe("k0s from a registry", () => {
     function world(
         registry: RegistryInputs,
         tag = "v1",
-        options: SceneOptions = {},
+        options: OperationFixtureOptions = {},
         objects: MkeObjects = {},
     ): OperationFixture & { readonly arrived: string[] } {
         const arrived: string[] = [];
         const ociArtifact = `${server.name}/${REPOSITORY}:${tag}`;
-        const made: OperationFixture = scene({
+        const made: OperationFixture = buildOperation({
             ...options,
             inputs: { k0s: { installPath: PATH, ociArtifact }, registry },
             target: {
@@ -73,7 +77,7 @@ describe("k0s from a registry", () => {
             }),
         },
     });
-    const onMke: SceneOptions = { cluster: cluster({ mke: true }) };
+    const onMke: OperationFixtureOptions = { cluster: cluster({ mke: true }) };
 
     it("is streamed through this process, as a file with its size and checksum", async () => {
         const made = world(given());
@@ -154,13 +158,16 @@ describe("k0s from a registry", () => {
         assert.equal(await isAsked(world({})), true);
         assert.equal(await isAsked(onHost(BINARY)), false);
         assert.equal(await isAsked(onHost({ ...BINARY, version: "v1.30.0+k0s.0" })), true);
-        assert.equal(await isAsked(scene()), false);
+        assert.equal(await isAsked(buildOperation()), false);
     });
 });
 
 describe("an address that the host will download from", () => {
     const download = (answer: "open" | "blocked", downloadUrl: string): OperationFixture =>
-        scene({ inputs: { k0s: { installPath: PATH, downloadUrl } }, target: { probePort: async () => answer } });
+        buildOperation({
+            inputs: { k0s: { installPath: PATH, downloadUrl } },
+            target: { probePort: async () => answer },
+        });
 
     it("is tested from the host, and reported if unreachable", async () => {
         const open = download("open", "https://example.com/k0s");

@@ -7,12 +7,16 @@ import { nothingToDo } from "../../../provider/stages/stage";
 import { labelSelinux, unlabelSelinux } from "../../../provider/stages/files/label-selinux";
 import { blankHost } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    type OperationFixtureOptions,
+    buildOperation,
+} from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 
 const soon = (): Deadline => Deadline.after(5000);
-const world = (options: SceneOptions = {}): OperationFixture =>
-    scene({ hostFacts: blankHost("c3", { selinux: "enforcing" }), ...options });
+const world = (options: OperationFixtureOptions = {}): OperationFixture =>
+    buildOperation({ hostFacts: blankHost("c3", { selinux: "enforcing" }), ...options });
 
 describe("the SELinux rules", () => {
     it("are those of k0s's documentation, for the directories of the node", () => {
@@ -38,7 +42,7 @@ describe("the SELinux rules", () => {
 
 describe("labelling for SELinux", () => {
     it("is skipped with a message on a host without SELinux", async () => {
-        const given = scene();
+        const given = buildOperation();
         assert.deepEqual(await stageOutcome(given, labelSelinux), nothingToDo("the host has no SELinux"));
         assert.deepEqual(given.calls, []);
     });

@@ -7,7 +7,11 @@ import { checkFiles, removeObsoleteFiles, writeManagedFiles } from "../../../pro
 import { blankHost, marker } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { FILE_STAMP } from "../../world/support/fake-host";
-import { scene, type OperationFixture, type SceneOptions } from "../../world/support/fake-operation";
+import {
+    buildOperation,
+    type OperationFixture,
+    type OperationFixtureOptions,
+} from "../../world/support/fake-operation";
 
 const PATH = "/srv/app/key";
 const file = (content: string, more: Partial<HostFile> = {}): HostFile => ({
@@ -16,8 +20,8 @@ const file = (content: string, more: Partial<HostFile> = {}): HostFile => ({
 });
 const sum = (content: string): string => desiredSha256(file(content)) ?? "";
 
-const worker = (files: Record<string, HostFile>, options: SceneOptions = {}): OperationFixture =>
-    scene({ name: "w1", inputs: { files }, ...options });
+const worker = (files: Record<string, HostFile>, options: OperationFixtureOptions = {}): OperationFixture =>
+    buildOperation({ name: "w1", inputs: { files }, ...options });
 
 /** A host where we have written these. */
 const onHostWith = (noted: Record<string, string>, found: Record<string, string>) => {
@@ -102,7 +106,7 @@ describe("the program's files", () => {
 
     it("belong to root until k0s has made their owner", async () => {
         const wanted = { [PATH]: file("a", { owner: "kube-apiserver", group: "kube-apiserver" }) };
-        const joining = scene({ inputs: { files: wanted } });
+        const joining = buildOperation({ inputs: { files: wanted } });
         await writeManagedFiles(joining.operation);
         assert.deepEqual(callsStartingWith(joining.calls, "c3 putFile"), [`c3 putFile ${PATH} 600 root:root new`]);
         await assert.rejects(writeManagedFiles(worker(wanted).operation), /the host has no user kube-apiserver/);

@@ -10,15 +10,19 @@ import { installJoinBinary } from "../../../provider/stages/files/stage-binary";
 import { blankHost } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { HELPER_VERSION } from "../../world/support/fake-host";
-import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    type OperationFixtureOptions,
+    buildOperation,
+} from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 import { temporaryFolder } from "../../world/support/server-process";
 
 const PATH = "/usr/local/bin/k0s";
 const URL = "https://example.com/k0s";
 
-function world(k0s: Partial<K0sSource>, options: SceneOptions = {}): OperationFixture {
-    return scene({ ...options, inputs: { k0s: { installPath: PATH, ...k0s } } });
+function world(k0s: Partial<K0sSource>, options: OperationFixtureOptions = {}): OperationFixture {
+    return buildOperation({ ...options, inputs: { k0s: { installPath: PATH, ...k0s } } });
 }
 
 const stage = (world: OperationFixture): Promise<unknown> => stageOutcome(world, installJoinBinary);

@@ -7,7 +7,11 @@ import { nothingToDo } from "../../../provider/stages/stage";
 import { setFileOwners, planConfiguration, syncConfiguration } from "../../../provider/stages/files/sync-configuration";
 import { blankHost, CLUSTER_ID, TOKEN } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    type OperationFixtureOptions,
+    buildOperation,
+} from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 
 const POLICY = "/etc/k0s/audit-policy.yaml";
@@ -22,8 +26,8 @@ const config = withArgs({
     "client-ca-file": "/var/lib/k0s/pki/ca.crt",
 });
 
-function world(options: SceneOptions = {}): OperationFixture {
-    const made = scene({ config, ...options });
+function world(options: OperationFixtureOptions = {}): OperationFixture {
+    const made = buildOperation({ config, ...options });
     made.helperFiles.set(POLICY, "rules: []").set(ENCRYPTION, SECRET).set("/var/log/k0s/audit/audit.log", "log");
     made.helperAssetState.owners.set(ENCRYPTION, { mode: 0o640, user: "kube-apiserver", group: "root" });
     made.helperAssetState.owners.set("/var/log/k0s/audit", { kind: "directory", mode: 0o700, user: "kube-apiserver" });
@@ -46,7 +50,7 @@ const refused = (given: OperationFixture, text: RegExp): Promise<void> =>
     });
 
 /** The host as an interrupted run of ours has left it. */
-const marked = (put: Partial<CreatedOnHost>): SceneOptions => {
+const marked = (put: Partial<CreatedOnHost>): OperationFixtureOptions => {
     const machineId = blankHost("c3").machineId;
     const identity = { owner: "o", token: TOKEN, role: "controller", nodeName: "c3", clusterId: CLUSTER_ID } as const;
     const all = { files: [], directories: [], selinux: [], units: [], ...put };
@@ -237,7 +241,7 @@ describe("the files a joining controller needs", () => {
 describe("an audit log directly in the data directory", () => {
     it("is created empty for the API server, which cannot create files there", async () => {
         const path = "/var/lib/k0s/mke4_audit.log";
-        const given = scene({ config: withArgs({ "audit-log-path": path }) });
+        const given = buildOperation({ config: withArgs({ "audit-log-path": path }) });
         const owner = { mode: 0o600, user: "kube-apiserver", group: "root" };
         given.helperFiles.set(path, "another controller's events");
         given.helperAssetState.owners.set(path, owner);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { parse } from "yaml";
 import { writeConfiguration } from "../../../provider/stages/files/write-configuration";
-import { scene } from "../../world/support/fake-operation";
+import { buildOperation } from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 
 const PATH = "/etc/k0s/k0s.yaml";
@@ -16,7 +16,7 @@ const helperConfig = {
 describe("a controller's configuration", () => {
     it("merges the helper's, the joiner's addresses and k0sConfig, and is readable only by root", async () => {
         const k0sConfig = { spec: { telemetry: { enabled: false } } };
-        const world = scene({ config: helperConfig, inputs: { k0sConfig } });
+        const world = buildOperation({ config: helperConfig, inputs: { k0sConfig } });
         const { calls, files } = world;
         assert.equal(await stageOutcome(world, writeConfiguration), PATH);
         assert.deepEqual(calls, [`c3 writeFile ${PATH} 600`]);

@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { HEALTH_CHECK } from "../../../provider/model/health";
 import { checkTraffic } from "../../../provider/stages/health/traffic";
 import { cluster, node } from "../../decide/build";
-import { scene } from "../../world/support/fake-operation";
+import { buildOperation } from "../../world/support/fake-operation";
 
 describe("the traffic check", () => {
     for (const [ready, status] of [
@@ -11,7 +11,7 @@ describe("the traffic check", () => {
         [false, undefined],
     ] as const) {
         it(`lists no Nodes, and ${ready ? "believes a Ready witness" : "ignores a witness that has gone down"}`, async () => {
-            const { operation } = scene({ cluster: cluster({ nodes: [node("c1"), node("c3")] }) });
+            const { operation } = buildOperation({ cluster: cluster({ nodes: [node("c1"), node("c3")] }) });
             Object.assign(operation.cluster.helperController, { probePort: async () => "blocked" });
             Object.assign(operation.cluster.kube, {
                 nodes: () => assert.fail("all Nodes were listed"),

@@ -16,7 +16,7 @@ import {
 } from "../../../provider/stages/membership/backup-archive";
 import { decryptWithAge } from "../../world/support/age";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type OperationFixture, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, buildOperation } from "../../world/support/fake-operation";
 import { temporaryFolder } from "../../world/support/server-process";
 
 const PASSPHRASE = "planted: a pass phrase 'of' mine";
@@ -41,7 +41,10 @@ describe("a backup that is streamed to where Pulumi runs", () => {
             backUp: async () => ({ path: OUTGOING, size, sha256, missingFiles: [] }),
             openFile: async () => ({ size: content.length, content: sent() }),
         };
-        return scene({ helper, inputs: { backup: { skip: false, unencrypted: false, directory, ...backup } } });
+        return buildOperation({
+            helper,
+            inputs: { backup: { skip: false, unencrypted: false, directory, ...backup } },
+        });
     }
 
     const take = (given: OperationFixture, moment = BEFORE): Promise<unknown> =>

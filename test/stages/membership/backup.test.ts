@@ -11,7 +11,7 @@ import type { BackupInputs } from "../../../provider/model/inputs";
 import { backUpAfter, backUpBefore } from "../../../provider/stages/membership/backup";
 import type { Operation } from "../../../provider/stages/operation";
 import { cluster } from "../../decide/build";
-import { scene } from "../../world/support/fake-operation";
+import { buildOperation } from "../../world/support/fake-operation";
 import { temporaryFolder } from "../../world/support/server-process";
 
 const CONTENT = Buffer.from("archive");
@@ -31,7 +31,7 @@ class Run {
     readonly lines: string[] = [];
 
     operation({ helper, members = ["c1", "c2", "c3"], backup }: Options = {}): Operation {
-        const { operation } = scene({
+        const { operation } = buildOperation({
             cluster: cluster({}, [...members]),
             inputs: { backup: { skip: false, unencrypted: false, ...backup } },
             helper: {

@@ -12,7 +12,11 @@ import { deleteNode } from "../../../provider/stages/node/delete-node";
 import type { Outcome } from "../../../provider/stages/stage";
 import { controlNode, etcdMember, memberId, node } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type OperationFixture, scene, type SceneOptions } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    buildOperation,
+    type OperationFixtureOptions,
+} from "../../world/support/fake-operation";
 import { stageOutcome, warningOf, withTimeouts } from "../../world/support/outcome";
 
 const object = etcdMember("c3");
@@ -23,8 +27,8 @@ const remove = (world: OperationFixture, seconds = 0): Promise<Outcome> =>
 const deletions = ({ calls }: OperationFixture): string[] => callsStartingWith(calls, "kube delete");
 
 /** Its member has left etcd. */
-function left(options: SceneOptions = {}): OperationFixture {
-    const world = scene(options);
+function left(options: OperationFixtureOptions = {}): OperationFixture {
+    const world = buildOperation(options);
     world.etcd.members = world.etcd.members.slice(0, 2);
     return world;
 }
@@ -72,12 +76,12 @@ describe("the EtcdMember of a member that left", () => {
     });
 
     it("is not deleted while etcd lists its member, before or after the wait", async () => {
-        const world = scene();
+        const world = buildOperation();
         await assert.rejects(remove(world), /member f03 of EtcdMember c3 is still in etcd/);
         const back = left();
         const [first, second] = [back.etcd.members, world.etcd.members];
         let reads = 0;
-        const again = scene({
+        const again = buildOperation({
             etcd: { members: async () => ({ clusterId: 0xabcn, members: (reads += 1) === 1 ? first : second }) },
         });
         await assert.rejects(remove(again), /is still in etcd/);
@@ -115,7 +119,7 @@ describe("the EtcdMember of a member that left", () => {
 
 describe("the other objects of a node", () => {
     it("are deleted by name and UID", async () => {
-        const world = scene();
+        const world = buildOperation();
         assert.equal(await stageOutcome(world, (operation) => deleteNode(operation, node("c3"))), "c3");
         assert.equal(await stageOutcome(world, (operation) => deleteControlNode(operation, controlNode("c3"))), "c3");
         assert.deepEqual(world.calls, [
@@ -126,7 +130,7 @@ describe("the other objects of a node", () => {
     });
 
     it("include the lease of the controller's own components", async () => {
-        const world = scene();
+        const world = buildOperation();
         await deleteControllerLeases(world.operation, { memberId: memberId("c3"), etcdMember: object, names: ["c3"] });
         assert.deepEqual(world.calls, ["lock assertHeld", "kube deleteLease kube-node-lease k0s-ctrl-c3"]);
     });
@@ -134,7 +138,7 @@ describe("the other objects of a node", () => {
 
 describe("the leader election Leases of a controller that was removed by ID", () => {
     async function released(holders: Record<string, string>): Promise<string[]> {
-        const { lease } = scene().operation.heldLock;
+        const { lease } = buildOperation().operation.heldLock;
         const leases = Object.entries(holders).map(([name, holder]) => ({ ...lease, name, holder }));
         const world = left({ kube: { leases: async () => leases } });
         await releaseK0sLeadership(world.operation, { memberId: memberId("c3"), etcdMember: undefined, names: ["c3"] });

@@ -7,7 +7,7 @@ import {
 } from "../../../provider/stages/membership/etcd-maintenance";
 import { cleanFolders } from "../../../provider/stages/service/reset-host";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type OperationFixture, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, buildOperation } from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 
 const NAME = "etcd-maintenance.service";
@@ -19,7 +19,7 @@ ExecStart=${ETCD_MAINTENANCE_PATH} serve --config=/etc/etcd-maintenance/config.y
 `;
 
 function world(): OperationFixture {
-    const made = scene({ helper: {}, target: {} });
+    const made = buildOperation({ helper: {}, target: {} });
     made.helperFiles
         .set(ETCD_MAINTENANCE_PATH, "program")
         .set(UNIT, TEXT)
@@ -36,7 +36,7 @@ const install = (given: OperationFixture): Promise<unknown> => stageOutcome(give
 
 describe("the etcd maintenance service", () => {
     it("is skipped if the helper lacks its binary or unit", async () => {
-        const none = scene();
+        const none = buildOperation();
         await installEtcdMaintenance(none.operation);
         none.helperFiles.set(ETCD_MAINTENANCE_PATH, "program");
         await installEtcdMaintenance(none.operation);

@@ -4,7 +4,11 @@ import { CommandError, RefusedError, TimeoutError } from "../../../provider/basi
 import { waitForVoter } from "../../../provider/stages/membership/join-etcd";
 import { cluster, member, memberId } from "../../decide/build";
 import { memberListEntry } from "../../world/support/fake-etcd";
-import { type SceneOptions, type OperationFixture, scene } from "../../world/support/fake-operation";
+import {
+    type OperationFixtureOptions,
+    type OperationFixture,
+    buildOperation,
+} from "../../world/support/fake-operation";
 import { withTimeouts } from "../../world/support/outcome";
 
 const two = cluster({}, ["c1", "c2"]);
@@ -13,9 +17,9 @@ const others = two.members.map(({ id }) => id);
 /** c3 joins c1 and c2; `joiner` is what etcd lists at its address. */
 function joining(
     joiner: Parameters<typeof memberListEntry>[1] | undefined,
-    options: SceneOptions = {},
+    options: OperationFixtureOptions = {},
 ): OperationFixture {
-    const world = scene({ cluster: two, ...options });
+    const world = buildOperation({ cluster: two, ...options });
     if (joiner !== undefined) world.etcd.members = [...world.etcd.members, memberListEntry(member("c3"), joiner)];
     return world;
 }

@@ -19,8 +19,8 @@ import {
     type OwnServers,
     ownServers,
     type OperationFixture,
-    type SceneOptions,
-    scene,
+    type OperationFixtureOptions,
+    buildOperation,
 } from "../../world/support/fake-operation";
 import { stageOutcome, withTimeouts } from "../../world/support/outcome";
 
@@ -32,7 +32,7 @@ const PATCHED = "kube patchEtcdMember c3 uid-etcdmember-c3 leave=true";
 
 /** k0s does what it is asked: the member goes when its object is patched. */
 function obeying(): OperationFixture {
-    const world: OperationFixture = scene({
+    const world: OperationFixture = buildOperation({
         kube: { patchEtcdMember: async () => void (world.etcd.members = without(world, memberId("c3"))) },
     });
     return world;
@@ -58,7 +58,7 @@ const calls = {
 for (const [name, act] of Object.entries(calls)) {
     describe(`a ${name}`, () => {
         it("changes nothing if the members have changed since the plan", async () => {
-            const world = scene();
+            const world = buildOperation();
             somebodyJoined(world);
             await assert.rejects(act(world), (error: Error) => {
                 assert.ok(error instanceof RefusedError);
@@ -69,7 +69,7 @@ for (const [name, act] of Object.entries(calls)) {
         });
 
         it("changes nothing without the lock", async () => {
-            const world = scene();
+            const world = buildOperation();
             world.loseLock();
             await assert.rejects(act(world), LockError);
             assert.deepEqual(writes(world), []);
@@ -85,7 +85,7 @@ describe("leaving by spec", () => {
     });
 
     it("annotates the EtcdMember with the member ID and the operation", async () => {
-        const world = scene({ etcd: { removeMember: async () => "not-found" } });
+        const world = buildOperation({ etcd: { removeMember: async () => "not-found" } });
         await assert.rejects(leaveBySpec(withTimeouts(world.operation, 0), c3, object), TimeoutError);
         const { annotations, leave } = world.kube.etcdMembers.find(({ name }) => name === "c3") as EtcdMemberObject;
         assert.equal(leave, true);
@@ -93,8 +93,8 @@ describe("leaving by spec", () => {
     });
 
     it("falls back to removal by ID if k0s revokes the leave", async () => {
-        const revoking: SceneOptions = { kube: { patchEtcdMember: async () => undefined } };
-        const world = scene(revoking);
+        const revoking: OperationFixtureOptions = { kube: { patchEtcdMember: async () => undefined } };
+        const world = buildOperation(revoking);
         const outcome = await stageOutcome(world, (operation) => leaveBySpec(operation, c3, object));
         assert.equal(outcome, "member f03 removed by ID, because its own leave was revoked");
         assert.deepEqual(writes(world), [PATCHED, REMOVED]);
@@ -102,14 +102,14 @@ describe("leaving by spec", () => {
     });
 
     it("falls back to removal by ID if the leave is stuck", async () => {
-        const world = scene();
+        const world = buildOperation();
         const outcome = await stageOutcome(world, (operation) => leaveBySpec(operation, c3, object), 0.02);
         assert.equal(outcome, "member f03 removed by ID, because its own leave was stuck");
         assert.deepEqual(writes(world), [PATCHED, REMOVED]);
     });
 
     it("does not treat a deleted EtcdMember as proof of the leave", async () => {
-        const world: OperationFixture = scene({
+        const world: OperationFixture = buildOperation({
             kube: { patchEtcdMember: async () => void (world.kube.etcdMembers = []) },
         });
         const outcome = await stageOutcome(world, (operation) => leaveBySpec(operation, c3, object), 0.02);
@@ -118,20 +118,22 @@ describe("leaving by spec", () => {
 
     it("does not mistake an older EtcdMember of the same name for a revoked leave", async () => {
         const older = etcdMember("c3", { memberId: 0xbadn });
-        const world: OperationFixture = scene({ kube: { patchEtcdMember: async () => undefined } });
+        const world: OperationFixture = buildOperation({ kube: { patchEtcdMember: async () => undefined } });
         world.kube.etcdMembers = [older];
         const outcome = await stageOutcome(world, (operation) => leaveBySpec(operation, c3, older), 0.02);
         assert.equal(outcome, "member f03 removed by ID, because its own leave was stuck");
     });
 
     it("does not remove by ID if another member has joined meanwhile", async () => {
-        const world: OperationFixture = scene({ kube: { patchEtcdMember: async () => somebodyJoined(world) } });
+        const world: OperationFixture = buildOperation({
+            kube: { patchEtcdMember: async () => somebodyJoined(world) },
+        });
         await assert.rejects(leaveBySpec(withTimeouts(world.operation, 0.02), c3, object), RefusedError);
         assert.deepEqual(writes(world), [PATCHED]);
     });
 
     it("removes nothing by ID when the lock was lost meanwhile", async () => {
-        const world: OperationFixture = scene({ kube: { patchEtcdMember: async () => world.loseLock() } });
+        const world: OperationFixture = buildOperation({ kube: { patchEtcdMember: async () => world.loseLock() } });
         await assert.rejects(leaveBySpec(withTimeouts(world.operation, 0.02), c3, object), LockError);
         assert.deepEqual(writes(world), [PATCHED]);
     });
@@ -139,7 +141,7 @@ describe("leaving by spec", () => {
 
 describe("leaving by ID", () => {
     it("annotates the EtcdMember, and removes the member before setting spec.leave", async () => {
-        const world = scene();
+        const world = buildOperation();
         assert.equal(
             await stageOutcome(world, (operation) => leaveById(operation, c3, object)),
             "member f03 removed by ID",
@@ -148,7 +150,9 @@ describe("leaving by ID", () => {
     });
 
     it("leaves its annotation if it is killed partway", async () => {
-        const world: OperationFixture = scene({ etcd: { removeMember: () => Promise.reject(new Error("killed")) } });
+        const world: OperationFixture = buildOperation({
+            etcd: { removeMember: () => Promise.reject(new Error("killed")) },
+        });
         await assert.rejects(leaveById(world.operation, c3, object), /killed/);
         const { annotations, leave } = world.kube.etcdMembers.find(({ name }) => name === "c3") as EtcdMemberObject;
         assert.equal(leave, false);
@@ -156,7 +160,7 @@ describe("leaving by ID", () => {
     });
 
     it("does not patch a missing EtcdMember", async () => {
-        const world = scene();
+        const world = buildOperation();
         await leaveById(world.operation, c3, undefined);
         assert.deepEqual(writes(world), [REMOVED]);
     });
@@ -165,7 +169,7 @@ describe("leaving by ID", () => {
 
     it("retries transient etcd errors, and trusts only the member list", async () => {
         let tries = 0;
-        const world: OperationFixture = scene({
+        const world: OperationFixture = buildOperation({
             etcd: {
                 removeMember: async () => {
                     tries += 1;
@@ -184,7 +188,7 @@ describe("leaving by ID", () => {
             [(world: OperationFixture) => world.loseLock(), LockError],
             [somebodyJoined, RefusedError],
         ] as const) {
-            const world: OperationFixture = scene({
+            const world: OperationFixture = buildOperation({
                 etcd: {
                     removeMember: async () => {
                         change(world);
@@ -198,7 +202,7 @@ describe("leaving by ID", () => {
     });
 
     it("trusts the member list if the response to a successful removal is lost", async () => {
-        const world: OperationFixture = scene({
+        const world: OperationFixture = buildOperation({
             etcd: {
                 removeMember: async () => {
                     world.etcd.members = without(world, memberId("c3"));
@@ -211,7 +215,7 @@ describe("leaving by ID", () => {
     });
 
     it("does not set spec.leave after losing the lock, because the host may have rejoined", async () => {
-        const world: OperationFixture = scene({
+        const world: OperationFixture = buildOperation({
             kube: {
                 patchEtcdMember: async (_name, _uid, { leave }) => {
                     if (leave !== true) return;
@@ -226,7 +230,7 @@ describe("leaving by ID", () => {
 
     it("sets spec.leave once the API responds again", async () => {
         let tries = 0;
-        const world = scene({
+        const world = buildOperation({
             kube: {
                 patchEtcdMember: async (_name, _uid, { leave }) => {
                     tries += leave === true ? 1 : 0;
@@ -239,7 +243,7 @@ describe("leaving by ID", () => {
     });
 
     it("fails while etcd lists the member", async () => {
-        const world = scene({ etcd: { removeMember: async () => "removed" } });
+        const world = buildOperation({ etcd: { removeMember: async () => "removed" } });
         await assert.rejects(
             leaveById(withTimeouts(world.operation, 0), c3, object),
             /last seen: etcd still lists the member/,
@@ -250,13 +254,13 @@ describe("leaving by ID", () => {
 
 describe("waiting for a leave that was asked for before", () => {
     it("changes nothing, and ends when etcd does not list the member", async () => {
-        const world = scene({ cluster: cluster({}, ["c1", "c2"]) });
+        const world = buildOperation({ cluster: cluster({}, ["c1", "c2"]) });
         await waitForMemberToLeave(world.operation, c3);
         assert.deepEqual(world.calls, ["etcd members"]);
     });
 
     it("fails with the member's ID and the section of the runbook", async () => {
-        const waiting = waitForMemberToLeave(withTimeouts(scene().operation, 0), c3);
+        const waiting = waitForMemberToLeave(withTimeouts(buildOperation().operation, 0), c3);
         await assert.rejects(
             waiting,
             /last seen: member f03 is still in etcd\nTo allow more time, raise `timeouts\.leave`\.\nRunbook: .*#leave-in-progress/,
@@ -266,7 +270,7 @@ describe("waiting for a leave that was asked for before", () => {
 
 describe("the proof that a member left", () => {
     it("refuses the reset of a host whose ID is in etcd", async () => {
-        await assert.rejects(verifyMemberLeft(scene().operation, memberId("c3")), (error: Error) => {
+        await assert.rejects(verifyMemberLeft(buildOperation().operation, memberId("c3")), (error: Error) => {
             assert.ok(error instanceof RefusedError);
             assert.match(error.message, /^resetting on 10\.0\.0\.3: member f03 is still in etcd/);
             return true;
@@ -274,7 +278,7 @@ describe("the proof that a member left", () => {
     });
 
     it("matches only by ID, not by name or address", async () => {
-        await verifyMemberLeft(scene().operation, 0xbadn);
+        await verifyMemberLeft(buildOperation().operation, 0xbadn);
     });
 });
 
@@ -289,7 +293,7 @@ describe("moving etcd leadership", () => {
     };
 
     it("does nothing if the target is not the leader", async () => {
-        const world = scene();
+        const world = buildOperation();
         assert.deepEqual(await move(world), nothingToDo("the target is not the leader"));
         assert.deepEqual(world.calls, ["etcd status"]);
     });
@@ -297,13 +301,13 @@ describe("moving etcd leadership", () => {
     const leading = cluster({ leaderId: memberId("c3") });
 
     it("asks the leader to transfer to the helper, and closes the connection", async () => {
-        const world = scene({ cluster: leading });
+        const world = buildOperation({ cluster: leading });
         assert.equal(await move(world), "10.0.0.1 leads now");
         assert.deepEqual(world.calls, ["etcd status", "etcd of c3 moveLeader f01", "etcd of c3 close", "etcd status"]);
     });
 
     it("closes its connection also when etcd refuses", async () => {
-        const world = scene({ cluster: leading });
+        const world = buildOperation({ cluster: leading });
         const refusing = move(world, { moveLeader: () => Promise.reject(new Error("no")) });
         await assert.rejects(refusing, /^Error: no$/);
         assert.equal(world.calls.at(-1), "etcd of c3 close");
@@ -319,7 +323,7 @@ describe("moving etcd leadership", () => {
                 const { clusterId, memberId: own, leaderId: leader } = world.etcd;
                 return { clusterId, memberId: own, leaderId: leader, learner: false, version: "3.6", dbSize: 0 };
             };
-            const world: OperationFixture = scene({ cluster: leading, etcd: { status } });
+            const world: OperationFixture = buildOperation({ cluster: leading, etcd: { status } });
             await assert.rejects(
                 move(world, { moveLeader: async () => void (world.etcd.leaderId = leaderId) }),
                 enough,

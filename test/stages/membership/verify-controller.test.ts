@@ -7,7 +7,7 @@ import {
     waitForEtcdMemberObject,
 } from "../../../provider/stages/membership/verify-controller";
 import { etcdMember, memberId } from "../../decide/build";
-import { type OwnServers, ownServers, type OperationFixture, scene } from "../../world/support/fake-operation";
+import { type OwnServers, ownServers, type OperationFixture, buildOperation } from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 
 let restore = (): void => undefined;
@@ -15,7 +15,7 @@ afterEach(() => restore());
 
 /** c3 has just joined; `own` is what its own servers say. */
 function joined(own: OwnServers = {}): OperationFixture {
-    const world = scene();
+    const world = buildOperation();
     restore = ownServers(world, own);
     return world;
 }
@@ -98,18 +98,18 @@ describe("waiting for the EtcdMember", () => {
         stageOutcome(world, (operation) => waitForEtcdMemberObject(operation, id), 0);
 
     it("completes once k0s reports this member ID as joined", async () => {
-        assert.equal(await wait(scene()), "c3");
+        assert.equal(await wait(buildOperation()), "c3");
     });
 
     it("does not end with the object of an older member of that name", async () => {
-        const world = scene();
+        const world = buildOperation();
         world.kube.etcdMembers = [etcdMember("c3", { memberId: 0xbadn })];
         await assert.rejects(wait(world), /last seen: no EtcdMember with member ID f03/);
     });
 
     for (const joinedState of ["False", "Unknown", undefined] as const) {
         it(`does not end while its status is ${joinedState ?? "not written"}`, async () => {
-            const world = scene();
+            const world = buildOperation();
             world.kube.etcdMembers = [etcdMember("c3", { joined: joinedState })];
             await assert.rejects(wait(world), new RegExp(`EtcdMember c3 reports Joined=${joinedState ?? "unset"}`));
         });

@@ -15,7 +15,11 @@ import { cluster } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { type FakeResponse, fakeTransport } from "../../world/support/fake-transport";
 import { fakeMke, mkeConfig, type MkeObjects, workload } from "../../world/support/fake-mke";
-import { type OperationFixture, scene, type SceneOptions } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    buildOperation,
+    type OperationFixtureOptions,
+} from "../../world/support/fake-operation";
 import { stageOutcome, warningOf, withTimeouts } from "../../world/support/outcome";
 
 const OTHER = { role: "controller+worker", ssh: { address: "10.0.0.1", keyPath: "/k" } };
@@ -25,8 +29,12 @@ interface MkeScene extends OperationFixture {
     readonly mke: MkeObjects;
 }
 
-function mkeScene(objects: MkeObjects, answers: Partial<MkeKube> = {}, options: SceneOptions = {}): MkeScene {
-    const world = scene({ cluster: cluster({ mke: true }), ...options });
+function mkeScene(
+    objects: MkeObjects,
+    answers: Partial<MkeKube> = {},
+    options: OperationFixtureOptions = {},
+): MkeScene {
+    const world = buildOperation({ cluster: cluster({ mke: true }), ...options });
     Object.assign(world.operation.cluster.kube, { mke: fakeMke(world.calls, objects, answers) });
     return { ...world, mke: objects };
 }
@@ -250,17 +258,17 @@ describe("comparing versions", () => {
     });
 
     it("checks the version to install only for an add", async () => {
-        const { operation } = scene();
+        const { operation } = buildOperation();
         const k0s = { ...operation.inputs.k0s, version: "v1.35.4+k0s.0" };
         await assert.rejects(
-            checkVersionsToInstall(scene({ inputs: { k0s } }).operation),
+            checkVersionsToInstall(buildOperation({ inputs: { k0s } }).operation),
             /v1\.35\.4\+k0s\.0 would be installed/,
         );
-        assert.equal(await stageOutcome(scene({ inputs: { k0s } }), checkVersions), "alike");
+        assert.equal(await stageOutcome(buildOperation({ inputs: { k0s } }), checkVersions), "alike");
     });
 
     it("does not ask for MkeConfig where there is none", async () => {
-        const world = scene();
+        const world = buildOperation();
         await checkVersionsToInstall(world.operation);
         assert.deepEqual(callsStartingWith(world.calls, "mke"), ["mke plans"]);
     });

@@ -4,7 +4,11 @@ import type { NodeInputs } from "../../../provider/model/inputs";
 import { nothingToDo } from "../../../provider/stages/stage";
 import { syncRegistry } from "../../../provider/stages/mke/sync-registry";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    type OperationFixtureOptions,
+    buildOperation,
+} from "../../world/support/fake-operation";
 import { stageOutcome, notesOf } from "../../world/support/outcome";
 
 const DROP_IN = "/etc/k0s/containerd.d/registry.toml";
@@ -13,8 +17,8 @@ const REGISTRY = `[plugins."io.containerd.cri.v1.images".registry]\nconfig_path 
 const CA = "-----BEGIN CERTIFICATE-----\nAA\n-----END CERTIFICATE-----\n";
 
 /** The helper as `docs/runtime.md` of k0s tells to set it up. */
-function world(options: SceneOptions = {}): OperationFixture {
-    const made = scene({ name: "w1", ...options });
+function world(options: OperationFixtureOptions = {}): OperationFixture {
+    const made = buildOperation({ name: "w1", ...options });
     made.helperFiles
         .set(DROP_IN, REGISTRY)
         .set("/etc/k0s/containerd.d/gvisor.toml", "[plugins.x.runtimes.runsc]\n")
@@ -91,13 +95,13 @@ describe("registry settings", () => {
     });
 
     it("are not copied if the helper has none", async () => {
-        const given = scene({ name: "w1" });
+        const given = buildOperation({ name: "w1" });
         assert.deepEqual(await sync(given), nothingToDo("nothing to copy"));
         assert.deepEqual(callsStartingWith(given.calls, "w1 write"), []);
     });
 
     it("fall back to containerd's default hosts directories", async () => {
-        const given = scene({ name: "w1" });
+        const given = buildOperation({ name: "w1" });
         given.helperFiles.set("/etc/containerd/certs.d/r.example.com/ca.crt", CA);
         assert.equal(await sync(given), "1 file copied from 10.0.0.1");
     });

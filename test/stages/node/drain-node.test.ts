@@ -9,7 +9,11 @@ import { KubeletWatch } from "../../../provider/stages/node/kubelet-watch";
 import { cordonNode, drainNode, uncordonNode } from "../../../provider/stages/node/drain-node";
 import { cluster, node, NOW } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    type OperationFixtureOptions,
+    buildOperation,
+} from "../../world/support/fake-operation";
 import { stageOutcome, warningOf } from "../../world/support/outcome";
 
 const DRAIN: DrainInputs = { enabled: true, timeout: 300, gracePeriod: -1, onFailure: "fail", concurrency: 1 };
@@ -27,9 +31,9 @@ function pod(name: string, change: Partial<PodObject> = {}): PodObject {
 function draining(
     pods: readonly PodObject[],
     drain: Partial<DrainInputs> = {},
-    kube: SceneOptions["kube"] = {},
+    kube: OperationFixtureOptions["kube"] = {},
 ): OperationFixture {
-    const world = scene({ inputs: { drain: { ...DRAIN, ...drain } }, kube });
+    const world = buildOperation({ inputs: { drain: { ...DRAIN, ...drain } }, kube });
     world.kube.pods = [...pods];
     return world;
 }
@@ -62,7 +66,7 @@ describe("draining a node", () => {
         const cordoned = (annotations: Record<string, string>): OperationFixture => {
             const facts = cluster();
             const nodes = facts.nodes.map((one) => ({ ...one, unschedulable: true, annotations }));
-            return scene({ cluster: { ...facts, nodes } });
+            return buildOperation({ cluster: { ...facts, nodes } });
         };
         const theirs = cordoned({});
         assert.deepEqual(await stageOutcome(theirs, cordonNode), nothingToDo("cordoned already"));
@@ -73,7 +77,7 @@ describe("draining a node", () => {
     });
 
     it("skips a Node that another machine registered during the wait for a drain slot", async () => {
-        const world = scene({ cluster: withMachine("machine-1") });
+        const world = buildOperation({ cluster: withMachine("machine-1") });
         world.kube.nodes = [...withMachine("machine-2").nodes];
         await assert.rejects(cordonNode(world.operation), /Node c3 now belongs to machine machine-2/);
         assert.deepEqual(world.calls, ["kube node c3"]);
@@ -84,7 +88,7 @@ describe("draining a node", () => {
     it("reverts its cordon, and does not patch an uncordoned Node", async () => {
         const cordoned = cluster();
         const nodes = cordoned.nodes.map((node) => ({ ...node, unschedulable: true }));
-        const world = scene({ cluster: { ...cordoned, nodes } });
+        const world = buildOperation({ cluster: { ...cordoned, nodes } });
         await uncordonNode(world.operation);
         assert.deepEqual(world.calls, ["kube node c3", "kube setUnschedulable c3 false"]);
         const marked = nodes.map((node) => ({
@@ -92,10 +96,10 @@ describe("draining a node", () => {
             unschedulable: false,
             annotations: { "pulumi-mke/cordoned": "operation-0" },
         }));
-        const left = scene({ cluster: { ...cordoned, nodes: marked } });
+        const left = buildOperation({ cluster: { ...cordoned, nodes: marked } });
         await uncordonNode(left.operation);
         assert.deepEqual(left.kube.nodes.find(({ name }) => name === "c3")?.annotations, {});
-        const free = scene();
+        const free = buildOperation();
         assert.deepEqual(await stageOutcome(free, uncordonNode), nothingToDo("not cordoned"));
         assert.deepEqual(free.calls, ["kube node c3"]);
     });

@@ -8,13 +8,17 @@ import { drainForUpdate } from "../../../provider/pipelines/drain";
 import { removeOwnCordon } from "../../../provider/stages/node/drain-node";
 import { applyEvictTaint } from "../../../provider/stages/node/evict-taint";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    type OperationFixtureOptions,
+    buildOperation,
+} from "../../world/support/fake-operation";
 import { checkFailures } from "../../world/support/node-builders";
 
 const DRAIN: DrainInputs = { enabled: true, timeout: 30, gracePeriod: -1, onFailure: "fail", concurrency: 1 };
 const TAINT = { key: "example.com/evict", value: "true", effect: "NoExecute" };
 const evictTaint = "example.com/evict=true:NoExecute";
-const BLOCKED: SceneOptions["kube"] = { evict: async () => ({ blocked: "its budget" }) };
+const BLOCKED: OperationFixtureOptions["kube"] = { evict: async () => ({ blocked: "its budget" }) };
 
 function pod(name: string, change: Partial<PodObject> = {}): PodObject {
     const plain = { phase: "Running", ownerKind: "ReplicaSet", mirror: false, deleting: false, finalizers: [] };
@@ -24,9 +28,9 @@ function pod(name: string, change: Partial<PodObject> = {}): PodObject {
 function draining(
     pods: readonly PodObject[],
     settings: Partial<DrainInputs>,
-    kube: SceneOptions["kube"] = {},
+    kube: OperationFixtureOptions["kube"] = {},
 ): OperationFixture {
-    const world = scene({ inputs: { drain: { ...DRAIN, ...settings } }, kube });
+    const world = buildOperation({ inputs: { drain: { ...DRAIN, ...settings } }, kube });
     world.kube.pods = [...pods];
     return world;
 }

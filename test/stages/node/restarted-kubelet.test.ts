@@ -10,7 +10,7 @@ import { waitForK0sAfterRestart } from "../../../provider/pipelines/restart";
 import { waitForNode } from "../../../provider/stages/node/wait-for-node";
 import { blankHost, cluster, node, NOW, workerHost } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { scene, type SceneOptions } from "../../world/support/fake-operation";
+import { buildOperation, type OperationFixtureOptions } from "../../world/support/fake-operation";
 import { withTimeouts } from "../../world/support/outcome";
 import { TestCa } from "../../world/support/pki";
 
@@ -44,13 +44,13 @@ describe("the evidence that a started kubelet works", () => {
     };
 
     /** A worker whose new kubelet renews its Lease once, before k0s responds, and never again. */
-    function worker(change: Partial<typeof USUAL> = {}, options: SceneOptions = {}) {
+    function worker(change: Partial<typeof USUAL> = {}, options: OperationFixtureOptions = {}) {
         const { listeners, forwards, hasBalancer, canProbe, mirror, staysReady } = { ...USUAL, ...change };
         const [sockets, probes] = [[...listeners], [] as SystemPod[]];
         const renewedAt = () => (callsStartingWith(calls, "w1 probe").length === 0 ? NOW : NOW + 1000);
         const next = <T>(values: T[]) => (values.length > 1 ? values.shift() : values[0]) as T;
-        const { lease } = scene().operation.heldLock;
-        const { operation, files, calls } = scene({
+        const { lease } = buildOperation().operation.heldLock;
+        const { operation, files, calls } = buildOperation({
             name: "w1",
             hostFacts: workerHost("w1"),
             cluster: cluster({ nodes: [node("c1"), node("w1")] }),
@@ -104,7 +104,7 @@ describe("the evidence that a started kubelet works", () => {
         ],
         ["no probe pod could be tried", { canProbe: false }],
         ["no pods are awaited", {}, { inputs: { waitFor: "registered" } }],
-    ] as [string, Partial<typeof USUAL>, SceneOptions?][]) {
+    ] as [string, Partial<typeof USUAL>, OperationFixtureOptions?][]) {
         it(`is its next renewal if ${title}`, () => assert.rejects(restart(change, options), NOT_RENEWING));
     }
 

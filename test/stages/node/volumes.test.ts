@@ -7,7 +7,7 @@ import { deleteNode } from "../../../provider/stages/node/delete-node";
 import { waitForVolumeDetach } from "../../../provider/stages/node/volumes";
 import { nothingToDo, type Outcome } from "../../../provider/stages/stage";
 import { cluster, node } from "../../decide/build";
-import { type OperationFixture, scene } from "../../world/support/fake-operation";
+import { type OperationFixture, buildOperation } from "../../world/support/fake-operation";
 import { stageOutcome, notesOf, warningOf } from "../../world/support/outcome";
 
 const DISK = "kubernetes.io/csi/disk.example.com^one";
@@ -32,8 +32,11 @@ function withVolume({
     usedBy,
 }: Options = {}): OperationFixture {
     const c3 = node("c3", { volumesAttached: [DISK], ...change });
-    const drain = { ...scene().operation.inputs.drain, onFailure };
-    const world = scene({ inputs: { drain }, cluster: cluster({ nodes: [c3], ...(!c3.ready && { heartbeats: {} }) }) });
+    const drain = { ...buildOperation().operation.inputs.drain, onFailure };
+    const world = buildOperation({
+        inputs: { drain },
+        cluster: cluster({ nodes: [c3], ...(!c3.ready && { heartbeats: {} }) }),
+    });
     const storage: Partial<KubeStorage> = {
         attachmentsOn: async () => attachments,
         claim: async ({ name }) => ({ uid: name, volumeName: `pv-${name}`, isDisposable: false }),

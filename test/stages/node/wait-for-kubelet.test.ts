@@ -3,13 +3,17 @@ import { describe, it } from "mocha";
 import { waitForKubelet } from "../../../provider/stages/node/wait-for-kubelet";
 import { cluster, node, workerHost } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type OperationFixture, scene, type SceneOptions } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    buildOperation,
+    type OperationFixtureOptions,
+} from "../../world/support/fake-operation";
 import { withTimeouts } from "../../world/support/outcome";
 
 describe("waiting for kubelet after a restart", () => {
     /** The kubelet of w1 uses the port that its Node names. Its Lease is renewed between any two polls. */
-    const worker = (listens: boolean, more: SceneOptions = {}): OperationFixture =>
-        scene({
+    const worker = (listens: boolean, more: OperationFixtureOptions = {}): OperationFixture =>
+        buildOperation({
             name: "w1",
             hostFacts: workerHost("w1"),
             cluster: cluster({ nodes: [node("w1", { kubeletPort: 10251 })] }),
@@ -36,7 +40,7 @@ describe("waiting for kubelet after a restart", () => {
     });
 
     it("does not accept the Ready condition and the Lease of the old kubelet", async () => {
-        const { lease } = scene().operation.heldLock;
+        const { lease } = buildOperation().operation.heldLock;
         const { operation } = worker(true, { kube: { lease: async () => lease } });
         await assert.rejects(waitForKubelet(withTimeouts(operation, 0.3)), /is not renewing the Lease of Node w1/);
     });

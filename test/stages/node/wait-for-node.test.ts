@@ -5,13 +5,17 @@ import type { NodeObject } from "../../../provider/model/cluster";
 import { nothingToDo } from "../../../provider/stages/stage";
 import { waitForNode } from "../../../provider/stages/node/wait-for-node";
 import { blankHost, cluster, node, workerHost } from "../../decide/build";
-import { type SceneOptions, type OperationFixture, scene } from "../../world/support/fake-operation";
+import {
+    type OperationFixtureOptions,
+    type OperationFixture,
+    buildOperation,
+} from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 
 /** w1 joins; `registered` is the Node of that name. */
-function joining(registered: NodeObject | undefined, options: SceneOptions = {}): OperationFixture {
+function joining(registered: NodeObject | undefined, options: OperationFixtureOptions = {}): OperationFixture {
     const { nodes } = cluster();
-    return scene({
+    return buildOperation({
         name: "w1",
         cluster: cluster({ nodes: registered === undefined ? nodes : [...nodes, registered] }),
         ...options,
@@ -93,12 +97,12 @@ describe("waiting for the Node", () => {
     });
 
     it("is skipped for a controller without a kubelet", async () => {
-        const world = scene({ inputs: { role: "controller" } });
+        const world = buildOperation({ inputs: { role: "controller" } });
         assert.deepEqual(await wait(world), nothingToDo("a plain controller has no Node"));
         assert.deepEqual(world.calls, []);
     });
 
     it("also applies to a controller with a kubelet", async () => {
-        await assert.rejects(wait(scene({ cluster: cluster({}, ["c1", "c2"]) })), /Node c3 is not registered/);
+        await assert.rejects(wait(buildOperation({ cluster: cluster({}, ["c1", "c2"]) })), /Node c3 is not registered/);
     });
 });

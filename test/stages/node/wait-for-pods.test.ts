@@ -8,7 +8,11 @@ import { takeBaseline, buildBaselineAnnotation } from "../../../provider/stages/
 import { waitForNode } from "../../../provider/stages/node/wait-for-node";
 import { cluster, node, NOW } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { type OperationFixture, scene, type SceneOptions } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    buildOperation,
+    type OperationFixtureOptions,
+} from "../../world/support/fake-operation";
 import { fixture } from "../../world/support/fixtures";
 import { notesOf, withTimeouts } from "../../world/support/outcome";
 
@@ -27,7 +31,7 @@ describe("waiting for k0s's pods on a Node", () => {
         HEALTHY.map((pod) => (pod.component === "kube-proxy" ? { ...pod, ...change } : pod));
     const BROKEN = withProxy({ ready: false, containersReady: false, fault: NO_IMAGE });
 
-    interface Options extends SceneOptions {
+    interface Options extends OperationFixtureOptions {
         readonly daemonSets?: readonly DaemonSet[];
         readonly node?: Partial<NodeObject>;
     }
@@ -37,7 +41,7 @@ describe("waiting for k0s's pods on a Node", () => {
     ): OperationFixture {
         const own = node("c3", { labels: { "kubernetes.io/os": "linux" }, ...options.node });
         const system = { podsOn: async () => pods, daemonSets: async () => daemonSets };
-        const world = scene({ cluster: cluster({ nodes: [node("c1"), own] }), ...options });
+        const world = buildOperation({ cluster: cluster({ nodes: [node("c1"), own] }), ...options });
         Object.assign(world.operation.cluster.kube, { system });
         return world;
     }

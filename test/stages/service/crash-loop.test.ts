@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { Deadline } from "../../../provider/basics/deadline";
 import { failIfCrashLooping } from "../../../provider/stages/service/crash-loop";
-import { scene } from "../../world/support/fake-operation";
+import { buildOperation } from "../../world/support/fake-operation";
 
 describe("a service that does not stay up", () => {
     it("is reported with the end of its journal, without values that may be secret", async () => {
-        const { operation } = scene({
+        const { operation } = buildOperation({
             inputs: { environment: { HTTP_PROXY: "http://user:word@proxy" } },
             target: {
                 serviceState: async () => ({ active: "failed", sub: "failed", restarts: 0 }),

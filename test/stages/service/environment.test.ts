@@ -8,14 +8,15 @@ import {
 } from "../../../provider/stages/service/environment";
 import { blankHost } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
-import { scene, type SceneOptions } from "../../world/support/fake-operation";
+import { buildOperation, type OperationFixtureOptions } from "../../world/support/fake-operation";
 
 const FILE = "/etc/pulumi-mke/k0s.env";
 const DROP_IN = "/etc/systemd/system/k0sworker.service.d/pulumi-mke.conf";
 const SETTINGS = "/etc/conf.d/k0sworker";
 const environment = { HTTP_PROXY: "http://user:secret@proxy" };
 
-const worker = (options: SceneOptions = {}) => scene({ name: "w1", inputs: { environment }, ...options });
+const worker = (options: OperationFixtureOptions = {}) =>
+    buildOperation({ name: "w1", inputs: { environment }, ...options });
 const onOpenRc = { hostFacts: blankHost("w1", { init: "openrc" }) };
 
 describe("the environment of a service", () => {

@@ -15,7 +15,11 @@ import {
 import { blankHost, controllerHost, workerHost } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { JOIN_TOKEN } from "../../world/support/fake-host";
-import { type SceneOptions, type OperationFixture, scene } from "../../world/support/fake-operation";
+import {
+    type OperationFixtureOptions,
+    type OperationFixture,
+    buildOperation,
+} from "../../world/support/fake-operation";
 import { stageOutcome } from "../../world/support/outcome";
 
 const TOKEN_FILE = "/etc/k0s/k0stoken";
@@ -47,7 +51,7 @@ const failureOf = async (world: OperationFixture, join: () => Promise<unknown>):
 
 describe("a join token", () => {
     it("is stored in a root-only file on the host during the join", async () => {
-        const world = scene();
+        const world = buildOperation();
         let duringJoin = "";
         await withJoinToken(world.operation, async () => (duringJoin = tokenOn(world)));
         assert.equal(duringJoin, JOIN_TOKEN);
@@ -60,27 +64,27 @@ describe("a join token", () => {
             lives.push(expirySeconds);
             return { token: JOIN_TOKEN, id: "abcdef" };
         };
-        await withJoinToken(scene({ helper: { createJoinToken } }).operation, async () => undefined);
+        await withJoinToken(buildOperation({ helper: { createJoinToken } }).operation, async () => undefined);
         assert.deepEqual(lives, [30 * 60]);
     });
 
     for (const name of ["c3", "w1"]) {
         it(`has the role of ${name}`, async () => {
-            const world = scene({ name });
+            const world = buildOperation({ name });
             await withJoinToken(world.operation, async () => undefined);
             assert.equal(world.calls[0], `c1 createJoinToken ${name === "c3" ? "controller" : "worker"}`);
         });
     }
 
     it("is invalid and blank after the join", async () => {
-        const world = scene();
+        const world = buildOperation();
         await withJoinToken(world.operation, () => installService(world.operation));
         isRetired(world);
         isSecret(world);
     });
 
     it("is invalidated and blanked after a failed join, whose error is reported", async () => {
-        const world = scene();
+        const world = buildOperation();
         const error = await failureOf(world, () => Promise.reject(failed));
         assert.equal(error, failed);
         isRetired(world);
@@ -89,7 +93,7 @@ describe("a join token", () => {
 
     it("is invalid also when it could not be written to the host", async () => {
         let writes = 0;
-        const world: OperationFixture = scene({
+        const world: OperationFixture = buildOperation({
             target: {
                 writeFile: async (path, content) => {
                     writes += 1;
@@ -105,10 +109,12 @@ describe("a join token", () => {
         isRetired(world);
     });
 
-    const stubborn: SceneOptions = { helper: { invalidateJoinToken: () => Promise.reject(new Error("helper away")) } };
+    const stubborn: OperationFixtureOptions = {
+        helper: { invalidateJoinToken: () => Promise.reject(new Error("helper away")) },
+    };
 
     it("is blanked even if the helper cannot invalidate it, which fails the join", async () => {
-        const world = scene(stubborn);
+        const world = buildOperation(stubborn);
         assert.match(String(await failureOf(world, async () => undefined)), /helper away/);
         assert.match(tokenOn(world), /^# used/);
     });
@@ -125,14 +131,14 @@ describe("a join token", () => {
                 exitCode: 1,
             });
         };
-        const world = scene({ helper: { invalidateJoinToken } });
+        const world = buildOperation({ helper: { invalidateJoinToken } });
         await withJoinToken(world.operation, async () => undefined);
         assert.deepEqual(callsStartingWith(world.calls, "c1 invalidate").length, 2);
         assert.match(tokenOn(world), /^# used/);
     });
 
     it("is reported, without its value, if it cannot be invalidated after a failed join", async () => {
-        const world = scene(stubborn);
+        const world = buildOperation(stubborn);
         const error = await failureOf(world, () => Promise.reject(failed));
         assert.equal(error, failed);
         assert.match(world.lines.join(), /could not be invalidated and stays valid until it expires: helper away/);
@@ -141,14 +147,14 @@ describe("a join token", () => {
 
     it("is invalidated but kept on workers whose k0s version decodes it at every start", async () => {
         const version = "v1.35.1+k0s.0";
-        const { operation } = scene();
+        const { operation } = buildOperation();
         const k0s = { ...operation.inputs.k0s, version };
-        const worker = scene({ name: "w1", inputs: { k0s } });
+        const worker = buildOperation({ name: "w1", inputs: { k0s } });
         await withJoinToken(worker.operation, async () => undefined);
         assert.equal(tokenOn(worker), JOIN_TOKEN);
         assert.deepEqual(callsStartingWith(worker.calls, "c1 invalidate"), ["c1 invalidateJoinToken abcdef"]);
 
-        const controller = scene({ inputs: { k0s } });
+        const controller = buildOperation({ inputs: { k0s } });
         await withJoinToken(controller.operation, async () => undefined);
         isRetired(controller);
     });
@@ -161,7 +167,11 @@ describe("a join token that a killed join left behind", () => {
         k0s: Partial<K0sSource> = {},
     ): Promise<OperationFixture> => {
         const facts = name === "c3" ? controllerHost(name, change) : workerHost(name, change);
-        const world = scene({ name, hostFacts: facts, inputs: { k0s: { installPath: "/usr/local/bin/k0s", ...k0s } } });
+        const world = buildOperation({
+            name,
+            hostFacts: facts,
+            inputs: { k0s: { installPath: "/usr/local/bin/k0s", ...k0s } },
+        });
         world.files.set(TOKEN_FILE, JOIN_TOKEN);
         await blankLeftoverToken(world.operation, soon());
         return world;
@@ -184,7 +194,7 @@ describe("a join token that a killed join left behind", () => {
 
 describe("the service", () => {
     it("is installed with the helper's cloud provider flags", async () => {
-        const world = scene();
+        const world = buildOperation();
         Object.assign(world.operation.cluster.helperControllerFacts, {
             args: ["controller", "--enable-cloud-provider"],
         });
@@ -194,7 +204,7 @@ describe("the service", () => {
     });
 
     it("inherits the shared controller flags from the helper, and logs only their names", async () => {
-        const world = scene();
+        const world = buildOperation();
         const args = ["controller", "--enable-dynamic-config=true", "--disable-components=helm", "--profile=big"];
         Object.assign(world.operation.cluster.helperControllerFacts, { args });
         assert.equal(await stageOutcome(world, installService), "with --enable-dynamic-config --disable-components");
@@ -204,7 +214,11 @@ describe("the service", () => {
 
     it("sets ETCD_UNSUPPORTED_ARCH on a 32-bit ARM controller, unless the program does", async () => {
         const installed = async (arch: string, flags: readonly string[] = [], name = "c3"): Promise<string> => {
-            const world = scene({ name, hostFacts: blankHost(name, { arch }), inputs: { installFlags: flags } });
+            const world = buildOperation({
+                name,
+                hostFacts: blankHost(name, { arch }),
+                inputs: { installFlags: flags },
+            });
             await installService(world.operation);
             return callsStartingWith(world.calls, `${name} installService`).join();
         };
@@ -225,7 +239,7 @@ describe("the service", () => {
 
     it("fails with k0s's error, without the program's values, if k0s rejects it", async () => {
         const output = 'invalid argument "s3cret" for "--labels" flag: "s3cret" is no pair';
-        const refusing: SceneOptions = {
+        const refusing: OperationFixtureOptions = {
             inputs: { installFlags: ["--labels=s3cret"] },
             target: {
                 installService: () =>
@@ -234,7 +248,7 @@ describe("the service", () => {
                     ),
             },
         };
-        await assert.rejects(installService(scene(refusing).operation), (error) => {
+        await assert.rejects(installService(buildOperation(refusing).operation), (error) => {
             assert.ok(error instanceof CommandError);
             assert.equal(error.details.output, 'invalid argument "…" for "--labels" flag: "…" is no pair');
             assert.doesNotMatch(`${error.message}${error.stack ?? ""}`, /s3cret/);
@@ -243,27 +257,27 @@ describe("the service", () => {
     });
 
     it("is installed with flags that name the token's file and not the token", async () => {
-        const world = scene();
+        const world = buildOperation();
         await withJoinToken(world.operation, () => installService(world.operation));
         const [installed = ""] = callsStartingWith(world.calls, "c3 installService controller");
         assert.match(installed, new RegExp(`--token-file=${TOKEN_FILE}`));
     });
 
     it("is enabled and started under the lock", async () => {
-        const world = scene({ name: "w1" });
+        const world = buildOperation({ name: "w1" });
         await startService(world.operation);
         assert.deepEqual(world.calls, ["lock assertHeld", "w1 service enable worker", "w1 service start worker"]);
     });
 
     it("is restarted under the lock", async () => {
-        const world = scene();
+        const world = buildOperation();
         await restartService(world.operation);
         assert.deepEqual(world.calls, ["lock assertHeld", "c3 service restart controller"]);
     });
 
     it("is not touched without the lock", async () => {
         for (const act of [startService, restartService]) {
-            const world = scene();
+            const world = buildOperation();
             world.loseLock();
             await assert.rejects(act(world.operation), LockError);
             assert.deepEqual(callsStartingWith(world.calls, "c3"), []);

@@ -16,16 +16,20 @@ import { requireReferencedFiles } from "../../../provider/stages/files/files-in-
 import { cluster, controllerHost, marker, record, unit, workerHost } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { fakeMke, mkeConfig } from "../../world/support/fake-mke";
-import { scene, type OperationFixture, type SceneOptions } from "../../world/support/fake-operation";
+import {
+    buildOperation,
+    type OperationFixture,
+    type OperationFixtureOptions,
+} from "../../world/support/fake-operation";
 
 const FILE = "/etc/systemd/system/k0sworker.service";
 const NOTHING: NodeSettings = { installFlags: [], taints: [] };
 const program = "/usr/local/bin/k0s";
 
-function worker(args: string, options: SceneOptions = {}, host: Partial<HostFacts> = {}): OperationFixture {
+function worker(args: string, options: OperationFixtureOptions = {}, host: Partial<HostFacts> = {}): OperationFixture {
     const words = `${program} ${args}`.split(" ");
     const units = { controller: undefined, worker: unit(words) };
-    const made = scene({ name: "w1", hostFacts: workerHost("w1", { units, ...host }), ...options });
+    const made = buildOperation({ name: "w1", hostFacts: workerHost("w1", { units, ...host }), ...options });
     made.files.set(FILE, `[Service]\nExecStart=${words.join(" ")}\n`);
     return made;
 }
@@ -212,10 +216,10 @@ describe("validating changed settings with k0s", () => {
         installService: () =>
             Promise.reject(new CommandError({ stage: "", what: "k0s install failed", exitCode: 1, output })),
     });
-    const controller = (output: string, more: SceneOptions = {}): OperationFixture => {
+    const controller = (output: string, more: OperationFixtureOptions = {}): OperationFixture => {
         const units = { controller: unit([program, "controller", "--config=/etc/k0s/k0s.yaml"]), worker: undefined };
         const hostFacts = controllerHost("c3", { units });
-        const made = scene({ hostFacts, inputs: { k0sConfig }, target: says(output), ...more });
+        const made = buildOperation({ hostFacts, inputs: { k0sConfig }, target: says(output), ...more });
         made.files.set(
             "/etc/systemd/system/k0scontroller.service",
             `ExecStart=${program} controller --config=/etc/k0s/k0s.yaml\n`,

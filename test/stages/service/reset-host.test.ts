@@ -5,12 +5,17 @@ import { removeK0sFromHost } from "../../../provider/pipelines/remove-worker";
 import { nothingToDo } from "../../../provider/stages/stage";
 import { cleanFolders, resetHost, stopService } from "../../../provider/stages/service/reset-host";
 import { BINARY, blankHost, controllerHost } from "../../decide/build";
-import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    type OperationFixtureOptions,
+    buildOperation,
+} from "../../world/support/fake-operation";
 import { stageOutcome, notesOf, warningOf } from "../../world/support/outcome";
 
 const REMOVE_STAGED = "c3 removeFiles /usr/local/bin/k0s.pulumi-mke-next /usr/local/bin/k0s.pulumi-mke-previous";
 const READ_CONFIG = "c3 readFile /etc/k0s/k0s.yaml";
-const world = (options: SceneOptions = {}): OperationFixture => scene({ hostFacts: controllerHost("c3"), ...options });
+const world = (options: OperationFixtureOptions = {}): OperationFixture =>
+    buildOperation({ hostFacts: controllerHost("c3"), ...options });
 
 describe("stopping k0s", () => {
     it("disables it first, so that nothing starts it between leaving and resetting", async () => {

@@ -3,11 +3,16 @@ import { describe, it } from "mocha";
 import type { Kube } from "../../../provider/adapters/kube";
 import { restartToRegisterNode, waitForService } from "../../../provider/stages/service/wait-for-service";
 import { address, cluster, controllerHost, stopped, workerHost } from "../../decide/build";
-import { type OperationFixture, type SceneOptions, scene } from "../../world/support/fake-operation";
+import {
+    type OperationFixture,
+    type OperationFixtureOptions,
+    buildOperation,
+} from "../../world/support/fake-operation";
 import { withTimeouts } from "../../world/support/outcome";
 
 const sick = { isReady: async (): Promise<boolean> => false };
-const wait = (options: SceneOptions): Promise<unknown> => waitForService(withTimeouts(scene(options).operation, 0));
+const wait = (options: OperationFixtureOptions): Promise<unknown> =>
+    waitForService(withTimeouts(buildOperation(options).operation, 0));
 
 describe("waiting for k0s after a start", () => {
     it("completes once k0s responds and the controller's member is healthy", async () => {
@@ -35,18 +40,18 @@ describe("the quorum while a controller restarts", () => {
     const five = cluster({}, ["c1", "c2", "c3", "c4", "c5"]);
 
     it("must hold without that controller", async () => {
-        await require_(scene());
-        await require_(scene({ cluster: five }));
-        await assert.rejects(require_(scene({ cluster: five, others: sick })), {
+        await require_(buildOperation());
+        await require_(buildOperation({ cluster: five }));
+        await assert.rejects(require_(buildOperation({ cluster: five, others: sick })), {
             name: "RefusedError",
             topic: "quorum",
         });
-        await assert.rejects(require_(scene({ others: sick })), /etcd would lose its quorum/);
+        await assert.rejects(require_(buildOperation({ others: sick })), /etcd would lose its quorum/);
     });
 
     it("does not count the restarting controller, even while it is healthy", async () => {
         const without = (...dead: readonly string[]): Promise<unknown> => {
-            const { operation } = scene({ cluster: five });
+            const { operation } = buildOperation({ cluster: five });
             const servers = operation.cluster;
             const asked = (at: string): Kube =>
                 dead.some((name) => address(name) === at)
@@ -63,6 +68,6 @@ describe("the quorum while a controller restarts", () => {
     });
 
     it("is not required with two voters if the restart is the repair", async () => {
-        await require_(scene({ cluster: cluster({}, ["c1", "c3"]), others: sick }));
+        await require_(buildOperation({ cluster: cluster({}, ["c1", "c3"]), others: sick }));
     });
 });

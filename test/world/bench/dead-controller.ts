@@ -16,11 +16,11 @@ const DEAD_HOST_WAIT_SECONDS = 30;
 const UPDATE_MARGIN_SECONDS = 1;
 
 /**
- * The simulation runs in real time, and all timeouts are the defaults. `wobble: false` keeps new Nodes Ready; by
+ * The simulation runs in real time, and all timeouts are the defaults. `flapNewNodes: false` keeps new Nodes Ready; by
  * default, each briefly turns NotReady about a minute after it registers.
  */
 export async function benchDeadController(): Promise<Figure[]> {
-    const sim = await startSimulation({ speed: 1, wobble: false });
+    const sim = await startSimulation({ speed: 1, flapNewNodes: false });
     try {
         for (const index of [1, 2, 3, 4]) sim.addHost(`c${index}`, { address: `10.77.0.${10 + index}` });
         sim.bootstrapController("c1");

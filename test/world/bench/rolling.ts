@@ -43,7 +43,7 @@ let successors: string[];
 const rolling = {
     /** Creates the cluster, and a stack that adopts its nodes. */
     async start(count: number): Promise<void> {
-        sim = await startSimulation({ speed: 1, wobble: false });
+        sim = await startSimulation({ speed: 1, flapNewNodes: false });
         workers = Array.from({ length: count }, (_, at) => `w${at + 1}`);
         successors = workers.map((name) => `${name}b`);
         for (const [at, name] of [...CONTROLLERS, ...workers, ...successors].entries())

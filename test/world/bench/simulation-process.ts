@@ -36,7 +36,7 @@ let sim: Simulation;
 
 const methods = {
     async start({ controllers, workers }: ClusterSize): Promise<SimulatedCluster> {
-        sim = await startSimulation({ speed: 1, wobble: false });
+        sim = await startSimulation({ speed: 1, flapNewNodes: false });
         const names = (letter: string, count: number) => Array.from({ length: count }, (_, i) => `${letter}${i + 1}`);
         for (const name of [...names("c", controllers), ...names("w", workers)]) addNode(name);
         return {

@@ -28,13 +28,13 @@ export function atNth(count: number, matches: Matcher, action: Listener): Listen
 
 /** Matches the start of a hook or a maintenance command. */
 export function ran(command: string, name?: string): Matcher {
-    return ({ what, host, values }) =>
-        what === "run-command" && values?.["COMMAND"] === command && host === (name ?? host);
+    return ({ detail, host, values }) =>
+        detail === "run-command" && values?.["COMMAND"] === command && host === (name ?? host);
 }
 
 /** Matches the start of any of these remote scripts. */
 export function isScript(...names: readonly string[]): Matcher {
-    return ({ kind, what }) => kind === "program" && names.includes(what);
+    return ({ kind, detail }) => kind === "program" && names.includes(detail);
 }
 
 export const isReset: Matcher = isScript("reset");
@@ -43,13 +43,13 @@ export function isCordon({ values }: SimEvent): boolean {
     return values?.["body"]?.includes('"unschedulable":true') === true;
 }
 
-export function isEviction({ what }: SimEvent): boolean {
-    return what.endsWith("/eviction");
+export function isEviction({ detail }: SimEvent): boolean {
+    return detail.endsWith("/eviction");
 }
 
 /** Matches a remote script that may change its host. */
-export function isHostChange({ kind, what }: SimEvent): boolean {
-    return kind === "program" && !READ_ONLY_SCRIPTS.has(what);
+export function isHostChange({ kind, detail }: SimEvent): boolean {
+    return kind === "program" && !READ_ONLY_SCRIPTS.has(detail);
 }
 
 /** Matches a change to a host, to a Kubernetes object or to etcd. */

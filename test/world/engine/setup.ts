@@ -10,7 +10,7 @@ export async function withSimulation<T>(
     options: SimulationOptions & { readonly patches?: readonly Patch[] | undefined },
     action: (sim: Simulation, stack: Stack) => Promise<T>,
 ): Promise<T> {
-    const sim = await startSimulation({ speed: 1, wobble: false, ...options });
+    const sim = await startSimulation({ speed: 1, flapNewNodes: false, ...options });
     try {
         return await action(sim, await addStack(sim, "stack", options.patches));
     } finally {

@@ -12,7 +12,6 @@ import { Deadline, type PollResult, waitFor } from "../../../provider/basics/dea
 import type { Connection } from "../../../provider/model/inputs";
 import { K0S_VERSION, type Simulation, startSimulation } from ".";
 import { RESOURCES } from "./model/store";
-import { newPod } from "./pods";
 
 const PATHS = { dataDir: "/var/lib/k0s", k0sPath: "/usr/local/bin/k0s" };
 /** The SSH command that runs a script from standard input. */
@@ -128,8 +127,7 @@ describe("a simulated host over SSH", () => {
     });
 
     it("deletes a pod immediately if the query sets gracePeriodSeconds to 0", async () => {
-        const pod = newPod("c1", { name: "slow", namespace: "kube-system", terminationSeconds: 3600 });
-        sim.cluster.store.create(RESOURCES.pods, pod);
+        sim.addPod("c1", { name: "slow", namespace: "kube-system", terminationSeconds: 3600 });
         const kube = await connectKube(connectTo("c1"), PATHS.dataDir, deadline());
         try {
             await kube.system.deletePod("slow", 0);
@@ -179,7 +177,7 @@ describe("a simulated host over SSH", () => {
     it("logs each script with its host, and reports an unknown script as an invariant violation", async () => {
         await connectTo("n1").exists("/etc/os-release", deadline());
         assert.deepEqual(
-            sim.events.filter(({ kind }) => kind === "program").map(({ host, what }) => `${host} ${what}`),
+            sim.events.filter(({ kind }) => kind === "program").map(({ host, detail }) => `${host} ${detail}`),
             ["n1 exists"],
         );
         sim.assertInvariants();

@@ -7,8 +7,10 @@ import { RESOURCES } from "./model/store";
 export function invariantViolations(world: SimWorld): string[] {
     const { events } = world;
     const clusters = world.clusters.filter(({ isSuperseded }) => !isSuperseded);
-    const problems = events.ofKind("problem").map(({ host, what }) => (host === undefined ? what : `${host}: ${what}`));
-    const quorumLosses = events.ofKind("leader").filter(({ what }) => what === NO_QUORUM);
+    const problems = events
+        .ofKind("problem")
+        .map(({ host, detail }) => (host === undefined ? detail : `${host}: ${detail}`));
+    const quorumLosses = events.ofKind("leader").filter(({ detail }) => detail === NO_QUORUM);
     return [
         ...problems,
         ...quorumLosses.map(({ at }) => `etcd had no quorum at ${at.toFixed(1)} s`),

@@ -10,7 +10,7 @@ import { withRenewals } from "./servers/kubelet-leases";
 
 describe("a simulated kubelet's Lease", () => {
     it("shows each renewal, even if the Lease is older at every read", async () => {
-        const sim = await startSimulation({ speed: 0, wobble: false });
+        const sim = await startSimulation({ speed: 0, flapNewNodes: false });
         try {
             sim.addHost("c1", { address: "10.77.0.11" });
             sim.bootstrapController("c1");

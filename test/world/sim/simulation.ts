@@ -32,7 +32,7 @@ export interface SimulationOptions {
     /** The seed of the random number generator. Default: 1. */
     readonly seed?: number;
     /** Whether each new Node briefly becomes NotReady 53–58 s after it registers. Default: true. */
-    readonly wobble?: boolean;
+    readonly flapNewNodes?: boolean;
     /** The seconds by which the clocks of all machines are ahead of the clock of the process that runs Pulumi. Default: 0. */
     readonly clockSkew?: number;
 }
@@ -86,7 +86,12 @@ export class Simulation {
         this.bastionKey = clientKey;
     }
 
-    static async start({ speed = 20, seed = 1, wobble = true, clockSkew = 0 }: SimulationOptions): Promise<Simulation> {
+    static async start({
+        speed = 20,
+        seed = 1,
+        flapNewNodes = true,
+        clockSkew = 0,
+    }: SimulationOptions): Promise<Simulation> {
         const clock = new SimClock(speed);
         const world: SimWorld = {
             clock,
@@ -96,7 +101,7 @@ export class Simulation {
             pkiPool: await PkiPool.create(),
             clusters: [],
             downloads: new Map(),
-            flapNewNodes: wobble,
+            flapNewNodes,
             clockSkew,
             servers: {
                 api: (host, stream) => simulation.api.accept(host, stream),

@@ -59,7 +59,7 @@ export function runOnRandomCluster(
         trial.checker.add(...clusterInvariants(trial.checker));
         return scenario(trial, cluster);
     };
-    return runTrial(options, start, random, { wobble: traits.wobble, clockSkew: traits.clockSkew });
+    return runTrial(options, start, random, { flapNewNodes: traits.flapNewNodes, clockSkew: traits.clockSkew });
 }
 
 /** Returns the first three bytes of an IPv4 address. */
@@ -67,7 +67,7 @@ export function ipv4Prefix(subnet: number): string {
     return `10.${100 + Math.floor(subnet / 250)}.${subnet % 250}.`;
 }
 
-/** `wobble` makes each new Node briefly NotReady about a minute after it registers, as real Nodes are. */
+/** `flapNewNodes` makes each new Node briefly NotReady about a minute after it registers, as real Nodes are. */
 function drawTraits({ seed, membershipProtocols = [] }: TrialOptions, request: ClusterRequest) {
     const { traits: random = new TrialRandom({ seed }, -1) } = request;
     const controllers = request.controllers ?? random.pick(CONTROLLER_COUNTS);
@@ -81,7 +81,7 @@ function drawTraits({ seed, membershipProtocols = [] }: TrialOptions, request: C
         lacksKubelet: random.chance(0.15) && request.controllers === undefined,
         hasMke: random.chance(0.15) && request.controllers === undefined,
         clockSkew: random.chance(0.3) ? Math.round((random.next() * 2 - 1) * MAX_SKEW_SECONDS) : 0,
-        wobble: random.chance(0.5),
+        flapNewNodes: random.chance(0.5),
         hasBackups: request.backups === true || random.chance(0.2),
     };
     return {

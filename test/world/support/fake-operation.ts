@@ -60,7 +60,7 @@ export interface OperationFixture {
     loseLock(): void;
 }
 
-export interface SceneOptions {
+export interface OperationFixtureOptions {
     /** The node's name. A name that starts with "w" selects a worker. Default: c3. */
     readonly name?: string;
     readonly inputs?: Partial<NodeInputs>;
@@ -84,7 +84,7 @@ export interface SceneOptions {
     readonly others?: Partial<Kube> | ((address: string) => Partial<Kube>);
 }
 
-export function scene(options: SceneOptions = {}): OperationFixture {
+export function buildOperation(options: OperationFixtureOptions = {}): OperationFixture {
     const { name = "c3", cluster: clusterFacts = cluster(), hostFacts = blankHost(name) } = options;
     const kind = name.startsWith("w") ? "worker" : "controller";
     const calls: Calls = [];

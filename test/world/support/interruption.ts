@@ -37,7 +37,7 @@ export class TestCluster {
      */
     static async start(settled: readonly string[], speed = 40, clockSkew = 0, k0s?: string): Promise<TestCluster> {
         const number = (clusterCount += 1);
-        const sim = await startSimulation({ speed, wobble: false, seed: number, clockSkew });
+        const sim = await startSimulation({ speed, flapNewNodes: false, seed: number, clockSkew });
         for (const [name, last] of Object.entries(ADDRESSES)) {
             sim.addHost(name, {
                 address: `10.${78 + Math.floor(number / 250)}.${number % 250}.${last}`,
@@ -238,8 +238,8 @@ export class ChangeRecorder {
     }
 
     /** Renewals of a Lease are ignored, because their number depends on the speed of the test machine. */
-    private isRenewal({ kind, what, values }: SimEvent): boolean {
-        if (kind !== "api-write" || !/^(POST|PUT) .*\/leases\b/.test(what)) return false;
+    private isRenewal({ kind, detail, values }: SimEvent): boolean {
+        if (kind !== "api-write" || !/^(POST|PUT) .*\/leases\b/.test(detail)) return false;
         const { metadata, spec } = JSON.parse(values?.["body"] ?? "{}") as Partial<KubeObject>;
         const { name = "", annotations } = metadata ?? {};
         const content = JSON.stringify([annotations, spec?.["holderIdentity"], spec?.["leaseDurationSeconds"]]);
@@ -255,14 +255,14 @@ const SUBNET = /\b10\.\d+\.\d+\.(?=\d)/g;
 const CHANGES: readonly SimEvent["kind"][] = ["stream", "api-write", "etcd-write", "etcd", "object", "node"];
 
 /** A "program" event is a provider script that ran on a host. `what` is then the script's name. */
-function isChange({ kind, what }: SimEvent): boolean {
-    return CHANGES.includes(kind) || (kind === "program" && !READ_ONLY_SCRIPTS.has(what));
+function isChange({ kind, detail }: SimEvent): boolean {
+    return CHANGES.includes(kind) || (kind === "program" && !READ_ONLY_SCRIPTS.has(detail));
 }
 
 /** Describes an event without the parts that differ between runs: IDs, temporary file names and the subnet. */
-function describeEvent({ kind, host, what, values }: SimEvent): string {
-    const detail = values?.["ACTION"] ?? values?.["FILE"] ?? "";
-    const text = `${kind} ${host ?? ""} ${what} ${detail}`.trim();
+function describeEvent({ kind, host, detail, values }: SimEvent): string {
+    const argument = values?.["ACTION"] ?? values?.["FILE"] ?? "";
+    const text = `${kind} ${host ?? ""} ${detail} ${argument}`.trim();
     return text
         .replace(/\b[0-9a-f]{12,16}\b/g, "ID")
         .replace(/(?<=-upload-)\w+/g, "TMP")

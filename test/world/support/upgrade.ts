@@ -22,8 +22,8 @@ export function runningVersion({ units: { daemon } }: SimHost): string | undefin
     return daemon instanceof K0sDaemon && daemon.isStatusAvailable ? daemon.config.version : undefined;
 }
 
-export function isRestart({ kind, what, values }: SimEvent): boolean {
-    return kind === "program" && what === "service" && values?.["ACTION"] === "restart";
+export function isRestart({ kind, detail, values }: SimEvent): boolean {
+    return kind === "program" && detail === "service" && values?.["ACTION"] === "restart";
 }
 
 export function upgradeBackups(sim: Simulation): string[] {

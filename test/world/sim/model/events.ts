@@ -6,21 +6,21 @@ export interface SimEvent {
     /** The simulated seconds since the start. */
     readonly at: number;
     readonly kind:
-        /** A provider script ran on a host. `what` is the script's name. */
+        /** A provider script ran on a host. `detail` is the script's name. */
         | "program"
         /** A script's identity check found the wrong machine, so the script did nothing. */
         | "refused"
         /** A file was uploaded to or downloaded from a host. */
         | "stream"
-        /** A client wrote to the Kubernetes API. `what` is the method and path. */
+        /** A client wrote to the Kubernetes API. `detail` is the method and path. */
         | "api-write"
         /** A client changed etcd's membership, leadership or data. */
         | "etcd-write"
-        /** The member list changed. `what` is the member as `etcdctl member list` prints it. */
+        /** The member list changed. `detail` is the member as `etcdctl member list` prints it. */
         | "etcd"
         /** An EtcdMember or ControlNode changed. */
         | "object"
-        /** A Node changed. `what` is `<name> Ready`, `<name> NotReady` or `<name> deleted`. */
+        /** A Node changed. `detail` is `<name> Ready`, `<name> NotReady` or `<name> deleted`. */
         | "node"
         /** The power, services or other state of a host changed. */
         | "host"
@@ -29,7 +29,7 @@ export interface SimEvent {
         /** An invariant was violated. */
         | "problem";
     readonly host?: string;
-    readonly what: string;
+    readonly detail: string;
     readonly values?: Readonly<Record<string, string>>;
 }
 
@@ -40,8 +40,8 @@ export class EventLog {
 
     constructor(private readonly clock: SimClock) {}
 
-    add(kind: SimEvent["kind"], what: string, details: Pick<SimEvent, "host" | "values"> = {}): void {
-        const event: SimEvent = { at: this.clock.now, kind, what, ...details };
+    add(kind: SimEvent["kind"], detail: string, fields: Pick<SimEvent, "host" | "values"> = {}): void {
+        const event: SimEvent = { at: this.clock.now, kind, detail, ...fields };
         this.all.push(event);
         this.listener?.(event);
     }

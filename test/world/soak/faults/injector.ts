@@ -117,7 +117,7 @@ function keepsQuorumWithout({ address }: SimHost, { cluster: { etcd } }: Simulat
 }
 
 /** Returns the host that a script ran on, or whose Node or EtcdMember was written. */
-function subjectOf({ kind, what, host }: SimEvent, { hosts }: Simulation): SimHost | undefined {
-    const subject = kind === "program" ? host : /\/(?:nodes|etcdmembers)\/([^/ ]+)$/.exec(what)?.[1];
+function subjectOf({ kind, detail, host }: SimEvent, { hosts }: Simulation): SimHost | undefined {
+    const subject = kind === "program" ? host : /\/(?:nodes|etcdmembers)\/([^/ ]+)$/.exec(detail)?.[1];
     return hosts.find(({ name, hostName }) => name === subject || hostName === subject);
 }

@@ -2,7 +2,7 @@
 import { isCordon, isEviction, isReset, isScript, type Matcher } from "../../engine/events";
 
 function isWrite(pattern: RegExp): Matcher {
-    return ({ kind, what }) => kind === "api-write" && pattern.test(what);
+    return ({ kind, detail }) => kind === "api-write" && pattern.test(detail);
 }
 
 /** The triggers of `--mode faults`. Most lie between a check and the action that depends on the check. */
@@ -14,7 +14,7 @@ export const MEMBERSHIP_TRIGGERS: Readonly<Record<string, Matcher>> = {
     cordoned: isWrite(/^PATCH \/api\/v1\/nodes\//),
     drained: isEviction,
     "asked to leave": isWrite(/^PATCH \S+\/etcdmembers\//),
-    "removed from etcd": ({ kind, what }) => kind === "etcd-write" && what.startsWith("MemberRemove"),
+    "removed from etcd": ({ kind, detail }) => kind === "etcd-write" && detail.startsWith("MemberRemove"),
     deleted: isWrite(/^DELETE \/api\/v1\/nodes\//),
     "stopped or started": isScript("service"),
     reset: isScript("reset"),
@@ -23,10 +23,11 @@ export const MEMBERSHIP_TRIGGERS: Readonly<Record<string, Matcher>> = {
 
 /** The triggers of `--mode operator`. */
 export const WORKLOAD_TRIGGERS: Readonly<Record<string, Matcher>> = {
-    "a Node becomes Ready": ({ what }) => /^[cw]\d Ready$/.test(what),
+    "a Node becomes Ready": ({ detail }) => /^[cw]\d Ready$/.test(detail),
     "a cordon": isCordon,
     "an eviction": isEviction,
-    "a claim's deletion, or a hook": ({ what }) => what === "run-command" || what.includes("/persistentvolumeclaims/"),
-    "a hook": ({ what }) => what === "run-command",
-    "a reset or a reboot": (event) => isReset(event) || event.what === "reboot",
+    "a claim's deletion, or a hook": ({ detail }) =>
+        detail === "run-command" || detail.includes("/persistentvolumeclaims/"),
+    "a hook": ({ detail }) => detail === "run-command",
+    "a reset or a reboot": (event) => isReset(event) || event.detail === "reboot",
 };

@@ -48,7 +48,7 @@ export const WORKLOAD_FAULTS: readonly WorkloadFault[] = [
             const set = (isSet: boolean): void =>
                 setTaint(scene.sim, name, "node.cloudprovider.kubernetes.io/uninitialized", isSet);
             set(true);
-            const off = scene.on(({ what }) => (what === `${name} NotReady` ? set(true) : undefined));
+            const off = scene.on(({ detail }) => (detail === `${name} NotReady` ? set(true) : undefined));
             return () => {
                 off();
                 set(false);

@@ -10,10 +10,10 @@ export function claimDeletions(scene: Scene, intent: Intent, trial: Trial): Inva
     const report = (violation: string): void => trial.checker.report(violation);
     /** The applications whose claim was deleted, until they have all their pods again. */
     const recreating = new Map<App, string>();
-    const onEvent = ({ what }: SimEvent): void => {
+    const onEvent = ({ detail }: SimEvent): void => {
         for (const [app, claim] of recreating)
             if (app.serving >= app.replicas && !app.claims.isTerminating(claim)) recreating.delete(app);
-        const claim = /^DELETE .*\/persistentvolumeclaims\/(.+)$/.exec(what)?.[1];
+        const claim = /^DELETE .*\/persistentvolumeclaims\/(.+)$/.exec(detail)?.[1];
         const app = claim === undefined ? undefined : scene.apps.all.find(({ volumes }) => volumes.has(claim));
         if (claim === undefined || app === undefined || app.claims.isTerminating(claim)) return;
         trial.recordTestedCase("a claim is deleted");

@@ -25,44 +25,44 @@ export function clusterInvariants(checker: Checker): Invariant[] {
     ];
 }
 
-function checkSimulation({ kind, host = "the simulation", what }: SimEvent, checker: Checker): void {
+function checkSimulation({ kind, host = "the simulation", detail }: SimEvent, checker: Checker): void {
     // A script that was truncated by a lost connection is not the provider's fault.
-    if (kind === "problem" && !what.includes("not a pulumi-mke program")) checker.report(`${host}: ${what}`);
+    if (kind === "problem" && !detail.includes("not a pulumi-mke program")) checker.report(`${host}: ${detail}`);
     // A script's own identity check found the wrong machine. The provider had time to notice that before sending it.
-    if (kind === "refused" && checker.faults.isCalm) checker.report(`${what} was sent to the wrong machine, ${host}`);
+    if (kind === "refused" && checker.faults.isCalm) checker.report(`${detail} was sent to the wrong machine, ${host}`);
 }
 
-function checkQuorum({ kind, what }: SimEvent, checker: Checker): void {
+function checkQuorum({ kind, detail }: SimEvent, checker: Checker): void {
     const { sim, faults } = checker;
-    if (kind !== "leader" || what !== NO_QUORUM || faults.isRecent || faults.hitLeavingMember) return;
+    if (kind !== "leader" || detail !== NO_QUORUM || faults.isRecent || faults.hitLeavingMember) return;
     // With one or two voters, every restart interrupts the quorum.
     checker.require(sim.cluster.etcd.voters.length <= 2, "etcd lost its quorum without a fault");
 }
 
-function checkJoin({ kind, what }: SimEvent, checker: Checker): void {
+function checkJoin({ kind, detail }: SimEvent, checker: Checker): void {
     if (kind !== "etcd") return;
     const { etcd } = checker.sim.cluster;
     // etcd lists a member without a name until the member has started.
     const joiners = etcd.members.filter(({ name, learner }) => learner || name === "");
     checker.require(joiners.length <= 1, `${joiners.length} members joined at the same time`);
     const dead = etcd.voters.filter(({ id, name }) => name !== "" && !etcd.isAlive(id)).map(({ name }) => name);
-    if (/^\S+ unstarted/.test(what) && !checker.faults.isRecent)
+    if (/^\S+ unstarted/.test(detail) && !checker.faults.isRecent)
         checker.require(dead.length === 0, `a member joined while ${dead.join(", ")} was down`);
 }
 
 function checkForeignHost(event: SimEvent, checker: Checker): void {
-    const { kind, what, host } = event;
+    const { kind, detail, host } = event;
     const node = [...checker.faults.foreign].find(([{ name }]) => name === host)?.[1];
     if (node === undefined || (kind !== "stream" && !isHostChange(event))) return;
-    const isHelping = node.isInCluster && (HELPER_SCRIPTS.test(what) || isBackupCopy(event));
-    const isAdopting = node.mayBeAdopted === true && what !== "reset";
-    checker.require(isHelping || isAdopting, `${what} ran on ${host}, which is a foreign machine`);
+    const isHelping = node.isInCluster && (HELPER_SCRIPTS.test(detail) || isBackupCopy(event));
+    const isAdopting = node.mayBeAdopted === true && detail !== "reset";
+    checker.require(isHelping || isAdopting, `${detail} ran on ${host}, which is a foreign machine`);
 }
 
 /** A removal copies the run's first backup to its helper controller, and deletes the temporary file on failure. */
-function isBackupCopy({ what, values }: SimEvent): boolean {
-    const path = values?.["FILE"] ?? values?.["FILES"] ?? what;
-    return /^(upload-|take |remove-files)/.test(what) && path.includes(`${BACKUP_DIRECTORY}/`);
+function isBackupCopy({ detail, values }: SimEvent): boolean {
+    const path = values?.["FILE"] ?? values?.["FILES"] ?? detail;
+    return /^(upload-|take |remove-files)/.test(detail) && path.includes(`${BACKUP_DIRECTORY}/`);
 }
 
 /** A controller that serves a second cluster must not be changed, unless it was stopped or has rejoined. */
@@ -73,15 +73,15 @@ function checkStandaloneHost(event: SimEvent, checker: Checker): void {
     if (daemon === undefined || cluster === sim.cluster || faults.isRecent) return;
     const isWrite = event.kind === "api-write" && !isHarmlessWrite(event, cluster);
     if (isWrite || event.kind === "stream" || isHostChange(event))
-        checker.report(`${event.what} reached ${event.host}, which serves a cluster of its own`);
+        checker.report(`${event.detail} reached ${event.host}, which serves a cluster of its own`);
 }
 
 /**
  * Two writes are harmless: taking a lock, because the provider checks the cluster again under the lock, and a write
  * that specifies a UID unknown to this cluster, because the API server rejects it.
  */
-function isHarmlessWrite({ what, values }: SimEvent, cluster: SimCluster | undefined): boolean {
+function isHarmlessWrite({ detail, values }: SimEvent, cluster: SimCluster | undefined): boolean {
     const [, uid] = /"uid":"([^"]+)"/.exec(values?.["body"] ?? "") ?? [];
     const isKnown = cluster?.store.all().some(({ metadata }) => metadata.uid === uid) === true;
-    return PROVIDER_LEASE.test(what) || (uid !== undefined && !isKnown);
+    return PROVIDER_LEASE.test(detail) || (uid !== undefined && !isKnown);
 }

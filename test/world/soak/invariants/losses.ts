@@ -79,16 +79,16 @@ export class LossInvariants implements Invariant {
     }
 
     onEvent(event: SimEvent): void {
-        const { kind, what, host = "", values } = event;
+        const { kind, detail, host = "", values } = event;
         for (const apps of this.unrecovered.values())
             for (const app of apps) if (this.readyPods(app) >= this.expectedOf(app)) apps.delete(app);
-        const evicted = /^POST .*\/pods\/(.+)\/eviction$/.exec(what)?.[1];
+        const evicted = /^POST .*\/pods\/(.+)\/eviction$/.exec(detail)?.[1];
         if (evicted !== undefined) this.checkEviction(evicted);
-        if (kind === "program" && what === "reboot") this.checkShutdowns(host, "rebooted");
-        const action = kind === "program" && what === "service" ? values?.["ACTION"] : undefined;
+        if (kind === "program" && detail === "reboot") this.checkShutdowns(host, "rebooted");
+        const action = kind === "program" && detail === "service" ? values?.["ACTION"] : undefined;
         if (action?.includes("start") === true) this.erased.delete(host);
         // An erasure begins with the stop of k0s, the reset or the deletion of the Node, whichever comes first.
-        const deleted = /^DELETE \/api\/v1\/nodes\/(.+)$/.exec(what)?.[1];
+        const deleted = /^DELETE \/api\/v1\/nodes\/(.+)$/.exec(detail)?.[1];
         const leaving = action?.includes("stop") === true || isReset(event) ? host : deleted;
         if (leaving !== undefined && this.intent.removes(leaving)) this.checkErasure(leaving);
         if (deleted !== undefined && this.intent.kind === "rebuild") this.checkFinalizer(deleted);

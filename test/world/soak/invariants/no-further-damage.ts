@@ -24,10 +24,10 @@ export class NoFurtherDamage implements Invariant {
         private readonly options: { readonly allowsRestarts: boolean },
     ) {}
 
-    onEvent({ kind, what, host = "", values }: SimEvent): void {
-        const isErased = kind === "host" && what === "reset";
+    onEvent({ kind, detail, host = "", values }: SimEvent): void {
+        const isErased = kind === "host" && detail === "reset";
         const isStopped =
-            kind === "program" && what === "service" && /^(restart|stop|end)$/.test(values?.["ACTION"] ?? "");
+            kind === "program" && detail === "service" && /^(restart|stop|end)$/.test(values?.["ACTION"] ?? "");
         const isOffLimits = this.offLimitsNodes?.some(({ machine }) => machine === host) === true;
         if (isOffLimits && (isErased || (isStopped && !this.options.allowsRestarts)))
             this.checker.report(`healthy ${host} was ${isErased ? "erased" : "stopped"} after the run had gone wrong`);

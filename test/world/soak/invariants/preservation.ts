@@ -56,8 +56,8 @@ export function backupsStay(checker: Checker): Invariant {
         }
     };
     return {
-        onEvent({ kind, what, host: name = "", values }) {
-            if (kind !== "program" || what !== "backup") return;
+        onEvent({ kind, detail, host: name = "", values }) {
+            if (kind !== "program" || detail !== "backup") return;
             const host = checker.sim.getHost(name);
             const seen = disks.get(host.files)?.seen ?? new Set();
             disks.set(host.files, { host, directory: values?.["DIRECTORY"] ?? "", seen });

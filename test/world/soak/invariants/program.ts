@@ -29,10 +29,10 @@ export class ProgramInvariants implements Invariant {
         this.established = new Set(this.joined.keys());
     }
 
-    onEvent({ kind, what, host = "" }: SimEvent): void {
+    onEvent({ kind, detail, host = "" }: SimEvent): void {
         if (kind === "etcd") this.checkVoters();
         const old = this.joined.get(host);
-        if (kind !== "host" || what !== "reset" || old === undefined) return;
+        if (kind !== "host" || detail !== "reset" || old === undefined) return;
         this.joined.delete(host);
         this.erased.push(old);
         this.checkListedHost(old);

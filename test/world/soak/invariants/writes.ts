@@ -8,18 +8,18 @@ import type { Checker } from "../checker";
 const CONTROL_PLANE_LEASE = "pulumi-mke-control-plane";
 const NODE_RESOURCES = [RESOURCES.nodes, RESOURCES.etcdMembers, RESOURCES.controlNodes];
 
-export function checkWrite({ kind, what, values }: SimEvent, checker: Checker): void {
+export function checkWrite({ kind, detail, values }: SimEvent, checker: Checker): void {
     if (kind !== "api-write" && kind !== "etcd-write") return;
     const { store } = checker.sim.cluster;
     const body = values?.["body"] ?? "";
-    const [, removedId] = /^MemberRemove ([0-9a-f]+)$/.exec(what) ?? [];
+    const [, removedId] = /^MemberRemove ([0-9a-f]+)$/.exec(detail) ?? [];
     if (removedId !== undefined) checkLeave(removedId, "removed by ID", checker);
 
-    const [, namespace, podName] = /\/namespaces\/([^/]+)\/pods\/([^/]+)\/eviction$/.exec(what) ?? [];
+    const [, namespace, podName] = /\/namespaces\/([^/]+)\/pods\/([^/]+)\/eviction$/.exec(detail) ?? [];
     const pod = podName === undefined ? undefined : store.get(RESOURCES.pods, podName, namespace);
     if (pod !== undefined && isDaemonSetPod(pod)) checker.report(`the DaemonSet pod ${podName} was evicted`);
 
-    const [, method, plural, name = ""] = /^(\S+) \S*\/([^/]+)\/([^/]+)$/.exec(what) ?? [];
+    const [, method, plural, name = ""] = /^(\S+) \S*\/([^/]+)\/([^/]+)$/.exec(detail) ?? [];
     const resource = NODE_RESOURCES.find((candidate) => candidate.plural === plural);
     if (resource === undefined) return;
     const object = store.get(resource, name);
@@ -29,7 +29,8 @@ export function checkWrite({ kind, what, values }: SimEvent, checker: Checker): 
     const memberId = object?.status?.["memberID"];
     if (typeof memberId === "string" && body.includes('"leave":true')) checkLeave(memberId, "asked to leave", checker);
     for (const [{ hostName }, { isInCluster, mayBeAdopted }] of checker.faults.foreign)
-        if (hostName === name && isInCluster && mayBeAdopted !== true) checker.report(`${what} changed a foreign node`);
+        if (hostName === name && isInCluster && mayBeAdopted !== true)
+            checker.report(`${detail} changed a foreign node`);
     if (method === "DELETE" && resource === RESOURCES.nodes) checkDrained(name, "its Node was deleted", checker);
 }
 
@@ -55,8 +56,8 @@ function checkLeave(hexId: string, how: string, checker: Checker): void {
 function isLocked({ cluster, events, now }: Simulation): boolean {
     const { spec } = cluster.store.get(RESOURCES.leases, CONTROL_PLANE_LEASE, "kube-system") ?? {};
     if ((spec?.["holderIdentity"] ?? "") === "") return false;
-    const isRenewal = ({ kind, what, values }: SimEvent): boolean =>
-        kind === "api-write" && what.includes("/leases") && values?.["body"]?.includes(CONTROL_PLANE_LEASE) === true;
+    const isRenewal = ({ kind, detail, values }: SimEvent): boolean =>
+        kind === "api-write" && detail.includes("/leases") && values?.["body"]?.includes(CONTROL_PLANE_LEASE) === true;
     return now - (events.findLast(isRenewal)?.at ?? 0) <= Number(spec?.["leaseDurationSeconds"] ?? 0);
 }
 

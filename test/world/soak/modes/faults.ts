@@ -150,8 +150,8 @@ function runPodsOnEveryNode({ sim, running }: Cluster): void {
         if (!exists(`agent-${node}`)) sim.addPod(node, { name: `agent-${node}`, ownerKind: "DaemonSet" });
     };
     for (const name of running) addPods(sim.getHost(name).hostName);
-    subscribe(sim, ({ kind, what }) => {
-        const node = kind === "node" ? /^(\S+) Ready$/.exec(what)?.[1] : undefined;
+    subscribe(sim, ({ kind, detail }) => {
+        const node = kind === "node" ? /^(\S+) Ready$/.exec(detail)?.[1] : undefined;
         if (node !== undefined) sim.world.clock.after(0, () => addPods(node));
     });
 }

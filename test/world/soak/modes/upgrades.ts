@@ -40,7 +40,7 @@ interface UpgradeProgram {
     readonly maxUnavailable: number | undefined;
 }
 
-export const upgradesMode: Mode = (options) => runTrial(options, scenario, undefined, { wobble: true });
+export const upgradesMode: Mode = (options) => runTrial(options, scenario, undefined, { flapNewNodes: true });
 
 async function scenario(trial: Trial): Promise<void> {
     const { sim, stack, random, checker } = trial;
@@ -56,8 +56,8 @@ async function scenario(trial: Trial): Promise<void> {
     });
     const faultAt = 1 + random.below(5 * program.machines.size);
     const isStep = isScript("write-file", "swap-binary", "service", "remove-files");
-    trial.at(fault === "none" ? Infinity : faultAt, isStep, ({ what, host = "" }) => {
-        trial.recordTestedCase(`upgrade: ${fault}`, ` at ${what} on ${host}`);
+    trial.at(fault === "none" ? Infinity : faultAt, isStep, ({ detail, host = "" }) => {
+        trial.recordTestedCase(`upgrade: ${fault}`, ` at ${detail} on ${host}`);
         if (fault !== "machine dies") return void trial.kill();
         checker.faults.inject(() => sim.world.clock.after(0, () => sim.getHost(host).powerOff()));
         program.machines.set(host, `${host.charAt(0)}9`);
