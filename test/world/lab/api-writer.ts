@@ -4,12 +4,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parse } from "yaml";
 import { type Machine, runOn } from "./machines";
 
-/** The default pause between writes. */
-const PAUSE_MS = 50;
-/** The timeout of each request. */
-const TIMEOUT_MS = 3000;
-const PATH = "/api/v1/namespaces/default/configmaps";
-const NAME = "written";
+const REQUEST_TIMEOUT_MS = 3000;
+const CONFIG_MAPS_PATH = "/api/v1/namespaces/default/configmaps";
+const CONFIG_MAP_NAME = "written";
 
 export interface WriteStats {
     readonly writes: number;
@@ -29,10 +26,9 @@ interface Kubeconfig {
 /** Patches a ConfigMap in a loop, and switches to the next API server after each failure. */
 export class ApiWriter {
     private stopped = false;
-    private serverIndex = 0;
     private writes = 0;
     private failures = 0;
-    private failedOnAllServers = 0;
+    private refusedByAll = 0;
     private longestGap = 0;
     /** The time and cause of each connection error, timeout and HTTP status above 404. */
     readonly errors: string[] = [];
@@ -53,8 +49,7 @@ export class ApiWriter {
     static async start(
         admin: Machine,
         servers: () => readonly Machine[],
-        pauseMs = PAUSE_MS,
-        keepAlive = true,
+        { pauseMs = 50, keepAlive = true } = {},
     ): Promise<ApiWriter> {
         const { clusters, users } = parse(await runOn(admin, "cat /var/lib/k0s/pki/admin.conf")) as Kubeconfig;
         const decode = (base64 = ""): Buffer => Buffer.from(base64, "base64");
@@ -68,8 +63,8 @@ export class ApiWriter {
     }
 
     get stats(): WriteStats {
-        const { writes, failures, failedOnAllServers, longestGap } = this;
-        return { writes, failures, refusedByAll: failedOnAllServers, longestGap };
+        const { writes, failures, refusedByAll, longestGap } = this;
+        return { writes, failures, refusedByAll, longestGap };
     }
 
     async stop(): Promise<void> {
@@ -80,7 +75,7 @@ export class ApiWriter {
 
     private async run(): Promise<void> {
         let lastSuccess = performance.now();
-        let failedInRow = 0;
+        let consecutiveFailures = 0;
         const recordGap = (): void => {
             const now = performance.now();
             this.longestGap = Math.max(this.longestGap, (now - lastSuccess) / 1000);
@@ -89,13 +84,12 @@ export class ApiWriter {
         while (!this.stopped) {
             if (await this.write()) {
                 this.writes += 1;
-                failedInRow = 0;
+                consecutiveFailures = 0;
                 recordGap();
             } else {
                 this.failures += 1;
-                this.serverIndex += 1;
-                failedInRow += 1;
-                if (failedInRow % this.servers().length === 0) this.failedOnAllServers += 1;
+                consecutiveFailures += 1;
+                if (consecutiveFailures % this.servers().length === 0) this.refusedByAll += 1;
             }
             await sleep(this.pauseMs);
         }
@@ -104,12 +98,13 @@ export class ApiWriter {
 
     private async write(): Promise<boolean> {
         const servers = this.servers();
-        const server = servers[this.serverIndex % servers.length];
+        // Each failure moves on to the next server.
+        const server = servers[this.failures % servers.length];
         if (server === undefined) return false;
         const patch = { data: { count: String(this.writes) } };
-        const status = await this.send(server, "PATCH", `${PATH}/${NAME}`, patch);
+        const status = await this.send(server, "PATCH", `${CONFIG_MAPS_PATH}/${CONFIG_MAP_NAME}`, patch);
         if (status !== 404) return status === 200;
-        return (await this.send(server, "POST", PATH, { metadata: { name: NAME } })) === 201;
+        return (await this.send(server, "POST", CONFIG_MAPS_PATH, { metadata: { name: CONFIG_MAP_NAME } })) === 201;
     }
 
     /** Returns the HTTP status, or undefined if there was no complete response. */
@@ -117,7 +112,7 @@ export class ApiWriter {
         const headers = { "content-type": method === "PATCH" ? "application/merge-patch+json" : "application/json" };
         const options = { host: address, port: 6443, path, method, headers, agent: this.agent };
         return new Promise((resolve) => {
-            const outgoing = request({ ...options, signal: AbortSignal.timeout(TIMEOUT_MS) }, (response) => {
+            const outgoing = request({ ...options, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) }, (response) => {
                 if ((response.statusCode ?? 0) > 404)
                     this.errors.push(`${new Date().toISOString()} HTTP ${String(response.statusCode)}`);
                 response.resume();

@@ -5,11 +5,12 @@ import { ACCEPT_DEGRADED_ENV } from "../../../provider/model/health";
 import { assertCluster } from "./checks";
 import { Clients } from "./client";
 import { ClientLogs } from "./client-logs";
-import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
-import { describeOnDefaultCluster, monitorsOfSuite } from "./default-suite";
+import { addMachine, type DefaultCluster, releaseOf } from "./default-cluster";
+import { backgroundTasksOfSuite, describeOnDefaultCluster, timedUp } from "./default-suite";
+import { jsonPath, kubectl } from "./inspect";
 import { k0sUnderTest } from "./lab";
-import { c1, type Machine, runOn, readLabFile, w1, w2, w3, w4 } from "./machines";
-import { apply, podsOf } from "./pods";
+import { c1, type Machine, readLabFile, w1, w2, w3, w4 } from "./machines";
+import { apply, readyPodsOf } from "./pods";
 import { RebootEmulator } from "./reboot-emulator";
 
 /**
@@ -34,8 +35,11 @@ const SLOW_WEB = {
     strategy: { rollingUpdate: { maxSurge: 2 } },
 };
 const labels = { app: "spread" };
-const SPREAD = {
-    ...{ apiVersion: "apps/v1", kind: "Deployment", metadata: { name: "spread" } },
+/** Four replicas that must be spread evenly over the workers. */
+const SPREAD_DEPLOYMENT = {
+    apiVersion: "apps/v1",
+    kind: "Deployment",
+    metadata: { name: "spread" },
     spec: {
         replicas: 4,
         selector: { matchLabels: labels },
@@ -63,13 +67,16 @@ const SPREAD = {
 describeOnDefaultCluster("applications on a default cluster", [c1], (lab) => {
     let cluster: DefaultCluster;
     let logs: ClientLogs;
-    const monitors = monitorsOfSuite();
-    const kubectl = (command: string) => runOn(c1, `k0s kubectl ${command}`);
-    const readyNodesOf = async (app: string) =>
-        (await podsOf(c1, app)).flatMap(({ ready, deleting, node }) => (ready && !deleting ? node : [])).sort();
+    const backgroundTasks = backgroundTasksOfSuite();
+
+    /** Returns the Node of each of the app's pods that is Ready and not being deleted. */
+    async function nodesServing(app: string): Promise<string[]> {
+        const serving = (await readyPodsOf(c1, app)).filter(({ deleting }) => !deleting);
+        return serving.map(({ node }) => node).sort();
+    }
 
     async function up(step: string, workers: readonly Machine[]): Promise<void> {
-        await timed(step, () => lab().engine.up(defaultProgram({ ...cluster, workers })));
+        await timedUp(lab(), step, { ...cluster, workers });
         await assertCluster({ ...cluster, workers });
     }
 
@@ -79,26 +86,27 @@ describeOnDefaultCluster("applications on a default cluster", [c1], (lab) => {
         for (const machine of [w2, w3, w4]) await addMachine(machine);
         await up("the bootstrap", [w1, w2]);
         await Clients.start(c1, [w1, w2]);
-        await apply(c1, JSON.stringify(SPREAD));
-        await kubectl("delete pdb web");
-        await kubectl(`patch deployment web -p '${JSON.stringify({ spec: SLOW_WEB })}'`);
-        await kubectl("rollout status deployment/web --timeout=120s");
-        monitors.push((logs = new ClientLogs([w1, w2, w3, w4])));
-        await kubectl("-n kube-system rollout status deployment/coredns --timeout=120s");
-        assert.equal((await readyNodesOf("web")).length, 2);
+        await apply(c1, JSON.stringify(SPREAD_DEPLOYMENT));
+        await kubectl(c1, "delete pdb web");
+        await kubectl(c1, `patch deployment web -p '${JSON.stringify({ spec: SLOW_WEB })}'`);
+        await kubectl(c1, "rollout status deployment/web --timeout=120s");
+        logs = new ClientLogs([w1, w2, w3, w4]);
+        backgroundTasks.push(logs);
+        await kubectl(c1, "-n kube-system rollout status deployment/coredns --timeout=120s");
+        assert.equal((await nodesServing("web")).length, 2);
     });
 
     it("replaces all workers without a failed request, although a topology spread counts the cordoned Nodes", async () => {
         const since = Date.now();
         await up("the replacement", [w3, w4]);
-        assert.equal((await readyNodesOf("web")).length, 2);
-        assert.deepEqual(await readyNodesOf("spread"), ["w3", "w3", "w4", "w4"]);
+        assert.equal((await nodesServing("web")).length, 2);
+        assert.deepEqual(await nodesServing("spread"), ["w3", "w3", "w4", "w4"]);
         await logs.assertServed(since);
     });
 
     it("reboots all workers without a failed request", async () => {
         const reboots = new RebootEmulator([w3, w4]);
-        monitors.push(reboots);
+        backgroundTasks.push(reboots);
         cluster = { ...cluster, pool: { ...cluster.pool, maintenance: { id: "1", reboot: "always" } } };
         const since = Date.now();
         await up("the rolling reboot", [w3, w4]);
@@ -107,17 +115,17 @@ describeOnDefaultCluster("applications on a default cluster", [c1], (lab) => {
     });
 
     it("refuses to replace the worker with a StatefulSet's only volume, and reverts in one run", async () => {
-        await kubectl("delete deployment spread web");
+        await kubectl(c1, "delete deployment spread web");
         await apply(c1, await readLabFile("applications.yaml"));
-        await kubectl("rollout status statefulset/db --timeout=120s");
-        const container = () => kubectl("get pod db-0 -o jsonpath='{.status.containerStatuses[0].containerID}'");
-        const before = await container();
+        await kubectl(c1, "rollout status statefulset/db --timeout=120s");
+        const containerId = () => jsonPath(c1, "pod db-0", "{.status.containerStatuses[0].containerID}");
+        const before = await containerId();
         await assert.rejects(
             up("the refusal", [w1, w4]),
             /StatefulSet default\/db\) exists only on Node w3[^]*ACCEPT_DEGRADED=w3 pulumi up/,
         );
         await up("the revert", [w3, w4]);
-        assert.deepEqual([await container(), await readyNodesOf("db")], [before, ["w3"]]);
+        assert.deepEqual([await containerId(), await nodesServing("db")], [before, ["w3"]]);
     });
 
     it("replaces the worker with the only volume when the override is set, and warns about the StatefulSet", async () => {

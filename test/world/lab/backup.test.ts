@@ -7,11 +7,10 @@ import { MkeControllerNode } from "pulumi-mke";
 import { pulumiMke } from "../../cli/command";
 import { decryptWithAge } from "../support/age";
 import { Engine } from "../support/engine";
-import { temporaryFolder } from "../support/server-process";
 import { eventually } from "./checks";
 import { enableEncryption, ENCRYPTION_CONFIG, waitForApi } from "./encryption";
-import { listEtcdMembers, readyNodes } from "./inspect";
-import { describeWithoutLab, k0sUnderTest } from "./lab";
+import { kubectl, listEtcdMembers, readyNodes } from "./inspect";
+import { describeWithoutLab, folderOfSuite, k0sUnderTest } from "./lab";
 import { bootMachine, CONTROLLER_FLAGS, destroyLab, labKey, machineAt, runOn, startFirstController } from "./machines";
 
 const b1 = machineAt("b1", 31);
@@ -20,40 +19,34 @@ const PASSPHRASE = "four words, one lab, no secret";
 
 describeWithoutLab("backups of a real cluster", (cli) => {
     const k0s = k0sUnderTest().localPath;
-    const folder = temporaryFolder("lab-backups");
-    const directory = join(folder.path, "backups");
+    const folder = folderOfSuite("lab-backups");
+    const directory = join(folder, "backups");
     let engine: Engine;
-    let privateKey: string;
 
     before(async () => {
-        await destroyLab();
         for (const machine of [b1, b2]) await bootMachine(machine);
         await startFirstController(b1);
         await enableEncryption(b1, [b2]);
-        await runOn(b1, "k0s kubectl create secret generic made-before --from-literal=word=kept");
-        privateKey = await labKey();
+        await kubectl(b1, "create secret generic made-before --from-literal=word=kept");
         engine = await Engine.start(cli, { name: "backup", show: (text) => process.stdout.write(text) });
     });
 
     after(async () => {
         Reflect.deleteProperty(process.env, "PULUMI_MKE_BACKUP_PASSPHRASE");
         await engine.close();
-        await destroyLab();
-        folder.remove();
     });
 
     it("stores a backup before and after a join, only on the machine that runs Pulumi", async () => {
-        await engine.up(() => {
-            const connection = { user: "root", privateKey };
+        const connection = { user: "root", privateKey: await labKey() };
+        await engine.up(async () => {
             new MkeControllerNode("b2", {
                 cluster: { controllers: [{ host: b1.address, connection }] },
                 host: b2.address,
                 connection,
                 installFlags: CONTROLLER_FLAGS,
-                preflight: { cgroupV2: false, minDiskMiB: false as const },
+                preflight: { cgroupV2: false, minDiskMiB: false },
                 backup: { directory, passphrase: PASSPHRASE },
             });
-            return Promise.resolve();
         });
         assert.equal((await listEtcdMembers(b1)).length, 2);
         const [before = "", after = "", ...others] = readdirSync(directory).sort();
@@ -74,20 +67,21 @@ describeWithoutLab("backups of a real cluster", (cli) => {
 
         await destroyLab();
         await bootMachine(b1);
-        const hosts = join(folder.path, "hosts.yaml");
-        writeFileSync(join(folder.path, "key"), await labKey(), { mode: 0o600 });
+        const hosts = join(folder, "hosts.yaml");
+        writeFileSync(join(folder, "key"), await labKey(), { mode: 0o600 });
         const preflight = { cgroupV2: false, minDiskMiB: false };
         const controllers = [{ host: b1.address, installFlags: ["--ignore-pre-flight-checks=true"], preflight }];
         writeFileSync(hosts, JSON.stringify({ connection: { user: "root", keyPath: "key" }, controllers }));
         const args = ["restore", hosts, "--from", join(directory, name), "--on", b1.address, "--k0s-binary", k0s];
         process.env["PULUMI_MKE_BACKUP_PASSPHRASE"] = PASSPHRASE;
+        // Without --confirm, the command only prints its plan.
         const plan = await pulumiMke(args);
-        const [, id = assert.fail(plan.stderr)] = /--confirm (\S+)/.exec(plan.stdout) ?? [];
-        const { code, stderr } = await pulumiMke([...args, "--confirm", id]);
+        const [, clusterId = assert.fail(plan.stderr)] = /--confirm (\S+)/.exec(plan.stdout) ?? [];
+        const { code, stderr } = await pulumiMke([...args, "--confirm", clusterId]);
         assert.equal(code, 0, stderr);
         await waitForApi(b1);
 
-        const secret = await runOn(b1, "k0s kubectl get secret made-before -o jsonpath='{.data.word}' | base64 -d");
+        const secret = await kubectl(b1, "get secret made-before -o jsonpath='{.data.word}' | base64 -d");
         assert.equal(secret, "kept");
         const members = (await listEtcdMembers(b1)).map((member) => member.name);
         assert.deepEqual(members, ["b1"]);

@@ -12,28 +12,18 @@ export interface Endpoint {
 }
 
 /** How long a backend may take to accept a connection before the next one is tried. */
-const connectTimeoutMs = 2000;
+const CONNECT_TIMEOUT_MS = 2000;
 
-export function connect(backend: Endpoint): Promise<net.Socket> {
-    return new Promise((resolve, reject) => {
-        const socket = net.connect({ host: backend.host, port: backend.port, allowHalfOpen: true });
-        const timer = setTimeout(() => {
-            socket.destroy(
-                new Error(
-                    `${backend.host}:${backend.port} did not accept the connection within ${connectTimeoutMs} ms`,
-                ),
-            );
-        }, connectTimeoutMs);
-        socket.once("connect", () => {
-            clearTimeout(timer);
-            socket.removeAllListeners("error");
-            resolve(socket);
-        });
-        socket.once("error", (error) => {
-            clearTimeout(timer);
-            reject(error);
-        });
-    });
+/** Returns undefined if the backend refuses the connection or does not accept it in time. */
+export async function tryConnect({ host, port }: Endpoint): Promise<net.Socket | undefined> {
+    const socket = net.connect({ host, port, allowHalfOpen: true });
+    try {
+        await once(socket, "connect", { signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS) });
+        return socket;
+    } catch {
+        socket.destroy();
+        return undefined;
+    }
 }
 
 /** Forwards data and the end of the stream. If `from` closes without ending the stream, destroys `to`. */
@@ -50,30 +40,30 @@ function forward(from: net.Socket, to: net.Socket): void {
  * can add and remove controllers while the balancer runs.
  */
 export async function startBalancer(listen: Endpoint, backends: () => readonly Endpoint[]): Promise<Balancer> {
-    const open = new Set<net.Socket>();
+    const openSockets = new Set<net.Socket>();
     let nextIndex = 0;
 
     const track = (socket: net.Socket): void => {
-        open.add(socket);
-        socket.once("close", () => open.delete(socket));
+        openSockets.add(socket);
+        socket.once("close", () => openSockets.delete(socket));
     };
 
     const serve = async (client: net.Socket): Promise<void> => {
         track(client);
         client.on("error", () => client.destroy());
         const candidates = backends();
-        const first = nextIndex++;
+        const firstIndex = nextIndex++;
         for (let i = 0; i < candidates.length && !client.destroyed; i++) {
-            const candidate = candidates[(first + i) % candidates.length];
-            const server = candidate && (await connect(candidate).catch(() => undefined));
-            if (server === undefined) continue;
-            track(server);
+            const candidate = candidates[(firstIndex + i) % candidates.length];
+            const upstream = candidate && (await tryConnect(candidate));
+            if (upstream === undefined) continue;
+            track(upstream);
             if (isDestroyed(client)) {
-                server.destroy();
+                upstream.destroy();
                 return;
             }
-            forward(client, server);
-            forward(server, client);
+            forward(client, upstream);
+            forward(upstream, client);
             return;
         }
         client.destroy();
@@ -87,7 +77,7 @@ export async function startBalancer(listen: Endpoint, backends: () => readonly E
         close: () =>
             new Promise<void>((resolve, reject) => {
                 server.close((error) => (error === undefined ? resolve() : reject(error)));
-                for (const socket of open) socket.destroy();
+                for (const socket of openSockets) socket.destroy();
             }),
     };
 }

@@ -2,13 +2,14 @@
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
-    listEtcdMemberObjects,
-    kubectl,
-    listEtcdMembers,
-    memberTable,
-    listNames,
-    readyNodes,
+    formatMembers,
     leftoversOn,
+    listEtcdMemberObjects,
+    listEtcdMembers,
+    listNames,
+    listObjects,
+    peerUrlOf,
+    readyNodes,
 } from "./inspect";
 import { type Machine, runOn } from "./machines";
 
@@ -41,9 +42,18 @@ export async function eventually(seconds: number, check: () => Promise<unknown>)
     }
 }
 
+/** Repeats a command until its output equals the string or matches the pattern. */
+export function waitForOutput(seconds: number, machine: Machine, command: string, expected: string | RegExp) {
+    return eventually(seconds, async () => {
+        const output = await runOn(machine, command);
+        if (typeof expected === "string") assert.equal(output, expected);
+        else assert.match(output, expected);
+    });
+}
+
 /** Prints the etcd members, then calls `assertClusterQuietly`. */
 export async function assertCluster(expected: ExpectedCluster): Promise<void> {
-    console.log(memberTable(await listEtcdMembers(expected.controllers[0])));
+    console.log(formatMembers(await listEtcdMembers(expected.controllers[0])));
     await assertClusterQuietly(expected);
 }
 
@@ -54,7 +64,7 @@ export async function assertClusterQuietly(expected: ExpectedCluster): Promise<v
     const members = await listEtcdMembers(controller);
     assert.deepEqual(
         members.map(({ name, peer, learner }) => ({ name, peer, learner })).sort(byName),
-        controllers.map(({ name, address }) => ({ name, peer: `https://${address}:2380`, learner: false })),
+        controllers.map((machine) => ({ name: machine.name, peer: peerUrlOf(machine), learner: false })),
     );
     assert.deepEqual(
         (await listEtcdMemberObjects(controller)).sort(byName),
@@ -64,17 +74,22 @@ export async function assertClusterQuietly(expected: ExpectedCluster): Promise<v
     const nodes = sortedNames([...controllers.filter((machine) => !withoutKubelet.includes(machine)), ...workers]);
     assert.deepEqual(await listNames(controller, "nodes"), nodes);
     await eventually(NODE_FLAP_SECONDS, async () => assert.deepEqual(await readyNodes(controller), nodes));
-    for (const machine of blank) assert.deepEqual(await leftoversOn(machine), [], `left on ${machine.name}`);
+    await assertBlank(blank);
+}
+
+/** Asserts that the machines have no files or processes of k0s or pulumi-mke. */
+export async function assertBlank(machines: readonly Machine[]): Promise<void> {
+    for (const machine of machines) assert.deepEqual(await leftoversOn(machine), [], `left on ${machine.name}`);
 }
 
 /** Waits until all Nodes are Ready and at least `NODE_FLAP_SECONDS` old. */
 export async function waitForStableNodes(controller: Machine): Promise<void> {
     await eventually(2 * NODE_FLAP_SECONDS, async () => {
-        const { items } = await kubectl(controller, "get nodes");
-        const recent = items.filter(
-            ({ metadata }) => Date.now() - Date.parse(metadata.creationTimestamp) < NODE_FLAP_SECONDS * 1000,
+        const nodes = (await listObjects(controller, "nodes")).map(({ metadata }) => metadata);
+        const recent = nodes.filter(
+            (node) => Date.now() - Date.parse(node.creationTimestamp) < NODE_FLAP_SECONDS * 1000,
         );
-        assert.deepEqual(sortedNames(recent.map(({ metadata }) => metadata)), []);
+        assert.deepEqual(sortedNames(recent), []);
         assert.deepEqual(await readyNodes(controller), await listNames(controller, "nodes"));
     });
 }
@@ -90,19 +105,18 @@ export async function clusterSnapshot(controller: Machine, hosts: readonly Machi
     const members = await listEtcdMembers(controller);
     return {
         members: members.map(({ id, name, peer, learner }) => ({ id, name, peer, learner })),
-        objects: await Promise.all(kinds.map((kind) => objectsOf(controller, kind))),
+        objects: await Promise.all(kinds.map((kind) => objectsSnapshot(controller, kind))),
         hosts: await Promise.all(hosts.map(hostSnapshot)),
     };
 }
 
 /** Captures the state that an operation could change on one machine. */
 export function hostSnapshot(machine: Machine): Promise<string> {
-    return runOn(machine, HOST_STATE);
+    return runOn(machine, PRINT_HOST_STATE);
 }
 
-async function objectsOf(controller: Machine, kind: string): Promise<unknown> {
-    const { items } = await kubectl(controller, `get ${kind}`);
-    return items.map(({ metadata: { name, uid, annotations = {} }, spec }) => ({
+async function objectsSnapshot(controller: Machine, kind: string): Promise<unknown> {
+    return (await listObjects(controller, kind)).map(({ metadata: { name, uid, annotations = {} }, spec }) => ({
         name,
         uid,
         ownAnnotations: Object.entries(annotations).filter(([key]) => key.startsWith("pulumi-mke/")),
@@ -112,7 +126,7 @@ async function objectsOf(controller: Machine, kind: string): Promise<unknown> {
 }
 
 /** Prints the identity of the running service, and the files that k0s and pulumi-mke wrote to /etc. */
-const HOST_STATE = [
+const PRINT_HOST_STATE = [
     "systemctl show -p MainPID -p ActiveState -p InvocationID k0scontroller k0sworker",
     "find /etc/k0s /etc/pulumi-mke /etc/systemd/system -name '*k0s*' -o -path '*pulumi-mke/*' | sort",
     "cat /etc/pulumi-mke/node.json /etc/systemd/system/k0s*.service 2>/dev/null",

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
+import { type BackgroundTask, repeatInBackground } from "./background";
 import { LAB_DIR, type Machine } from "./machines";
 
 /** Longer than a request's timeout. A longer gap in the logs means that no client was running. */
@@ -14,11 +14,12 @@ export interface ClientRequest {
     /** The text that the client printed. */
     readonly body: string;
     readonly isServed: boolean;
+    /** The name of the worker, and the whole log line. */
     readonly line: string;
 }
 
 /** A DaemonSet in the default namespace whose pods print one line per request. */
-export interface ClientKind {
+export interface ClientDaemonSet {
     readonly name: string;
     /** Matches the line of a request that was served. */
     readonly served: RegExp;
@@ -34,24 +35,24 @@ export function longestGapSeconds(timestamps: readonly number[]): number {
 export class ClientLogs {
     /** The latest contents of each log file, by path. */
     private readonly logs = new Map<string, { readonly worker: string; readonly text: string }>();
-    private isStopped = false;
-    private readonly collecting: Promise<void>;
+    private readonly collector: BackgroundTask;
 
-    /** `kind` defaults to the clients in client.yaml. */
+    /** `daemonSet` defaults to the clients in client.yaml. */
     constructor(
         private readonly workers: readonly Machine[],
-        private readonly kind: ClientKind = { name: "client", served: /^hello$/ },
+        private readonly daemonSet: ClientDaemonSet = { name: "client", served: /^hello$/ },
     ) {
-        this.collecting = this.keepCollecting();
+        this.collector = repeatInBackground(500, () => this.collect());
     }
 
     async requests(): Promise<ClientRequest[]> {
         await this.collect();
+        // The container runtime writes each line as "TIMESTAMP stdout F TEXT".
         return [...this.logs.values()].flatMap(({ worker, text }) =>
             [...text.matchAll(/^(\S+) stdout F (.*)$/gm)].map(([line, time = "", body = ""]) => ({
                 time: Date.parse(time),
                 body,
-                isServed: this.kind.served.test(body),
+                isServed: this.daemonSet.served.test(body),
                 line: `${worker}: ${line}`,
             })),
         );
@@ -68,26 +69,18 @@ export class ClientLogs {
         assert.ok(gap < MAX_GAP_SECONDS, `no client was running for ${gap} s`);
     }
 
-    async stop(): Promise<void> {
-        this.isStopped = true;
-        await this.collecting;
-    }
-
-    private async keepCollecting(): Promise<void> {
-        while (!this.isStopped) {
-            await this.collect();
-            await sleep(500);
-        }
+    stop(): Promise<void> {
+        return this.collector.stop();
     }
 
     private async collect(): Promise<void> {
         for (const { name } of this.workers) {
-            const pods = join(LAB_DIR, "hosts", name, "root/var/log/pods");
-            const files = await readdir(pods, { recursive: true }).catch(() => []);
-            const prefix = `default_${this.kind.name}-`;
+            const logRoot = join(LAB_DIR, "hosts", name, "root/var/log/pods");
+            const files = await readdir(logRoot, { recursive: true }).catch(() => []);
+            const prefix = `default_${this.daemonSet.name}-`;
             for (const file of files.filter((path) => path.startsWith(prefix) && path.endsWith(".log"))) {
-                const text = await readFile(join(pods, file), "utf8").catch(() => undefined);
-                if (text !== undefined) this.logs.set(join(pods, file), { worker: name, text });
+                const text = await readFile(join(logRoot, file), "utf8").catch(() => undefined);
+                if (text !== undefined) this.logs.set(join(logRoot, file), { worker: name, text });
             }
         }
     }

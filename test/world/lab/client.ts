@@ -5,7 +5,8 @@
 import assert from "node:assert/strict";
 import { eventually } from "./checks";
 import { longestGapSeconds, MAX_GAP_SECONDS } from "./client-logs";
-import { type Machine, runOn, readLabFile } from "./machines";
+import { jsonPath, kubectl } from "./inspect";
+import { type Machine, readLabFile } from "./machines";
 import { apply, podsOf } from "./pods";
 
 const START_SECONDS = 120;
@@ -15,14 +16,15 @@ const START_SECONDS = 120;
  */
 const TUNNEL_SECONDS = 120;
 
+/** The running client pods. Their logs are read through the Kubernetes API. */
 export class Clients {
     private constructor(private readonly pods: readonly string[]) {}
 
     /** Returns once the client on each worker has had a response. */
     static async start(controller: Machine, workers: readonly Machine[]): Promise<Clients> {
         await apply(controller, await readLabFile("client.yaml"));
-        await runOn(controller, `k0s kubectl rollout status deployment/web --timeout=${START_SECONDS}s`);
-        await runOn(controller, `k0s kubectl rollout status daemonset/client --timeout=${START_SECONDS}s`);
+        await kubectl(controller, `rollout status deployment/web --timeout=${START_SECONDS}s`);
+        await kubectl(controller, `rollout status daemonset/client --timeout=${START_SECONDS}s`);
         const pods = await podsOf(controller, "client");
         assert.deepEqual(pods.map(({ node }) => node).sort(), workers.map(({ name }) => name).sort());
         await eventually(START_SECONDS, async () => {
@@ -44,13 +46,13 @@ export class Clients {
 
     /** Deletes the clients, but keeps the Service and its pods. */
     private static async stop(controller: Machine): Promise<void> {
-        await runOn(controller, "k0s kubectl delete daemonset client --ignore-not-found --cascade=foreground");
+        await kubectl(controller, "delete daemonset client --ignore-not-found --cascade=foreground");
     }
 
     /** Asserts that `kubectl logs` works through every controller, and that no request has failed since the start. */
     async assertServed(controllers: readonly Machine[]): Promise<void> {
         for (const pod of this.pods) {
-            let requests: readonly Request[] = [];
+            let requests: readonly LoggedRequest[] = [];
             for (const controller of controllers) {
                 await eventually(TUNNEL_SECONDS, async () => {
                     requests = await requestsOf(pod, controller);
@@ -63,19 +65,19 @@ export class Clients {
             assert.ok(gap < MAX_GAP_SECONDS, `${pod} made no request for ${gap} s`);
         }
         // A restarted container has a new log, which would hide its failures.
-        const restarts = "get pods -l app=client -o jsonpath='{.items[*].status.containerStatuses[0].restartCount}'";
         const [controller = assert.fail("no controller")] = controllers;
-        assert.equal(await runOn(controller, `k0s kubectl ${restarts}`), this.pods.map(() => 0).join(" "));
+        const restartCounts = "{.items[*].status.containerStatuses[0].restartCount}";
+        assert.equal(await jsonPath(controller, "pods -l app=client", restartCounts), this.pods.map(() => 0).join(" "));
     }
 }
 
-interface Request {
+interface LoggedRequest {
     readonly time: string;
     readonly response: string;
 }
 
 /** `k0s kubectl` uses the API server of its own host, which reaches the kubelet through konnectivity. */
-async function requestsOf(pod: string, controller: Machine): Promise<Request[]> {
-    const log = await runOn(controller, `k0s kubectl logs --timestamps --request-timeout=20s ${pod}`);
+async function requestsOf(pod: string, controller: Machine): Promise<LoggedRequest[]> {
+    const log = await kubectl(controller, `logs --timestamps --request-timeout=20s ${pod}`);
     return [...log.matchAll(/^(\S+) (.*)$/gm)].map(([, time = "", response = ""]) => ({ time, response }));
 }

@@ -9,7 +9,7 @@ import { deployWith } from "./pods";
 
 describeOnLab("MkeControlPlane and MkeWorkerPool", (lab) => {
     it("creates the nodes from lists of hosts, and reports them through getCluster", async () => {
-        for (const machine of [c2, c3, w1]) await lab().placeImage(machine);
+        await lab().placeImage(c2, c3, w1);
         await lab().engine.up(programOf(lab()));
         const { cluster } = await lab().engine.outputs();
         const { members, ghosts, nodes, canLoseController, problems } = cluster?.value as ClusterReport;
@@ -21,14 +21,16 @@ describeOnLab("MkeControlPlane and MkeWorkerPool", (lab) => {
             "c3: mke:index:ControlPlane::controller-c",
             "w1: mke:index:WorkerPool::worker-a",
         ]);
-        assert.deepEqual([ghosts, problems, canLoseController], [[], [], true]);
+        // A ghost is an etcd member without a running controller.
+        assert.deepEqual({ ghosts, problems }, { ghosts: [], problems: [] });
+        assert.equal(canLoseController, true);
     });
 
     it("exports a kubeconfig that can create workloads and stays the same across runs", async () => {
-        const text = await lab().kubeconfig();
-        await deployWith(text, c1);
+        const kubeconfig = await lab().kubeconfig();
+        await deployWith(kubeconfig, c1);
         assert.deepEqual((await lab().engine.up(programOf(lab()))).changes, { same: 7 });
-        assert.equal(await lab().kubeconfig(), text);
+        assert.equal(await lab().kubeconfig(), kubeconfig);
     });
 });
 
@@ -43,7 +45,10 @@ function programOf(lab: Lab): PulumiFn {
         });
         const { cluster } = controlPlane;
         const pool = new MkeWorkerPool("worker", {
-            ...{ ...common, cluster, hosts: { a: w1.address }, installFlags: WORKER_FLAGS },
+            ...common,
+            cluster,
+            hosts: { a: w1.address },
+            installFlags: WORKER_FLAGS,
             labels: { zone: "a" },
         });
         const worker = pool.nodes["a"] ?? assert.fail("no worker");

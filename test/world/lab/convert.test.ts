@@ -2,32 +2,30 @@
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { after, before, it } from "mocha";
+import { before, it } from "mocha";
 import { pulumiMke } from "../../cli/command";
 import { asProgram } from "../../scenes/e2e/guide-program";
-import { temporaryFolder } from "../support/server-process";
-import { joinManually } from "./manual-join";
 import { assertCluster } from "./checks";
-import { describeOnOwnLab } from "./lab";
+import { describeOnOwnLab, folderOfSuite, k0sUnderTest } from "./lab";
 import { c1, c2, CONTROLLER_FLAGS, type Machine, runOn, w1, WORKER_FLAGS } from "./machines";
+import { joinManually } from "./manual-join";
 import { deployWith } from "./pods";
 
 const ALL = [c1, c2, w1];
 
 describeOnOwnLab("a cluster that is described by a k0sctl.yaml", { controllers: [c1, c2] }, (lab) => {
-    const folder = temporaryFolder("lab-convert");
-    const file = (name: string): string => join(folder.path, name);
+    const folder = folderOfSuite("lab-convert");
+    const file = (name: string): string => join(folder, name);
 
     before("joins the nodes manually", async () => {
         await writeFile(file("id"), lab().connection.privateKey, { mode: 0o600 });
         await writeFile(file("k0sctl.yaml"), k0sctlYaml(file("id")));
-        const k0s = process.env["K0S_BINARY"] ?? "";
+        const k0s = k0sUnderTest().localPath;
         for (const machine of [c2, w1]) {
             await lab().placeImage(machine);
             await joinManually(machine, c1, { k0s, isWorker: machine === w1 });
         }
     });
-    after(() => folder.remove());
 
     it("adopts the cluster with the converted program, without restarting k0s", async () => {
         const starts = await k0sStartTimes();
@@ -43,7 +41,7 @@ describeOnOwnLab("a cluster that is described by a k0sctl.yaml", { controllers: 
     it("lists every node and no private key in the HTML report", async () => {
         const { code, stdout, stderr } = await pulumiMke(["inspect", file("k0sctl.yaml"), "--html"]);
         assert.equal(code, 0, stderr);
-        for (const { name, address } of ALL) assert.match(stdout, new RegExp(`${name}|${address}`));
+        for (const { address } of ALL) assert.ok(stdout.includes(address), `the report lacks ${address}`);
         assert.doesNotMatch(stdout, /PRIVATE KEY/);
     });
 

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { before, it } from "mocha";
 import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
-import { assertCluster, eventually } from "./checks";
-import { monitorCluster } from "./etcd-monitor";
+import { assertCluster, eventually, waitForOutput } from "./checks";
+import { assertVotersInOneCluster, monitorCluster } from "./etcd-monitor";
 import { listNames, readyNodes } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
 import {
@@ -13,9 +13,8 @@ import {
     c3,
     c4,
     CONTROLLER_FLAGS,
-    powerOff,
     type Machine,
-    runOn,
+    powerOff,
     w1,
     w2,
     w3,
@@ -23,7 +22,7 @@ import {
 } from "./machines";
 
 describeOnOwnLab("a controller and a worker that lost power", { controllers: [c1, c2, c3, c4] }, (lab) => {
-    const restored = { controllers: [c2, c3, c4], workers: [w1, w3] } as const;
+    const afterReplacement = { controllers: [c2, c3, c4], workers: [w1, w3] } as const;
 
     before("creates three controllers and two workers", async () => {
         for (const machine of [w2, w3]) await bootMachine(machine);
@@ -34,22 +33,17 @@ describeOnOwnLab("a controller and a worker that lost power", { controllers: [c1
     it("replaces both dead nodes with machines at new addresses in one up", async () => {
         await Promise.all([c1, w2].map(powerOff));
         await eventually(180, async () => assert.deepEqual(await readyNodes(c2), ["c2", "c3", "w1"]));
-        const up = (): Promise<unknown> =>
-            lab().engine.up(program(lab(), [c4, c2, c3], [w1, w3], "remove-from-cluster"));
-        const { voters, clusterIds } = await monitorCluster(c2, () => [c2, c3], up);
-        assert.deepEqual(voters, [3, 2, 3]);
-        assert.equal(clusterIds.length, 1);
-        await assertCluster(restored);
+        const up = () => lab().engine.up(program(lab(), [c4, c2, c3], [w1, w3], "remove-from-cluster"));
+        assertVotersInOneCluster(await monitorCluster(c2, [c2, c3], up), [3, 2, 3]);
+        await assertCluster(afterReplacement);
     });
 
     it("keeps the etcd membership unchanged when the dead machines boot again", async () => {
         await Promise.all([c1, w2].map(bootMachine));
-        await eventually(90, async () => {
-            assert.match(await runOn(c1, "journalctl -b -u k0scontroller --no-pager"), /permanently removed/);
-        });
+        await waitForOutput(90, c1, "journalctl -b -u k0scontroller --no-pager", /permanently removed/);
         // A kubelet's certificate cannot be revoked, so the worker registers again.
         await eventually(90, async () => assert.ok((await listNames(c2, "nodes")).includes(w2.name)));
-        await assertCluster({ ...restored, workers: [w1, w2, w3] });
+        await assertCluster({ ...afterReplacement, workers: [w1, w2, w3] });
     });
 });
 
@@ -60,19 +54,18 @@ describeOnOwnLab("a controller and a worker that lost power", { controllers: [c1
 function program(
     { connection }: Lab,
     controllers: readonly Machine[],
-    [a, b]: readonly [Machine, Machine],
+    [workerA, workerB]: readonly [Machine, Machine],
     onUnreachable: "fail" | "remove-from-cluster",
-): () => Promise<void> {
-    return () => {
+) {
+    return async () => {
         const shared = { connection, onUnreachable, preflight: { cgroupV2: false, minDiskMiB: false as const } };
         const hosts = controllers.map(({ address }) => address);
         const { cluster } = new MkeControlPlane("controller", { ...shared, hosts, installFlags: CONTROLLER_FLAGS });
         new MkeWorkerPool("worker", {
             ...shared,
             cluster,
-            hosts: { a: a.address, b: b.address },
+            hosts: { a: workerA.address, b: workerB.address },
             installFlags: WORKER_FLAGS,
         });
-        return Promise.resolve();
     };
 }

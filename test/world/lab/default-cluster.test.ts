@@ -5,8 +5,7 @@ import { assertCluster, assertK0sVersion } from "./checks";
 import { Clients } from "./client";
 import { addMachine, type DefaultCluster, releaseOf } from "./default-cluster";
 import { describeOnDefaultCluster, upWithoutDrift } from "./default-suite";
-import { binaryIn } from "./from-blank";
-import { k0sUnderTest } from "./lab";
+import { k0sUnderTest, k0sUpgradeOrSkip } from "./lab";
 import { c1, c2, c3, c4, c5, c6, destroyMachine, w1, w2 } from "./machines";
 
 describeOnDefaultCluster("a default cluster under client traffic", [c1, c2, c3], (lab) => {
@@ -27,7 +26,7 @@ describeOnDefaultCluster("a default cluster under client traffic", [c1, c2, c3],
     });
 
     it("upgrades every node with a new image bundle, without a failed request", async function () {
-        const k0s = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
+        const k0s = k0sUpgradeOrSkip(this);
         cluster = { ...cluster, release: await releaseOf(k0s) };
         await up("the upgrade");
         await assertK0sVersion([...cluster.controllers, ...cluster.workers], k0s.version);

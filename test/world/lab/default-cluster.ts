@@ -15,9 +15,20 @@ import {
 } from "pulumi-mke";
 import { parseDocument } from "yaml";
 import type { K0sBinary } from "./from-blank";
-import * as machines from "./machines";
-import { GATEWAY, LAB_DIR, type Machine, runOn, PREFLIGHT, WORKER_FLAGS } from "./machines";
+import {
+    bootMachine,
+    buildBundle,
+    GATEWAY,
+    LAB_DIR,
+    labKey,
+    type Machine,
+    PREFLIGHT,
+    readLabFile,
+    runOn,
+    WORKER_FLAGS,
+} from "./machines";
 
+/** The directory for image bundles. */
 export const BUNDLES = join(LAB_DIR, "bundles");
 
 /** The install flags of the controllers. */
@@ -49,8 +60,9 @@ export interface DefaultCluster {
     readonly pool?: Partial<MkeWorkerPoolArgs>;
 }
 
+/** Boots a blank machine for a default cluster. */
 export async function addMachine(machine: Machine): Promise<void> {
-    await machines.bootMachine(machine);
+    await bootMachine(machine);
     await prepareMachine(machine);
 }
 
@@ -66,7 +78,7 @@ export async function prepareMachine(machine: Machine): Promise<void> {
 /** Builds the image bundle of a k0s binary, without the omitted images. */
 export async function releaseOf(k0s: K0sBinary, ...omitted: string[]): Promise<Release> {
     const source = join(BUNDLES, `${[k0s.version, ...omitted].join("-no-")}.tar`);
-    await machines.buildBundle(k0s.localPath, source, omitted);
+    await buildBundle(k0s.localPath, source, omitted);
     return { k0s, files: { "/var/lib/k0s/images/bundle.tar": { source } } };
 }
 
@@ -74,12 +86,13 @@ export function removeBundles(): Promise<void> {
     return rm(BUNDLES, { recursive: true, force: true });
 }
 
+/** Returns the Pulumi program. Its stack output `drift` has the drift of the control plane and of the pool. */
 export function defaultProgram({ controllers, workers, release, ...overrides }: DefaultCluster): PulumiFn {
     return async () => {
         const shared = {
             ...release,
             upgrade: "in-place",
-            connection: { user: "root", privateKey: await machines.labKey() },
+            connection: { user: "root", privateKey: await labKey() },
             preflight: PREFLIGHT,
         } as const;
         const controlPlane = new MkeControlPlane("cp", {
@@ -108,7 +121,7 @@ export function defaultProgram({ controllers, workers, release, ...overrides }: 
  * load balancing.
  */
 export async function defaultConfig(externalAddress?: string): Promise<K0sConfig> {
-    const config = parseDocument(await machines.readLabFile("k0s.yaml"));
+    const config = parseDocument(await readLabFile("k0s.yaml"));
     config.deleteIn(["spec", "api"]);
     config.deleteIn(["spec", "storage"]);
     config.setIn(["spec", "images"], { default_pull_policy: "Never" });

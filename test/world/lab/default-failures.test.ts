@@ -3,22 +3,20 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster, assertK0sVersion, eventually } from "./checks";
 import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
-import { describeOnDefaultCluster } from "./default-suite";
-import { binaryIn } from "./from-blank";
-import { readyNodes } from "./inspect";
-import { k0sUnderTest } from "./lab";
+import { describeOnDefaultCluster, timedUp } from "./default-suite";
+import { jsonPath, readyNodes } from "./inspect";
+import { k0sUnderTest, k0sUpgradeOrSkip } from "./lab";
 import { c1, type Machine, runOn, w1, w2 } from "./machines";
 
+/** A run that is bound to fail must do so within this time. */
 const LIMIT_SECONDS = 60;
 /** The error if a worker lacks the image of Traefik, which is its node-local load balancer (nllb). */
 const MISSING_BALANCER = /error: .*pod nllb-w\d: ErrImageNeverPull: .*traefik/;
 
 /** Returns values that change if k0s restarts or the Node is cordoned. */
-async function stateOf(worker: Machine): Promise<string[]> {
-    return [
-        await runOn(worker, "systemctl show -p ActiveState -p InvocationID k0sworker"),
-        await runOn(c1, `k0s kubectl get node ${worker.name} -o jsonpath='{.spec.unschedulable}'`),
-    ];
+async function stateOf(worker: Machine): Promise<string> {
+    const service = await runOn(worker, "systemctl show -p ActiveState -p InvocationID k0sworker");
+    return `${service},${await jsonPath(c1, `node ${worker.name}`, "{.spec.unschedulable}")}`;
 }
 
 describeOnDefaultCluster("failures on a default cluster", [c1], (lab) => {
@@ -27,14 +25,14 @@ describeOnDefaultCluster("failures on a default cluster", [c1], (lab) => {
 
     async function up(step: string, change: Partial<DefaultCluster>): Promise<void> {
         cluster = { ...cluster, ...change };
-        await timed(step, () => lab().engine.up(defaultProgram(cluster)));
+        await timedUp(lab(), step, cluster);
         await assertCluster(cluster);
     }
 
     /** Asserts that `up` fails in time with this cause. Returns the workers that it left untouched and Ready. */
     async function workersUntouchedByFailure(change: Partial<DefaultCluster>, cause: RegExp): Promise<Machine[]> {
         const { workers } = cluster;
-        const states = async (): Promise<string[]> => (await Promise.all(workers.map(stateOf))).map(String);
+        const states = () => Promise.all(workers.map(stateOf));
         const before = await states();
         const namesCause = (error: unknown): boolean => cause.test(String(error).replace(/\s+/g, " "));
         const program = defaultProgram({ ...cluster, ...change });
@@ -62,7 +60,7 @@ describeOnDefaultCluster("failures on a default cluster", [c1], (lab) => {
     it("joins the failed worker once its bundle is complete", () => up("the repeated join", { workers: [w1, w2] }));
 
     it("refuses an upgrade before any restart if a worker's host name has changed", async function () {
-        const release = { ...cluster.release, k0s: binaryIn("K0S_UPGRADE_BINARY") ?? this.skip() };
+        const release = { ...cluster.release, k0s: k0sUpgradeOrSkip(this) };
         await runOn(w2, "hostname other");
         const cause = /error: .*renamed to other, but its Node is w2/;
         assert.deepEqual(await workersUntouchedByFailure({ release }, cause), [w1, w2]);
@@ -71,14 +69,15 @@ describeOnDefaultCluster("failures on a default cluster", [c1], (lab) => {
     });
 
     it("stops an upgrade at the first worker that lacks the new balancer's image", async function () {
-        const release = await releaseOf(binaryIn("K0S_UPGRADE_BINARY") ?? this.skip());
-        const old = cluster.release;
-        await up("the controller's upgrade", { release, pool: old });
-        assert.equal((await workersUntouchedByFailure({ pool: { files: old.files } }, MISSING_BALANCER)).length, 1);
+        const release = await releaseOf(k0sUpgradeOrSkip(this));
+        const oldRelease = cluster.release;
+        await up("the controller's upgrade", { release, pool: oldRelease });
+        const untouched = await workersUntouchedByFailure({ pool: { files: oldRelease.files } }, MISSING_BALANCER);
+        assert.equal(untouched.length, 1);
     });
 
     it("completes the stopped upgrade once the workers get the new bundle", async function () {
-        const { version } = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
+        const { version } = k0sUpgradeOrSkip(this);
         await up("the repeated upgrade", { pool: {} });
         await assertK0sVersion(cluster.workers, version);
     });

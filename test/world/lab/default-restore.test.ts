@@ -2,16 +2,14 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { after, it } from "mocha";
+import { it } from "mocha";
 import { pulumiMke } from "../../cli/command";
-import { temporaryFolder } from "../support/server-process";
-import { assertCluster, assertK0sVersion, eventually } from "./checks";
+import { assertCluster, assertK0sVersion, eventually, waitForOutput } from "./checks";
 import { Clients } from "./client";
-import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
-import { describeOnDefaultCluster, upWithoutDrift } from "./default-suite";
-import { binaryIn } from "./from-blank";
-import { readClusterId } from "./inspect";
-import { k0sUnderTest } from "./lab";
+import { addMachine, type DefaultCluster, releaseOf, timed } from "./default-cluster";
+import { describeOnDefaultCluster, timedUp, upWithoutDrift } from "./default-suite";
+import { jsonPath, kubectl, readClusterId } from "./inspect";
+import { folderOfSuite, k0sUnderTest, k0sUpgradeOrSkip } from "./lab";
 import { c1, c2, c3, c4, c5, c6, destroyMachine, type Machine, runOn, w1, w2 } from "./machines";
 import { apply } from "./pods";
 
@@ -55,12 +53,12 @@ spec:
 `;
 
 describeOnDefaultCluster("restoring a default cluster", [c1, c2, c3], (lab) => {
-    const folder = temporaryFolder("lab-restore");
+    const folder = folderOfSuite("lab-restore");
     let cluster: DefaultCluster;
-    after(() => folder.remove());
 
-    async function restore(archive: string, id: string, ...args: string[]): Promise<void> {
-        const command = ["restore", "-", "--from", join(folder.path, archive), "--on", c4.address, "--confirm", id];
+    /** Runs `pulumi-mke restore` on c4. The argument `-` makes it read the hosts from the stack's state on stdin. */
+    async function restore(archive: string, clusterId: string, ...args: string[]): Promise<void> {
+        const command = ["restore", "-", "--from", join(folder, archive), "--on", c4.address, "--confirm", clusterId];
         const state = JSON.stringify(await lab().engine.state());
         const { code, stdout, stderr } = await pulumiMke([...command, ...args], state);
         console.log(stdout + stderr);
@@ -68,9 +66,7 @@ describeOnDefaultCluster("restoring a default cluster", [c1, c2, c3], (lab) => {
     }
 
     async function upWithRefresh(step: string): Promise<void> {
-        const before = lab().output.length;
-        await upWithoutDrift(lab(), step, cluster, { refresh: true });
-        const output = lab().output.slice(before);
+        const output = await lab().outputDuring(() => upWithoutDrift(lab(), step, cluster, { refresh: true }));
         for (const [line] of output.matchAll(/\S+ (created( replacement)?|updated) \([\d.]+s\)/g))
             console.log(`lab: in ${step}, ${line}`);
         await assertCluster(cluster);
@@ -80,27 +76,24 @@ describeOnDefaultCluster("restoring a default cluster", [c1, c2, c3], (lab) => {
 
     it("takes one backup during the bootstrap, before the workers join", async () => {
         const release = await releaseOf(k0sUnderTest());
-        const backup = { directory: folder.path, unencrypted: true };
+        const backup = { directory: folder, unencrypted: true };
         cluster = { controllers: [c1, c2, c3], workers: [w1, w2], release, controlPlane: { backup } };
         await addMachine(w2);
-        await timed("the bootstrap", () => lab().engine.up(defaultProgram(cluster)));
-        assert.equal(readdirSync(folder.path).length, 1);
+        await timedUp(lab(), "the bootstrap", cluster);
+        assert.equal(readdirSync(folder).length, 1);
         // Wait until kube-router (route protocol 17) has given each worker a route to the other four Nodes. The backup
         // has no workers, so after the restore they get new pod CIDRs, which these stale routes then cover.
-        for (const worker of cluster.workers)
-            await eventually(120, async () =>
-                assert.equal(await runOn(worker, "ip route show proto 17 | wc -l"), "4\n"),
-            );
+        for (const worker of cluster.workers) await waitForOutput(120, worker, "ip route show proto 17 | wc -l", "4\n");
     });
 
     it("restores the bootstrap's backup on a new machine at a new address", async () => {
-        const id = await readClusterId(c1);
-        const gone = cluster.controllers.flatMap(({ address }) => ["--gone", address]);
+        const clusterId = await readClusterId(c1);
+        const goneFlags = cluster.controllers.flatMap(({ address }) => ["--gone", address]);
         for (const machine of cluster.controllers) await destroyMachine(machine);
         cluster = { ...cluster, controllers: [c4, c5, c6] };
         for (const machine of cluster.controllers) await addMachine(machine);
-        await timed("the restore", () => restore(readdirSync(folder.path).join(), id, ...gone));
-        const revision = await runOn(c4, "k0s kubectl get node w1 -o jsonpath='{.metadata.resourceVersion}'");
+        await timed("the restore", () => restore(readdirSync(folder).join(), clusterId, ...goneFlags));
+        const revision = await jsonPath(c4, "node w1", "{.metadata.resourceVersion}");
         // A restore advances etcd's revision by one billion, so that no resourceVersion is used twice.
         assert.ok(Number(revision) > 1e9, revision);
         await Clients.assertReachable(c4, cluster.workers);
@@ -110,44 +103,45 @@ describeOnDefaultCluster("restoring a default cluster", [c1, c2, c3], (lab) => {
         upWithRefresh("the rebuild"));
 
     it("repairs two deleted Nodes, one of which was registered again by a manual restart", async () => {
-        await runOn(c4, "k0s kubectl delete node w1 w2");
+        await kubectl(c4, "delete node w1 w2");
         // The pods on w2 outlive their Node and keep their addresses from its old pod CIDR.
         await runOn(w2, "systemctl restart k0sworker");
-        await eventually(120, async () => assert.match(await runOn(c4, "k0s kubectl get nodes"), /^w2 /m));
+        await waitForOutput(120, c4, "k0s kubectl get nodes", /^w2 /m);
         await upWithRefresh("the repair");
     });
 
     it("undoes an upgrade, and keeps a Secret and a local volume", async function () {
-        const k0s = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
+        const k0s = k0sUpgradeOrSkip(this);
         await runOn(w1, "mkdir -p /srv/db");
         await apply(c4, WORKLOAD);
-        await eventually(120, async () => assert.equal(await runOn(w1, "cat /srv/db/file"), "kept\n"));
-        const upgraded = { ...cluster, release: await releaseOf(k0s) };
-        await timed("the upgrade", () => lab().engine.up(defaultProgram(upgraded)));
+        await waitForOutput(120, w1, "cat /srv/db/file", "kept\n");
+        await timedUp(lab(), "the upgrade", { ...cluster, release: await releaseOf(k0s) });
 
-        const id = await readClusterId(c4);
-        const archive = readdirSync(folder.path).find((name) => name.includes("upgrade")) ?? assert.fail("no backup");
-        const cidrOf = (node: Machine) => runOn(c4, `k0s kubectl get node ${node.name} -o jsonpath='{.spec.podCIDR}'`);
-        const [cidr5, cidr6] = [await cidrOf(c5), await cidrOf(c6)];
+        const clusterId = await readClusterId(c4);
+        const archive = readdirSync(folder).find((name) => name.includes("upgrade")) ?? assert.fail("no backup");
+        const cidrOf = (node: Machine) => jsonPath(c4, `node ${node.name}`, "{.spec.podCIDR}");
+        const [oldCidrOfC5, oldCidrOfC6] = [await cidrOf(c5), await cidrOf(c6)];
         await Promise.all(cluster.controllers.map((machine) => runOn(machine, "systemctl stop k0scontroller")));
-        await timed("the second restore", () => restore(archive, id, "--k0s-binary", cluster.release.k0s.localPath));
+        await timed("the second restore", () =>
+            restore(archive, clusterId, "--k0s-binary", cluster.release.k0s.localPath),
+        );
         // The restore reset c5, but left its route to c6's old pod CIDR. Depending on the order of the joins, c5 gets
         // that CIDR or its own old CIDR. Add a route to the latter too, so that a stale route covers c5's pods in
         // either case.
-        assert.ok((await runOn(c5, "ip route show proto 17")).includes(cidr6));
-        await runOn(c5, `ip route add ${cidr5} via ${c6.address} proto 17`);
+        assert.ok((await runOn(c5, "ip route show proto 17")).includes(oldCidrOfC6));
+        await runOn(c5, `ip route add ${oldCidrOfC5} via ${c6.address} proto 17`);
         await upWithRefresh("the return to the old version");
         await assertK0sVersion([...cluster.controllers, ...cluster.workers], cluster.release.k0s.version);
-        const starts = await runOn(w1, "cat /srv/db/file");
-        await runOn(c4, "k0s kubectl delete pod db-0");
-        await eventually(120, async () => assert.equal(await runOn(w1, "cat /srv/db/file"), `${starts}kept\n`));
+        const earlierLines = await runOn(w1, "cat /srv/db/file");
+        await kubectl(c4, "delete pod db-0");
+        await waitForOutput(120, w1, "cat /srv/db/file", `${earlierLines}kept\n`);
     });
 });
 
 /** Asserts that every pod on the pod network has an address in its Node's pod CIDR. */
 async function assertPodAddresses(controller: Machine): Promise<void> {
-    const rows = async (what: string, columns: string): Promise<string[][]> => {
-        const table = await runOn(controller, `k0s kubectl get ${what} --no-headers -o custom-columns=${columns}`);
+    const rows = async (query: string, columns: string): Promise<string[][]> => {
+        const table = await kubectl(controller, `get ${query} --no-headers -o custom-columns=${columns}`);
         return table
             .trim()
             .split("\n")
@@ -157,8 +151,8 @@ async function assertPodAddresses(controller: Machine): Promise<void> {
         const nodes = await rows("nodes", ":metadata.name,:spec.podCIDR");
         const pods = await rows("pods -A", ":metadata.name,:spec.nodeName,:status.podIP,:spec.hostNetwork");
         const misplaced = pods.filter(([, node, address = "", hostNetwork]) => {
-            const range = address.replace(/\d+$/, "0/24");
-            return hostNetwork !== "true" && !nodes.some(([name, cidr]) => name === node && cidr === range);
+            const cidrOfAddress = address.replace(/\d+$/, "0/24");
+            return hostNetwork !== "true" && !nodes.some(([name, cidr]) => name === node && cidr === cidrOfAddress);
         });
         assert.deepEqual(misplaced, []);
     });

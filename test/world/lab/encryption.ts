@@ -1,7 +1,6 @@
 /** Enables encryption of Secrets at rest on a lab cluster. */
-import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { eventually } from "./checks";
+import { waitForOutput } from "./checks";
 import { type Machine, runOn } from "./machines";
 
 /** The path of the EncryptionConfiguration. It is outside k0s's data directory, and `k0s.yaml` refers to it. */
@@ -28,5 +27,5 @@ export async function enableEncryption(controller: Machine, others: readonly Mac
 }
 
 export function waitForApi(machine: Machine): Promise<void> {
-    return eventually(120, async () => assert.equal(await runOn(machine, "k0s kubectl get --raw /readyz"), "ok"));
+    return waitForOutput(120, machine, "k0s kubectl get --raw /readyz", "ok");
 }

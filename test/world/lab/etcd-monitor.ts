@@ -1,9 +1,9 @@
 /** Monitors etcd membership and API availability while an operation runs. */
 import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
-import { type EtcdMemberInfo, queryEtcd, memberTable } from "./inspect";
-import type { Machine } from "./machines";
 import { ApiWriter, type WriteStats } from "./api-writer";
+import { type BackgroundTask, repeatInBackground } from "./background";
+import { type EtcdMemberInfo, formatMembers, queryEtcd } from "./inspect";
+import type { Machine } from "./machines";
 
 /** Milliseconds between queries, which go to the machines in turn. */
 const POLL_INTERVAL_MS = 400;
@@ -20,14 +20,15 @@ export interface Observations {
 
 /**
  * Runs the action while polling etcd on the machines and writing to their API servers, with the credentials of the
- * controller `admin`. Prints the member table whenever it changes, and finally the longest gap between writes.
+ * controller `admin`. Prints the member table whenever it changes, and finally the longest gap between writes. The
+ * action may add machines to the array and remove them.
  */
 export async function monitorCluster(
     admin: Machine,
-    machines: () => readonly Machine[],
+    machines: readonly Machine[],
     action: () => Promise<unknown>,
 ): Promise<Observations> {
-    const writer = await ApiWriter.start(admin, machines);
+    const writer = await ApiWriter.start(admin, () => machines);
     const monitor = new EtcdMonitor(machines);
     try {
         await action();
@@ -42,7 +43,13 @@ export async function monitorCluster(
     return { voters: monitor.voters, clusterIds: [...monitor.clusterIds].sort(), writeStats: writer.stats };
 }
 
-export function assertApiStayedAvailable({ longestGap }: WriteStats): void {
+/** Asserts that the number of voters went through exactly this sequence, and that no second etcd cluster appeared. */
+export function assertVotersInOneCluster({ voters, clusterIds }: Observations, expected: readonly number[]): void {
+    assert.deepEqual(voters, expected);
+    assert.equal(clusterIds.length, 1);
+}
+
+export function assertApiStayedAvailable({ writeStats: { longestGap } }: Observations): void {
     assert.ok(longestGap < MAX_WRITE_GAP_SECONDS, `no write succeeded for ${longestGap} s`);
 }
 
@@ -51,30 +58,23 @@ class EtcdMonitor {
     readonly clusterIds = new Set<string>();
     private readonly startedAt = performance.now();
     private readonly pendingQueries = new Map<string, Promise<void>>();
-    private stopped = false;
     private lastTable = "";
     /** When the last accepted response arrived. The response to a query that started earlier may be stale. */
     private acceptedAt = 0;
-    private readonly running: Promise<void>;
+    private readonly poller: BackgroundTask;
 
-    constructor(private readonly machines: () => readonly Machine[]) {
-        this.running = this.run();
+    constructor(machines: readonly Machine[]) {
+        let turn = 0;
+        // Queries are not awaited, so an unresponsive machine does not delay the others.
+        this.poller = repeatInBackground(POLL_INTERVAL_MS, () => {
+            const machine = machines[turn++ % machines.length];
+            if (machine !== undefined && !this.pendingQueries.has(machine.name)) this.query(machine);
+        });
     }
 
     async stop(): Promise<void> {
-        this.stopped = true;
-        await this.running;
+        await this.poller.stop();
         await Promise.all(this.pendingQueries.values());
-    }
-
-    /** Queries are not awaited, so an unresponsive machine does not delay the others. */
-    private async run(): Promise<void> {
-        for (let turn = 0; !this.stopped; turn += 1) {
-            const machines = this.machines();
-            const machine = machines[turn % machines.length];
-            if (machine !== undefined && !this.pendingQueries.has(machine.name)) this.query(machine);
-            await sleep(POLL_INTERVAL_MS);
-        }
     }
 
     private query(machine: Machine): void {
@@ -84,6 +84,7 @@ class EtcdMonitor {
                 this.clusterIds.add(clusterId);
                 if (sentAt >= this.acceptedAt) this.record(members);
             },
+            // A machine that is not a running member cannot respond.
             () => {},
         );
         this.pendingQueries.set(
@@ -94,7 +95,7 @@ class EtcdMonitor {
 
     private record(members: readonly EtcdMemberInfo[]): void {
         this.acceptedAt = performance.now();
-        const table = memberTable([...members].sort((a, b) => a.peer.localeCompare(b.peer)));
+        const table = formatMembers([...members].sort((a, b) => a.peer.localeCompare(b.peer)));
         if (table === this.lastTable) return;
         this.lastTable = table;
         console.log(`  members after ${((this.acceptedAt - this.startedAt) / 1000).toFixed(1)} s:\n${table}`);

@@ -2,23 +2,10 @@
 import assert from "node:assert/strict";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
-import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 import { assertCluster, eventually } from "./checks";
-import { clusterConfig } from "./from-blank";
+import { bootstrapProgram } from "./from-blank";
 import { describeOnOwnLab, k0sUnderTest } from "./lab";
-import {
-    bootMachine,
-    c1,
-    c2,
-    CONTROLLER_FLAGS,
-    type Machine,
-    runOn,
-    PREFLIGHT,
-    w1,
-    w2,
-    w3,
-    WORKER_FLAGS,
-} from "./machines";
+import { bootMachine, c1, c2, type Machine, runOn, w1, w2, w3 } from "./machines";
 
 /**
  * The tests control a host through files: `broken` fails its join, and `hold` pauses its removal. The file `leaving`
@@ -29,38 +16,22 @@ const hooks = {
     beforeRemove: ["touch /root/leaving; while test -e /root/hold; do sleep 1; done"],
 };
 
-describeOnOwnLab("a failed or cancelled run", { controllers: [c1, c2], bootstrap: false }, (lab) => {
+describeOnOwnLab("a failed or cancelled run", { controllers: [c1, c2], install: false }, (lab) => {
     function program(controllers: readonly Machine[], workers: readonly Machine[]): PulumiFn {
-        return async () => {
-            const k0s = k0sUnderTest();
-            const shared = { k0s, hooks, preflight: PREFLIGHT, connection: lab().connection };
-            const k0sConfig = await clusterConfig();
-            const hosts = controllers.map(({ address }) => address);
-            const { cluster } = new MkeControlPlane("cp", {
-                ...shared,
-                hosts,
-                k0sConfig,
-                installFlags: CONTROLLER_FLAGS,
-                bootstrap: true,
-            });
-            new MkeWorkerPool("pool", {
-                ...shared,
-                cluster,
-                hosts: workers.map(({ address }) => address),
-                installFlags: WORKER_FLAGS,
-                maxUnavailable: 1,
-            });
-        };
+        return bootstrapProgram(k0sUnderTest(), {
+            controlPlane: { hooks, hosts: controllers.map(({ address }) => address) },
+            pool: { hooks, hosts: workers.map(({ address }) => address), maxUnavailable: 1 },
+        });
     }
 
-    const leaving = async (): Promise<Machine[]> => {
+    const leavingWorkers = async (): Promise<Machine[]> => {
         const files = await Promise.all([w1, w2].map((worker) => runOn(worker, "ls /root")));
-        return [w1, w2].filter((_, at) => files[at]?.includes("leaving"));
+        return [w1, w2].filter((_, index) => files[index]?.includes("leaving"));
     };
 
     it("bootstraps a controller and two workers", async () => {
         for (const machine of [w2, w3]) await bootMachine(machine);
-        for (const machine of [c1, c2, w1, w2, w3]) await lab().placeImage(machine);
+        await lab().placeImage(c1, c2, w1, w2, w3);
         await lab().engine.up(program([c1], [w1, w2]));
         await assertCluster({ controllers: [c1], workers: [w1, w2] });
     });
@@ -71,19 +42,19 @@ describeOnOwnLab("a failed or cancelled run", { controllers: [c1, c2], bootstrap
             lab().engine.up(program([c1, c2], [w3]), { continueOnError: true }),
             /it stays in the cluster, because "pool-\S+" did not join/,
         );
-        assert.deepEqual(await leaving(), []);
+        assert.deepEqual(await leavingWorkers(), []);
         await assertCluster({ controllers: [c1], workers: [w1, w2] });
     });
 
     it("stops removing a pool after one Ctrl-C, and keeps the node whose removal had started", async () => {
         for (const worker of [w1, w2]) await runOn(worker, "touch /root/hold");
         const run = assert.rejects(lab().engine.up(program([c1], [])), /the run was cancelled before this node's turn/);
-        await eventually(180, async () => assert.equal((await leaving()).length, 1));
+        await eventually(180, async () => assert.equal((await leavingWorkers()).length, 1));
         lab().engine.interrupt();
         await eventually(30, async () => assert.match(lab().output, /Ctrl-C: nodes that have begun/));
         for (const worker of [w1, w2]) await runOn(worker, "rm /root/hold");
         await run;
-        assert.equal((await leaving()).length, 1);
+        assert.equal((await leavingWorkers()).length, 1);
         await assertCluster({ controllers: [c1], workers: [w1, w2] });
     });
 });

@@ -1,97 +1,89 @@
 /** Tests the in-place replacement of controllers, using the program from the EC2 guide. */
 import assert from "node:assert/strict";
-import { after, before, it } from "mocha";
+import { it } from "mocha";
 import type { CustomResourceOptions } from "@pulumi/pulumi";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode } from "pulumi-mke";
 import { asProgram, guideProgram } from "../../scenes/e2e/guide-program";
 import { ec2InstancesOf } from "../../scenes/e2e/machines";
-import type { UpSummary } from "../support/engine";
 import { assertCluster, waitForStableNodes } from "./checks";
 import { LabCloud } from "./cloud";
-import { assertApiStayedAvailable, monitorCluster } from "./etcd-monitor";
+import { assertApiStayedAvailable, assertVotersInOneCluster, monitorCluster } from "./etcd-monitor";
 import { listEtcdMembers, readySince } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
 import { addressAt, c1, c2, c3, CONTROLLER_FLAGS, hostKeyOf, type Machine, runOn, w1, WORKER_FLAGS } from "./machines";
 
-const ALL: readonly [Machine, ...Machine[]] = [c1, c2, c3];
+const CONTROLLERS = [c1, c2, c3] as const;
+const OPTIONS = { controllers: CONTROLLERS };
 /** The program in docs/guides/replacing-ec2-controllers.md, with the lab's subnet and SSH user. */
-const GUIDE = guideProgram("replacing-ec2-controllers", "before = [node]")
+const GUIDE_PROGRAM = guideProgram("replacing-ec2-controllers", "before = [node]")
     .replaceAll("10.0.1.", addressAt(0).replace(/0$/, ""))
     .replace('"ubuntu"', '"root"');
 
-describeOnOwnLab("replacing the machines of controllers that keep their addresses", { controllers: ALL }, (lab) => {
-    let cloud: LabCloud;
-
-    before("starts the cloud", async () => (cloud = await LabCloud.start(lab())));
-    after(() => cloud.close());
+describeOnOwnLab("replacing the machines of controllers that keep their addresses", OPTIONS, (lab) => {
+    const cloud = new LabCloud(lab);
 
     /** Sets the machine image in the stack configuration, and runs `pulumi up`. */
-    const up = async (image: string): Promise<UpSummary> => {
-        const { privateKey } = lab().connection;
+    const up = async (image: string) => {
         await lab().engine.configure({
             "mke:ami": image,
             "mke:subnet": "subnet",
             "mke:keyName": "key",
             "mke:securityGroup": "group",
-            "mke:privateKey": privateKey,
+            "mke:privateKey": lab().connection.privateKey,
         });
         return lab().engine.up(programOf(lab(), cloud));
     };
 
     it("adopts the first controller, and joins two controllers and a worker, with the guide's program", async () => {
         await up("old");
-        await assertCluster({ controllers: ALL, workers: [w1] });
+        await assertCluster({ controllers: CONTROLLERS, workers: [w1] });
     });
 
     it("replaces the controllers one at a time in one up, and never has fewer than two voters", async () => {
         await waitForStableNodes(c1);
-        const old = await Promise.all(ALL.map(identity));
-        const ready = await readySince(c1, w1.name);
-        const { voters, clusterIds, writeStats } = await monitorCluster(
-            c1,
-            () => cloud.machines,
-            async () => assert.deepEqual((await up("new")).changes, { same: 2, replace: 6 }),
-        );
-        assert.deepEqual(voters, [3, 2, 3, 2, 3, 2, 3]);
-        assert.equal(clusterIds.length, 1);
-        assertApiStayedAvailable(writeStats);
+        const oldIdentifiers = await Promise.all(CONTROLLERS.map(identifiersOf));
+        const workerReadySince = await readySince(c1, w1);
+        const replace = async () => assert.deepEqual((await up("new")).changes, { same: 2, replace: 6 });
+        const observed = await monitorCluster(c1, cloud.machines, replace);
+        assertVotersInOneCluster(observed, [3, 2, 3, 2, 3, 2, 3]);
+        assertApiStayedAvailable(observed);
         assert.deepEqual(
             cloud.destroyed,
-            ALL.map((machine) => ({ machine, leftovers: [] })),
+            CONTROLLERS.map((machine) => ({ machine, leftovers: [] })),
         );
-        for (const [index, machine] of ALL.entries()) {
-            const oldValues = Object.values(old[index] ?? {});
-            const unchanged = Object.values(await identity(machine)).filter((value) => oldValues.includes(value));
+        for (const [index, machine] of CONTROLLERS.entries()) {
+            const unchanged = (await identifiersOf(machine)).filter((id) => oldIdentifiers[index]?.includes(id));
             assert.deepEqual(unchanged, [], `${machine.name} was not replaced`);
         }
-        await assertCluster({ controllers: ALL, workers: [w1] });
-        assert.equal(await readySince(c1, w1.name), ready);
-        assert.match(ready, /^True since/);
+        await assertCluster({ controllers: CONTROLLERS, workers: [w1] });
+        assert.equal(await readySince(c1, w1), workerReadySince);
+        assert.match(workerReadySince, /^True since/);
         assert.deepEqual((await up("new")).changes, { same: 8 });
     });
 });
 
 /** Runs the guide's program with lab instances and the lab's node inputs, and adds a worker. */
 function programOf(lab: Lab, cloud: LabCloud): () => Promise<void> {
-    const labInputs = lab.inputs(ALL.map(({ address }) => address));
-    class Node extends MkeControllerNode {
+    const labInputs = lab.inputs(CONTROLLERS);
+    class LabControllerNode extends MkeControllerNode {
         constructor(name: string, args: MkeControllerNodeArgs, options?: CustomResourceOptions) {
             super(name, { ...labInputs, ...args, installFlags: CONTROLLER_FLAGS }, options);
         }
     }
     const ec2 = { Instance: ec2InstancesOf(cloud.url) };
-    const controllers = asProgram(GUIDE, { "@pulumi/aws": { ec2 }, "pulumi-mke": { MkeControllerNode: Node } });
+    const modules = { "@pulumi/aws": { ec2 }, "pulumi-mke": { MkeControllerNode: LabControllerNode } };
+    const declareControllers = asProgram(GUIDE_PROGRAM, modules);
     return async () => {
-        await controllers();
+        await declareControllers();
         new MkeWorkerNode("w1", { ...labInputs, host: w1.address, installFlags: WORKER_FLAGS });
     };
 }
 
-/** Returns the identifiers that must change when a machine is replaced. */
-async function identity(machine: Machine): Promise<Record<string, string | undefined>> {
-    return {
-        hostKey: await hostKeyOf(machine),
-        machineId: await runOn(machine, "cat /etc/machine-id"),
-        memberId: (await listEtcdMembers(machine)).find(({ name }) => name === machine.name)?.id,
-    };
+/** Returns the host key, the machine ID and the etcd member ID, which must all change when a machine is replaced. */
+async function identifiersOf(machine: Machine): Promise<(string | undefined)[]> {
+    return [
+        await hostKeyOf(machine),
+        await runOn(machine, "cat /etc/machine-id"),
+        (await listEtcdMembers(machine)).find(({ name }) => name === machine.name)?.id,
+    ];
 }

@@ -1,18 +1,17 @@
-/** A Pulumi program that creates a whole cluster on blank machines, which have no k0s installed. */
+/** Pulumi programs that create a whole cluster on blank machines, which have no k0s installed. */
 import { execFileSync } from "node:child_process";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
-import { type K0sConfig, MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool } from "pulumi-mke";
-import { parseDocument } from "yaml";
 import {
-    CONTROLLER_FLAGS,
-    GATEWAY,
-    labKey,
-    type Machine,
-    PREFLIGHT_FLAGS,
-    readLabFile,
-    WORKER_FLAGS,
-} from "./machines";
+    type K0sConfig,
+    MkeControlPlane,
+    type MkeControlPlaneArgs,
+    MkeWorkerPool,
+    type MkeWorkerPoolArgs,
+} from "pulumi-mke";
+import { parseDocument } from "yaml";
+import { CONTROLLER_FLAGS, GATEWAY, labKey, type Machine, PREFLIGHT, readLabFile, WORKER_FLAGS } from "./machines";
 
+/** The machines of a cluster. */
 export interface Layout {
     readonly controllers: readonly [Machine, ...Machine[]];
     readonly workers: readonly Machine[];
@@ -50,6 +49,30 @@ export async function clusterConfig(nodeLocal = false): Promise<K0sConfig> {
     return config.toJS() as K0sConfig;
 }
 
+/** The inputs and names of the two components. */
+export interface Components {
+    readonly controlPlane: Partial<MkeControlPlaneArgs> & Pick<MkeControlPlaneArgs, "hosts">;
+    readonly pool: Partial<MkeWorkerPoolArgs> & Pick<MkeWorkerPoolArgs, "hosts">;
+    readonly controlPlaneName?: string;
+    readonly poolName?: string;
+}
+
+/** A program with a control plane that bootstraps, and a pool. The given inputs override the lab's defaults. */
+export function bootstrapProgram(k0s: K0sBinary, components: Components, nodeLocal = false): PulumiFn {
+    const { controlPlane, pool, controlPlaneName = "cp", poolName = "pool" } = components;
+    return async () => {
+        const shared = { k0s, connection: { user: "root", privateKey: await labKey() }, preflight: PREFLIGHT };
+        const { cluster } = new MkeControlPlane(controlPlaneName, {
+            ...shared,
+            bootstrap: true,
+            k0sConfig: await clusterConfig(nodeLocal),
+            installFlags: CONTROLLER_FLAGS,
+            ...controlPlane,
+        });
+        new MkeWorkerPool(poolName, { ...shared, cluster, installFlags: WORKER_FLAGS, ...pool });
+    };
+}
+
 /** A program that bootstraps these machines, and upgrades them if `k0s` changes. */
 export function clusterProgram(
     { controllers, workers, nodeLocal, isKeyedByPosition = false }: Layout,
@@ -60,29 +83,8 @@ export function clusterProgram(
         Object.fromEntries(
             machines.map(({ name, address }, index) => [isKeyedByPosition ? `n${index + 1}` : name, address]),
         );
-    return async () => {
-        const shared = {
-            ...inputs,
-            k0s,
-            upgrade: "in-place",
-            connection: { user: "root", privateKey: await labKey() },
-            preflight: { cgroupV2: PREFLIGHT_FLAGS.length === 0, minDiskMiB: false },
-        } as const;
-        const { cluster } = new MkeControlPlane("cp", {
-            ...shared,
-            hosts: hostsOf(controllers),
-            bootstrap: true,
-            backup,
-            onDestroy: "reset",
-            k0sConfig: await clusterConfig(nodeLocal),
-            installFlags: CONTROLLER_FLAGS,
-        });
-        new MkeWorkerPool("pool", {
-            ...shared,
-            cluster,
-            hosts: hostsOf(workers),
-            installFlags: WORKER_FLAGS,
-            labels: { zone: "a" },
-        });
-    };
+    const shared = { ...inputs, upgrade: "in-place" } as const;
+    const controlPlane = { ...shared, hosts: hostsOf(controllers), backup, onDestroy: "reset" } as const;
+    const pool = { ...shared, hosts: hostsOf(workers), labels: { zone: "a" } };
+    return bootstrapProgram(k0s, { controlPlane, pool }, nodeLocal);
 }

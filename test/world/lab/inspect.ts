@@ -4,6 +4,7 @@ import { type Machine, runOn } from "./machines";
 export interface EtcdMemberInfo {
     readonly id: string;
     readonly name: string;
+    /** The peer URLs, separated by commas. */
     readonly peer: string;
     readonly learner: boolean;
     readonly leader: boolean;
@@ -24,7 +25,12 @@ interface MemberList {
 
 export interface EtcdInfo {
     readonly clusterId: string;
-    readonly members: readonly EtcdMemberInfo[];
+    readonly members: EtcdMemberInfo[];
+}
+
+/** Returns the URL at which other etcd members reach the machine's member. */
+export function peerUrlOf({ address }: Machine): string {
+    return `https://${address}:2380`;
 }
 
 /** Queries the machine's etcd member. Throws if the member does not respond. */
@@ -46,12 +52,12 @@ export async function queryEtcd(machine: Machine): Promise<EtcdInfo> {
 }
 
 export async function listEtcdMembers(machine: Machine): Promise<EtcdMemberInfo[]> {
-    return [...(await queryEtcd(machine)).members];
+    return (await queryEtcd(machine)).members;
 }
 
-/** Returns the hexadecimal ID of the member at the machine's address, as listed by etcd on the controller `via`. */
-export async function memberIdOf({ address }: Machine, via: Machine): Promise<string> {
-    const member = (await listEtcdMembers(via)).find(({ peer }) => peer.includes(`//${address}:`));
+/** Returns the hexadecimal ID of the member at the machine's address, as listed by etcd on the controller. */
+export async function memberIdOf({ address }: Machine, controller: Machine): Promise<string> {
+    const member = (await listEtcdMembers(controller)).find(({ peer }) => peer.includes(`//${address}:`));
     if (member === undefined) throw new Error(`etcd has no member at ${address}`);
     return member.id;
 }
@@ -67,10 +73,8 @@ function hexField(json: string, key: string): string {
 }
 
 /** Transfers the etcd leadership to `target`. The current leader must be one of `machines`. */
-export async function transferLeadership(machines: readonly Machine[], target: Machine): Promise<void> {
-    const [first] = machines;
-    if (first === undefined) throw new Error("the list of machines is empty");
-    const members = await listEtcdMembers(first);
+export async function transferLeadership(machines: readonly [Machine, ...Machine[]], target: Machine): Promise<void> {
+    const members = await listEtcdMembers(machines[0]);
     const targetMember = members.find(({ peer }) => peer.includes(`//${target.address}:`));
     const leader = members.find((member) => member.leader);
     const leaderMachine = machines.find(({ address }) => leader?.peer.includes(`//${address}:`));
@@ -79,73 +83,90 @@ export async function transferLeadership(machines: readonly Machine[], target: M
     await runOn(leaderMachine, etcdctl(`move-leader ${targetMember.id}`));
 }
 
-export async function kubectl(machine: Machine, args: string): Promise<KubeList> {
-    return JSON.parse(await runOn(machine, `k0s kubectl ${args} -o json`)) as KubeList;
+/** Runs `k0s kubectl` on a controller, and returns its standard output. */
+export function kubectl(controller: Machine, args: string): Promise<string> {
+    return runOn(controller, `k0s kubectl ${args}`);
 }
 
-export interface KubeList {
-    readonly items: readonly {
-        readonly metadata: {
-            readonly name: string;
-            readonly uid: string;
-            readonly creationTimestamp: string;
-            readonly deletionTimestamp?: string;
-            readonly annotations?: Record<string, string>;
-            readonly labels?: Record<string, string>;
-        };
-        readonly spec?: {
-            readonly leave?: boolean;
-            readonly nodeName?: string;
-            readonly unschedulable?: boolean;
-        };
-        readonly status?: {
-            readonly conditions?: readonly { type: string; status: string; lastTransitionTime: string }[];
-            readonly memberID?: string;
-        };
-    }[];
+/** Returns the fields that a JSONPath template selects from an object, such as `node w1`. */
+export function jsonPath(controller: Machine, object: string, template: string): Promise<string> {
+    return kubectl(controller, `get ${object} -o jsonpath='${template}'`);
 }
 
-export async function listNames(machine: Machine, kind: string): Promise<string[]> {
-    return (await kubectl(machine, `get ${kind}`)).items.map(({ metadata }) => metadata.name).sort();
+/** The fields of Nodes, Pods and EtcdMembers that the tests read. */
+interface KubeObject {
+    readonly metadata: {
+        readonly name: string;
+        readonly uid: string;
+        readonly creationTimestamp: string;
+        readonly deletionTimestamp?: string;
+        readonly annotations?: Record<string, string>;
+    };
+    readonly spec?: { readonly leave?: boolean; readonly nodeName?: string; readonly unschedulable?: boolean };
+    readonly status?: {
+        readonly conditions?: readonly { type: string; status: string; lastTransitionTime: string }[];
+        readonly memberID?: string;
+    };
 }
 
-export function isReady({ status }: KubeList["items"][number]): boolean {
-    return status?.conditions?.some(({ type, status: value }) => type === "Ready" && value === "True") ?? false;
+/** `query` is a kind, optionally followed by a selector: `pods -l app=shop`. */
+export async function listObjects(controller: Machine, query: string): Promise<KubeObject[]> {
+    return (JSON.parse(await kubectl(controller, `get ${query} -o json`)) as { items: KubeObject[] }).items;
 }
 
-export async function readyNodes(machine: Machine): Promise<string[]> {
-    const ready = (await kubectl(machine, "get nodes")).items.filter(isReady);
+export async function listNames(controller: Machine, kind: string): Promise<string[]> {
+    return (await listObjects(controller, kind)).map(({ metadata }) => metadata.name).sort();
+}
+
+function conditionOf(object: KubeObject | undefined, type: string) {
+    return object?.status?.conditions?.find((condition) => condition.type === type);
+}
+
+export function isReady(object: KubeObject): boolean {
+    return conditionOf(object, "Ready")?.status === "True";
+}
+
+export async function readyNodes(controller: Machine): Promise<string[]> {
+    const ready = (await listObjects(controller, "nodes")).filter(isReady);
     return ready.map(({ metadata }) => metadata.name).sort();
 }
 
+export async function cordonedNodes(controller: Machine): Promise<string[]> {
+    const cordoned = (await listObjects(controller, "nodes")).filter(({ spec }) => spec?.unschedulable === true);
+    return cordoned.map(({ metadata }) => metadata.name);
+}
+
+/** Returns the status of the Node's Ready condition: "True", "False" or "Unknown". */
+export function readyStatus(controller: Machine, { name }: Machine): Promise<string> {
+    return jsonPath(controller, `node ${name}`, '{.status.conditions[?(@.type=="Ready")].status}');
+}
+
 /** Returns the status and transition time of the Node's Ready condition. Equal results mean that it did not change. */
-export async function readySince(machine: Machine, node: string): Promise<string> {
-    const { items } = await kubectl(machine, "get nodes");
-    const conditions = items.find(({ metadata }) => metadata.name === node)?.status?.conditions;
-    const ready = conditions?.find(({ type }) => type === "Ready");
+export async function readySince(controller: Machine, { name }: Machine): Promise<string> {
+    const node = (await listObjects(controller, "nodes")).find(({ metadata }) => metadata.name === name);
+    const ready = conditionOf(node, "Ready");
     return `${ready?.status} since ${ready?.lastTransitionTime}`;
 }
 
-export interface EtcdMemberObject {
-    readonly name: string;
-    readonly memberId: string | undefined;
-    readonly joined: string | undefined;
-    readonly leave: boolean;
-}
-
 /** Returns k0s's EtcdMember objects. `leave` is a request to remove the member; the rest is k0s's last status. */
-export async function listEtcdMemberObjects(machine: Machine): Promise<EtcdMemberObject[]> {
-    const { items } = await kubectl(machine, "get etcdmembers");
-    return items.map(({ metadata, spec, status }) => ({
-        name: metadata.name,
-        memberId: status?.memberID,
-        joined: status?.conditions?.find(({ type }) => type === "Joined")?.status,
-        leave: spec?.leave ?? false,
+export async function listEtcdMemberObjects(controller: Machine) {
+    return (await listObjects(controller, "etcdmembers")).map((object) => ({
+        name: object.metadata.name,
+        memberId: object.status?.memberID,
+        joined: conditionOf(object, "Joined")?.status,
+        leave: object.spec?.leave ?? false,
     }));
 }
 
+/** The UID of the namespace kube-system identifies a cluster. */
 export function readClusterId(machine: Machine): Promise<string> {
-    return runOn(machine, "k0s kubectl get namespace kube-system -o jsonpath='{.metadata.uid}'");
+    return jsonPath(machine, "namespace kube-system", "{.metadata.uid}");
+}
+
+/** Returns systemd's invocation IDs of each machine's k0s services. An ID changes each time that k0s starts. */
+export function k0sInvocationIds(machines: readonly Machine[]): Promise<string[]> {
+    const command = "systemctl show -p InvocationID k0scontroller k0sworker";
+    return Promise.all(machines.map((machine) => runOn(machine, command)));
 }
 
 /** Returns the files, units and processes of k0s on a machine. The list is empty after a clean removal. */
@@ -159,11 +180,10 @@ export async function leftoversOn(machine: Machine): Promise<string[]> {
     return (await runOn(machine, script)).split("\n").filter((line) => line !== "");
 }
 
-export function memberTable(members: readonly EtcdMemberInfo[]): string {
-    return members
-        .map(
-            ({ id, name, peer, learner, leader }) =>
-                `  ${id.padEnd(16)} ${name.padEnd(6)} ${peer} ${learner ? "learner" : leader ? "leader" : "voter"}`,
-        )
-        .join("\n");
+export function formatMembers(members: readonly EtcdMemberInfo[]): string {
+    const rows = members.map(({ id, name, peer, learner, leader }) => {
+        const votingRole = leader ? "leader" : "voter";
+        return `  ${id.padEnd(16)} ${name.padEnd(6)} ${peer} ${learner ? "learner" : votingRole}`;
+    });
+    return rows.join("\n");
 }

@@ -56,10 +56,10 @@ describeOnLab("nodes of a real cluster", (lab) => {
         const onWorker = (await podsOf(c1, "shop")).filter(({ node }) => node === w1.name);
         assert.ok(onWorker.length > REPLICAS - MIN_AVAILABLE, "the worker has too few pods to test the budget");
         const outputStart = lab().output.length;
-        const ready = await replicasDuring(c1, () => lab().up({ controllers: [c2, c3] }));
-        console.log(`  ready replicas while the worker left: ${ready.join(" ")}`);
-        assert.ok(ready.length > onWorker.length, "the watch recorded too few changes");
-        assert.ok(Math.min(...ready) >= MIN_AVAILABLE, `fewer than ${MIN_AVAILABLE} replicas were ready`);
+        const readyCounts = await replicasDuring(c1, () => lab().up({ controllers: [c2, c3] }));
+        console.log(`  ready replicas while the worker left: ${readyCounts.join(" ")}`);
+        assert.ok(readyCounts.length > onWorker.length, "the watch recorded too few changes");
+        assert.ok(Math.min(...readyCounts) >= MIN_AVAILABLE, `fewer than ${MIN_AVAILABLE} replicas were ready`);
         await assertCluster({ controllers: [c1, c2, c3], blank: [w1] });
         assert.equal(await runOn(w1, "ls -d /opt/lab 2>/dev/null; true"), "");
         const evicted = new RegExp(`w1 .*draining … ${onWorker.length} pods evicted`);

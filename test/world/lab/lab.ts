@@ -7,12 +7,14 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { after, before, describe } from "mocha";
+import { after, before, type Context, describe } from "mocha";
 import type { Input } from "@pulumi/pulumi";
 import type { UpOptions } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, type MkeControllerNodeArgs, MkeWorkerNode, type MkeWorkerNodeArgs } from "pulumi-mke";
 import { Engine, type EngineOptions, type UpSummary } from "../support/engine";
+import { killProcess } from "../support/engine-processes";
 import { findPulumi } from "../support/find-pulumi";
+import { temporaryFolder } from "../support/server-process";
 import { type Balancer, startBalancer } from "./balancer";
 import { binaryIn, type K0sBinary } from "./from-blank";
 import * as machines from "./machines";
@@ -40,16 +42,18 @@ export interface LabOptions {
      * Whether a load balancer on this host serves as `spec.api.externalAddress`. Without it, a node reaches the API
      * only through the controller that issued its join token. Default true.
      */
-    readonly external?: boolean;
+    readonly balancer?: boolean;
     /** Whether the API listens only on its own address, and not on loopback. Default false. */
     readonly onlyBindToAddress?: boolean;
     /** Installs the first controller in place of first-controller.sh; `false` leaves all machines blank. */
-    readonly bootstrap?: false | ((machine: Machine) => Promise<void>);
+    readonly install?: false | typeof machines.startFirstController;
     /** `false` leaves the first controller without the image of the lab's pods. Default true. */
-    readonly image?: boolean;
+    readonly podImage?: boolean;
     /** Replaces the default engine options, which print the engine's output. */
     readonly engine?: EngineOptions;
 }
+
+export type RefreshOption = Pick<UpOptions, "refresh">;
 
 /** A short timeout in seconds, so that tests do not wait long for a machine that is powered off. */
 const TIMEOUTS = { connect: 15 };
@@ -65,7 +69,7 @@ export class Lab {
     ) {}
 
     static async start(cli: string, options: LabOptions = { controllers: [c1, c2, c3] }): Promise<Lab> {
-        const { external = true, onlyBindToAddress } = options;
+        const { balancer = true, podImage = true, install = machines.startFirstController } = options;
         const controllers = [...options.controllers];
         const [first] = controllers;
         if (first === undefined) throw new Error("a lab needs a first controller");
@@ -73,13 +77,12 @@ export class Lab {
         const folder = await mkdtemp(join(tmpdir(), "pulumi-mke-lab-"));
         await machines.buildImage(join(folder, "image.tar"));
         for (const machine of [...controllers, w1]) await machines.bootMachine(machine);
-        if (options.image !== false) await machines.placeImage(first, join(folder, "image.tar"));
-        const balancers = external
-            ? await Promise.all([6443, 9443].map((port) => startApiBalancer(port, controllers)))
-            : [];
-        const externalAddress = external ? GATEWAY : undefined;
-        if (options.bootstrap !== false) {
-            await (options.bootstrap ?? machines.startFirstController)(first, { externalAddress, onlyBindToAddress });
+        if (podImage) await machines.placeImage(first, join(folder, "image.tar"));
+        const balancedPorts = balancer ? [6443, 9443] : [];
+        const balancers = await Promise.all(balancedPorts.map((port) => startApiBalancer(port, controllers)));
+        if (install !== false) {
+            const externalAddress = balancer ? GATEWAY : undefined;
+            await install(first, { externalAddress, onlyBindToAddress: options.onlyBindToAddress });
             console.log(`lab: k0s ${(await machines.runOn(first, "k0s version")).trim()}`);
         }
         const show = (text: string): boolean => process.stdout.write(text);
@@ -88,18 +91,18 @@ export class Lab {
     }
 
     /** Runs `pulumi up` with a program that declares these nodes. */
-    async up(nodes: DesiredNodes, options: Pick<UpOptions, "refresh"> = {}): Promise<UpSummary> {
-        for (const machine of [...nodes.controllers, ...(nodes.workers ?? [])]) await this.placeImage(machine);
-        return this.engine.up(() => this.program(nodes), options);
+    async up(nodes: DesiredNodes, options: RefreshOption = {}): Promise<UpSummary> {
+        await this.placeImage(...nodes.controllers, ...(nodes.workers ?? []));
+        return this.engine.up(() => this.declareNodes(nodes), options);
     }
 
-    /** Copies the image of the lab's pods to a blank machine. */
-    placeImage(machine: Machine): Promise<void> {
-        return machines.placeImage(machine, join(this.folder, "image.tar"));
+    /** Copies the image of the lab's pods to each of these machines that is blank. */
+    async placeImage(...targets: readonly Machine[]): Promise<void> {
+        for (const machine of targets) await machines.placeImage(machine, join(this.folder, "image.tar"));
     }
 
     /** Runs a `pulumi up` that must fail, and returns its error with whitespace collapsed. */
-    async failingUp(nodes: DesiredNodes, options: Pick<UpOptions, "refresh"> = {}): Promise<string> {
+    async failingUp(nodes: DesiredNodes, options: RefreshOption = {}): Promise<string> {
         try {
             await this.up(nodes, options);
         } catch (error) {
@@ -111,6 +114,18 @@ export class Lab {
     /** The engine's output since the lab started. */
     get output(): string {
         return this.engine.output.join("");
+    }
+
+    /** Returns what the engine printed while the action ran. */
+    async outputDuring(action: () => Promise<unknown>): Promise<string> {
+        const start = this.output.length;
+        await action();
+        return this.output.slice(start);
+    }
+
+    /** Kills the Pulumi CLI and the provider with SIGKILL. */
+    killRun(): void {
+        this.engine.processes().forEach(killProcess);
     }
 
     /** Returns the stack output `kubeconfig`. */
@@ -130,22 +145,22 @@ export class Lab {
     }
 
     /**
-     * Returns the inputs that all lab nodes share. `helpers` are the addresses for `cluster.controllers`: the
-     * controllers through which the provider queries and changes the cluster.
+     * Returns the inputs that all lab nodes share. `controllers` become `cluster.controllers`, through which the
+     * provider queries and changes the cluster.
      */
-    inputs(helpers: readonly Input<string>[]): Omit<MkeWorkerNodeArgs, "host"> {
+    inputs(controllers: readonly { readonly address: Input<string> }[]): Omit<MkeWorkerNodeArgs, "host"> {
         const { connection } = this;
         return {
             connection,
-            cluster: { controllers: helpers.map((host) => ({ host, connection })) },
+            cluster: { controllers: controllers.map(({ address }) => ({ host: address, connection })) },
             preflight: machines.PREFLIGHT,
             timeouts: TIMEOUTS,
         };
     }
 
-    private program(nodes: DesiredNodes): Promise<void> {
+    private async declareNodes(nodes: DesiredNodes): Promise<void> {
         const { controllers, workers = [], controllerInputs = {}, inputsFor, workerInputs = {} } = nodes;
-        const common = this.inputs(this.controllers.map(({ address }) => address));
+        const common = this.inputs(this.controllers);
         for (const machine of controllers) {
             const args = { ...common, host: machine.address, installFlags: CONTROLLER_FLAGS };
             new MkeControllerNode(machine.name, { ...args, ...controllerInputs, ...inputsFor?.(machine) });
@@ -154,7 +169,6 @@ export class Lab {
             const args = { ...common, host: address, installFlags: WORKER_FLAGS, labels: { zone: "a" } };
             new MkeWorkerNode(name, { ...args, ...workerInputs });
         }
-        return Promise.resolve();
     }
 }
 
@@ -168,8 +182,21 @@ export function k0sUnderTest(): K0sBinary {
     return binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set");
 }
 
+/** Returns the binary that K0S_UPGRADE_BINARY names, or skips the test. */
+export function k0sUpgradeOrSkip(test: Context): K0sBinary {
+    return binaryIn("K0S_UPGRADE_BINARY") ?? test.skip();
+}
+
+/** Creates a temporary folder that is deleted after the enclosing suite, and returns its path. */
+export function folderOfSuite(name: string): string {
+    const folder = temporaryFolder(name);
+    after(() => folder.remove());
+    return folder.path;
+}
+
 const pulumi = process.env["K0S_BINARY"] === undefined ? undefined : findPulumi();
-let shared: Promise<Lab> | undefined;
+let sharedLab: Promise<Lab> | undefined;
+/** The number of suites on the shared lab that have not finished. */
 let sharedSuites = 0;
 
 /**
@@ -180,7 +207,7 @@ export function describeOnLab(title: string, tests: (lab: () => Lab) => void): v
     if (pulumi === undefined) return;
     sharedSuites += 1;
     describeWithLifecycle(title, tests, {
-        start: () => (shared ??= startOrCleanUp(pulumi)),
+        start: () => (sharedLab ??= startOrCleanUp(pulumi)),
         stop: async () => {
             sharedSuites -= 1;
             if (sharedSuites === 0) await closeSharedLab();
@@ -200,13 +227,20 @@ export function describeOnOwnLab(title: string, options: LabOptions, tests: (lab
     });
 }
 
+/** Declares a suite with its own lab, in which all machines are blank and there is no external address. */
+export function describeOnBlankLab(title: string, controllers: readonly Machine[], tests: (lab: () => Lab) => void) {
+    describeOnOwnLab(title, { controllers, install: false, balancer: false }, tests);
+}
+
 /** Declares a suite that boots its own machines and starts its own engine, with the Pulumi CLI at the given path. */
 export function describeWithoutLab(title: string, tests: (cli: string) => void): void {
     if (pulumi === undefined) return;
     describe(title, function () {
         this.timeout("15m");
         this.bail(true);
+        before("destroys earlier machines", machines.destroyLab);
         tests(pulumi);
+        after("destroys the machines", machines.destroyLab);
     });
 }
 
@@ -227,10 +261,7 @@ function describeWithLifecycle(title: string, tests: (lab: () => Lab) => void, {
         after("destroys the lab", async () => {
             if (lab !== undefined) await stop(lab);
         });
-        tests(() => {
-            if (lab === undefined) throw new Error("the lab has not started");
-            return lab;
-        });
+        tests(() => lab ?? assert.fail("the lab has not started"));
     });
 }
 
@@ -238,15 +269,15 @@ async function startOrCleanUp(cli: string, options?: LabOptions): Promise<Lab> {
     try {
         return await Lab.start(cli, options);
     } catch (error) {
-        shared = undefined;
+        sharedLab = undefined;
         await machines.destroyLab();
         throw error;
     }
 }
 
 async function closeSharedLab(): Promise<void> {
-    const lab = await shared;
-    shared = undefined;
+    const lab = await sharedLab;
+    sharedLab = undefined;
     await lab?.close();
 }
 

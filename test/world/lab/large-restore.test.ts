@@ -5,37 +5,35 @@ import { readdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { after, describe, it } from "mocha";
-import { temporaryFolder } from "../support/server-process";
 import { enableEncryption } from "./encryption";
-import { etcdctl, readClusterId } from "./inspect";
+import { etcdctl, kubectl, readClusterId } from "./inspect";
+import { folderOfSuite, k0sUnderTest } from "./lab";
 import { bootMachine, c1, c2, destroyLab, labKey, type Machine, runOn, startFirstController } from "./machines";
 
 const CLI = join(__dirname, "../../../cli/main.js");
 const DATABASE_MIB = Number(process.env["LAB_DATABASE_MIB"] ?? 1024);
 const MEMORY_LIMIT_MIB = 512;
+/** A module for `node --import` that prints the peak memory of the process when it exits. */
 const REPORT_MEMORY = `data:text/javascript,process.on("exit",()=>console.log("peak KiB",process.resourceUsage().maxRSS))`;
 
 /** Creates an etcd CA with a custom name. k0s does not reissue certificates that such a CA has signed. */
-const CUSTOM_CA = `mkdir -p /var/lib/k0s/pki/etcd && cd /var/lib/k0s/pki/etcd &&
+const CREATE_CUSTOM_CA = `mkdir -p /var/lib/k0s/pki/etcd && cd /var/lib/k0s/pki/etcd &&
     openssl req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.crt -subj /CN=custom-etcd-ca && chmod 644 ca.crt`;
 
 /** Each transaction writes 1 MiB, as 128 values of 8,000 bytes that compress about five to one. */
-const FILL = `for batch in $(seq ${DATABASE_MIB}); do
+const FILL_DATABASE = `for batch in $(seq ${DATABASE_MIB}); do
     { echo; head -c 192000 /dev/urandom | base64 -w 2000 | awk -v b="$batch" '{ print "put /filler/" b "/" NR " " $0 $0 $0 $0 }'; echo; echo; } |
         ${etcdctl("--command-timeout=60s txn")} >/dev/null || exit 1
 done`;
 
 describe(`a restore of a ${DATABASE_MIB} MiB database with a custom etcd CA, at a new address`, function () {
     this.timeout("20m");
-    const folder = temporaryFolder("lab-large-restore");
-    const backups = join(folder.path, "backups");
-    after(async () => {
-        await destroyLab();
-        folder.remove();
-    });
+    const folder = folderOfSuite("lab-large-restore");
+    const backups = join(folder, "backups");
+    after(destroyLab);
 
-    function hostsFile({ address }: Machine): string {
-        const path = join(folder.path, "hosts.yaml");
+    function writeHostsFile({ address }: Machine): string {
+        const path = join(folder, "hosts.yaml");
         const lenient = { preflight: { cgroupV2: false }, installFlags: ["--ignore-pre-flight-checks=true"] };
         const controllers = [{ host: address, ...lenient }];
         writeFileSync(path, JSON.stringify({ connection: { user: "root", keyPath: "key" }, controllers }));
@@ -43,7 +41,7 @@ describe(`a restore of a ${DATABASE_MIB} MiB database with a custom etcd CA, at 
     }
 
     /** Runs the command in its own process, and returns its peak memory in MiB. */
-    async function measure(...args: string[]): Promise<number> {
+    async function measureCli(...args: string[]): Promise<number> {
         const env = { ...process.env, PULUMI_MKE_BACKUP_PASSPHRASE: "four words, one lab, no secret" };
         const start = performance.now();
         const nodeArgs = ["--import", REPORT_MEMORY, CLI, ...args];
@@ -56,14 +54,14 @@ describe(`a restore of a ${DATABASE_MIB} MiB database with a custom etcd CA, at 
     it(`takes less than ${MEMORY_LIMIT_MIB} MiB of memory, and keeps all data`, async () => {
         await destroyLab();
         await bootMachine(c1);
-        await runOn(c1, CUSTOM_CA);
+        await runOn(c1, CREATE_CUSTOM_CA);
         await startFirstController(c1);
         await enableEncryption(c1);
-        await runOn(c1, "k0s kubectl create secret generic before --from-literal=word=kept");
-        await runOn(c1, FILL);
+        await kubectl(c1, "create secret generic before --from-literal=word=kept");
+        await runOn(c1, FILL_DATABASE);
         const clusterId = await readClusterId(c1);
-        writeFileSync(join(folder.path, "key"), await labKey(), { mode: 0o600 });
-        await measure("backup", hostsFile(c1), "--to", backups);
+        writeFileSync(join(folder, "key"), await labKey(), { mode: 0o600 });
+        await measureCli("backup", writeHostsFile(c1), "--to", backups);
         const archive = join(backups, readdirSync(backups)[0] ?? "");
         console.log(
             `archive: ${statSync(archive).size} bytes; ${await runOn(c1, "wc -c /var/lib/k0s/etcd/member/snap/db")}`,
@@ -71,19 +69,19 @@ describe(`a restore of a ${DATABASE_MIB} MiB database with a custom etcd CA, at 
 
         await destroyLab();
         await bootMachine(c2);
-        const target = ["--on", c2.address, "--gone", c1.address, "--k0s-binary", process.env["K0S_BINARY"] ?? ""];
-        const peak = await measure("restore", hostsFile(c2), "--from", archive, ...target, "--confirm", clusterId);
+        const target = ["--on", c2.address, "--gone", c1.address, "--k0s-binary", k0sUnderTest().localPath];
+        const restoreFlags = ["--from", archive, ...target, "--confirm", clusterId];
+        const peak = await measureCli("restore", writeHostsFile(c2), ...restoreFlags);
         assert.ok(peak < MEMORY_LIMIT_MIB, `${peak} MiB`);
 
-        assert.equal(await runOn(c2, "k0s kubectl get secret before -o jsonpath='{.data.word}' | base64 -d"), "kept");
+        assert.equal(await kubectl(c2, "get secret before -o jsonpath='{.data.word}' | base64 -d"), "kept");
         const listed = await runOn(c2, etcdctl("get /filler/ --prefix --keys-only --limit=1 -w json"));
         const { count, header } = JSON.parse(listed) as { count: number; header: { revision: number } };
+        assert.equal(count, 128 * DATABASE_MIB);
         // A restore advances etcd's revision by one billion, so that no resourceVersion is used twice.
-        assert.deepEqual([count, header.revision > 1e9], [128 * DATABASE_MIB, true]);
-        const peer = await runOn(
-            c2,
-            "openssl x509 -in /var/lib/k0s/pki/etcd/peer.crt -noout -issuer -ext subjectAltName",
-        );
-        assert.ok(peer.includes("custom-etcd-ca") && peer.includes(c2.address), peer);
+        assert.ok(header.revision > 1e9, `the revision is ${header.revision}`);
+        const printPeer = "openssl x509 -in /var/lib/k0s/pki/etcd/peer.crt -noout -issuer -ext subjectAltName";
+        const certificate = await runOn(c2, printPeer);
+        assert.ok(certificate.includes("custom-etcd-ca") && certificate.includes(c2.address), certificate);
     });
 });

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "mocha";
 import { balancerHooks } from "../../scenes/examples/example";
+import { ApiWriter } from "./api-writer";
 import { assertCluster } from "./checks";
 import {
     addMachine,
@@ -13,16 +14,14 @@ import {
     timed,
 } from "./default-cluster";
 import { describeOnDefaultCluster } from "./default-suite";
-import { binaryIn } from "./from-blank";
-import { k0sUnderTest } from "./lab";
+import { k0sUnderTest, k0sUpgradeOrSkip } from "./lab";
 import { c1, c2, c3, c4, c5, c6, destroyMachine, GATEWAY, machineAt, w1 } from "./machines";
 import { type NetworkBalancer, startNetworkBalancer } from "./network-balancer";
 import { RebootEmulator } from "./reboot-emulator";
-import { ApiWriter } from "./api-writer";
 
 const OLD = [c1, c2, c3] as const;
 const NEW = [c4, c5, c6] as const;
-const WRITE_PAUSE_MS = 200;
+const WRITER_OPTIONS = { pauseMs: 200, keepAlive: false };
 /** Six controllers that also run pods overload two cores, and requests then time out. */
 const WITHOUT_PODS = {
     role: "controller",
@@ -43,7 +42,7 @@ describeOnDefaultCluster("controllers behind a network load balancer", OLD, (lab
     /** Runs the action while a client writes through the balancer, with a new connection each time and no retries. */
     async function withClient(step: string, action: () => Promise<unknown>): Promise<void> {
         const endpoint = { name: "balancer", address: GATEWAY };
-        const writer = await ApiWriter.start(cluster.controllers[0], () => [endpoint], WRITE_PAUSE_MS, false);
+        const writer = await ApiWriter.start(cluster.controllers[0], () => [endpoint], WRITER_OPTIONS);
         await timed(step, action).finally(() => writer.stop());
         console.log(`lab: ${step}: ${JSON.stringify(writer.stats)}`);
         assert.ok(writer.stats.writes > 100);
@@ -81,7 +80,7 @@ describeOnDefaultCluster("controllers behind a network load balancer", OLD, (lab
     });
 
     it("upgrades all nodes", async function () {
-        const release = await releaseOf(binaryIn("K0S_UPGRADE_BINARY") ?? this.skip());
+        const release = await releaseOf(k0sUpgradeOrSkip(this));
         await withClient("the upgrade", () => up({ release }));
     });
 

@@ -36,6 +36,7 @@ export const w2 = machineAt("w2", 22);
 export const w3 = machineAt("w3", 23);
 export const w4 = machineAt("w4", 24);
 
+/** Returns the address on the machines' network that ends with this byte. */
 export function addressAt(lastByte: number): string {
     return GATEWAY.replace(/\d+$/, String(lastByte));
 }
@@ -60,13 +61,14 @@ export const DISABLED_COMPONENTS =
 export const WORKER_FLAGS = [...PREFLIGHT_FLAGS, "--profile=lab"];
 export const CONTROLLER_FLAGS = [...WORKER_FLAGS, `--disable-components=${DISABLED_COMPONENTS.join(",")}`];
 
+/** Returns whether the help of `k0s install` mentions this flag or component. */
 function installAccepts(word: string): boolean {
     return INSTALL_HELP?.includes(word) ?? true;
 }
 
 /** Runs a script of this folder, and returns its standard output. */
 async function runScript(script: string, ...args: readonly string[]): Promise<string> {
-    return (await run("bash", [join(SCRIPTS, script), ...args], { maxBuffer: 64 << 20 })).stdout;
+    return (await run("bash", [join(SCRIPTS, script), ...args], { maxBuffer: 64 * 1024 * 1024 })).stdout;
 }
 
 /** Boots a machine with its own systemd, sshd, address and disk. */
@@ -98,6 +100,7 @@ export async function reconnect({ name }: Machine): Promise<void> {
     await runScript("lab.sh", "reconnect", name);
 }
 
+/** Destroys all machines and their network. */
 export async function destroyLab(): Promise<void> {
     await runScript("lab.sh", "down");
 }
@@ -128,6 +131,7 @@ export async function hostKeyOf({ name }: Machine): Promise<string> {
     return (await runScript("lab.sh", "hostkey", name)).trim();
 }
 
+/** Returns the private SSH key that all machines accept. */
 export async function labKey(): Promise<string> {
     return readFile(join(LAB_DIR, "key"), "utf8");
 }
@@ -163,6 +167,11 @@ export async function placeImage({ name }: Machine, file: string): Promise<void>
     if ((await readdir(dataDir)).length > 0) return;
     await mkdir(join(dataDir, "images"));
     await copyFile(file, join(dataDir, "images", "lab.tar"));
+}
+
+/** Builds a shell command that writes the text to a file. */
+export function writeFileCommand(path: string, text: string): string {
+    return `echo ${Buffer.from(text).toString("base64")} | base64 -d > ${path}`;
 }
 
 /** Copies a local file to a machine. */

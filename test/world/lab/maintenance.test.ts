@@ -1,17 +1,18 @@
 /** Tests rolling maintenance and reboots of a default cluster under client traffic. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { killProcess } from "../support/engine-processes";
 import { assertCluster } from "./checks";
 import { Clients } from "./client";
 import { ClientLogs } from "./client-logs";
 import { addMachine, type DefaultCluster, defaultProgram, releaseOf } from "./default-cluster";
-import { describeOnDefaultCluster, monitorsOfSuite, upWithoutDrift } from "./default-suite";
+import { backgroundTasksOfSuite, describeOnDefaultCluster, upWithoutDrift } from "./default-suite";
+import { kubectl } from "./inspect";
 import { k0sUnderTest } from "./lab";
 import { c1, c2, c3, type Machine, runOn, w1, w2 } from "./machines";
 import { RebootEmulator } from "./reboot-emulator";
 
-const [CONTROLLERS, WORKERS] = [[c1, c2, c3] as const, [w1, w2]];
+const CONTROLLERS = [c1, c2, c3] as const;
+const WORKERS = [w1, w2];
 const ALL = [...CONTROLLERS, ...WORKERS];
 const LOG = "/etc/maintenance.log";
 
@@ -36,12 +37,12 @@ describeOnDefaultCluster("rolling maintenance of a default cluster", CONTROLLERS
     let cluster: DefaultCluster;
     let reboots: RebootEmulator;
     let logs: ClientLogs;
-    const monitors = monitorsOfSuite();
+    const backgroundTasks = backgroundTasksOfSuite();
     const up = (step: string): Promise<void> => upWithoutDrift(lab(), step, cluster);
 
     async function assertInService(): Promise<void> {
         await assertCluster(cluster);
-        assert.doesNotMatch(await runOn(c1, "k0s kubectl get nodes -o yaml"), /unschedulable|example\.com\/evict/);
+        assert.doesNotMatch(await kubectl(c1, "get nodes -o yaml"), /unschedulable|example\.com\/evict/);
         await logs.assertServed();
     }
 
@@ -51,8 +52,9 @@ describeOnDefaultCluster("rolling maintenance of a default cluster", CONTROLLERS
         await addMachine(w2);
         await up("the bootstrap");
         await Clients.start(c1, WORKERS);
-        [reboots, logs] = [new RebootEmulator(ALL), new ClientLogs(WORKERS)];
-        monitors.push(reboots, logs);
+        reboots = new RebootEmulator(ALL);
+        logs = new ClientLogs(WORKERS);
+        backgroundTasks.push(reboots, logs);
     });
 
     for (const id of ["first", "second"]) {
@@ -74,7 +76,7 @@ describeOnDefaultCluster("rolling maintenance of a default cluster", CONTROLLERS
         const { engine } = lab();
         cluster = { ...cluster, controlPlane: maintenanceRound("b", "always") };
         reboots.rebooted.length = 0;
-        reboots.onNextShutdown(() => engine.processes().forEach(killProcess));
+        reboots.onNextShutdown = () => lab().killRun();
         await assert.rejects(engine.up(defaultProgram(cluster)), { name: "CommandError" });
         await engine.cancel();
         await up("the resumed maintenance");

@@ -6,14 +6,12 @@ import { assertCluster, eventually } from "./checks";
 import { listEtcdMemberObjects, transferLeadership } from "./inspect";
 import { describeOnLab } from "./lab";
 import { c1, c2, c3, runOn } from "./machines";
-import { blockDrain, podsOf } from "./pods";
+import { blockDrain, podsOf, unblockDrain } from "./pods";
 
 const TIMEOUT_SECONDS = 60;
 
 describeOnLab("etcd membership on a real cluster", (lab) => {
-    before("joins two controllers", async () => {
-        await lab().up({ controllers: [c2, c3] });
-    });
+    before("joins two controllers", () => lab().up({ controllers: [c2, c3] }));
 
     it("removes a controller that is deleted from the program, and resets its machine", async () => {
         await lab().up({ controllers: [c2] });
@@ -47,26 +45,23 @@ describeOnLab("etcd membership on a real cluster", (lab) => {
         // Protocol A means older k0s versions, with which the provider removes members by ID and never sets
         // `spec.leave` on the EtcdMember (see docs/development/observed.md 11).
         if (membershipProtocolOf(await runOn(c1, "k0s version")) === "A") this.skip();
-        const hold = await blockDrain(c1, c3.name);
-        const outputStart = lab().output.length;
-        const removal = lab().up({ controllers: [c2] });
-        await Promise.all([removal, revokeLeave(hold.release)]);
-        assert.match(lab().output.slice(outputStart), /removed by ID, because its own leave was revoked/);
+        await blockDrain(c1, c3.name);
+        const output = await lab().outputDuring(() => Promise.all([lab().up({ controllers: [c2] }), revokeLeave()]));
+        assert.match(output, /removed by ID, because its own leave was revoked/);
         await assertCluster({ controllers: [c1, c2], blank: [c3] });
     });
 });
 
 /**
- * Makes c3 revoke its leave request (`spec.leave` on its EtcdMember). Suspends k0s during the blocked drain, calls
- * `release` to unblock the drain, and kills k0s once the request exists. systemd restarts k0s, which clears the
- * request.
+ * Makes c3 revoke its leave request (`spec.leave` on its EtcdMember). Suspends k0s during the blocked drain,
+ * unblocks the drain, and kills k0s once the request exists. systemd restarts k0s, which clears the request.
  */
-async function revokeLeave(release: () => Promise<void>): Promise<void> {
+async function revokeLeave(): Promise<void> {
     const signal = (name: string): Promise<string> =>
         runOn(c3, `kill -${name} $(systemctl show -p MainPID --value k0scontroller)`);
     await eventually(TIMEOUT_SECONDS, async () => assert.ok((await podsOf(c1, "hold"))[0]?.deleting));
     await signal("STOP");
-    await release();
+    await unblockDrain(c1);
     await eventually(TIMEOUT_SECONDS, async () => {
         const object = (await listEtcdMemberObjects(c1)).find(({ name }) => name === c3.name);
         assert.ok(object?.leave);

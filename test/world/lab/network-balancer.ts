@@ -1,7 +1,7 @@
 /** Emulates a cloud network load balancer, with health checks and without retries. */
 import { get } from "node:https";
 import { CHECK_INTERVAL_SECONDS, TargetGroup } from "../support/target-group";
-import { type Balancer, connect, type Endpoint, startBalancer } from "./balancer";
+import { type Balancer, type Endpoint, startBalancer, tryConnect } from "./balancer";
 import { GATEWAY, type Machine } from "./machines";
 
 /** The Kubernetes API, konnectivity and k0s's join API. */
@@ -13,7 +13,7 @@ export interface NetworkBalancer extends Balancer {
 
 /** The health check of examples/ec2: a TCP connection to k0s's join API. */
 export async function acceptsJoins({ address }: Machine): Promise<boolean> {
-    const socket = await connect({ host: address, port: 9443 }).catch(() => undefined);
+    const socket = await tryConnect({ host: address, port: 9443 });
     socket?.destroy();
     return socket !== undefined;
 }
@@ -37,11 +37,12 @@ export async function startNetworkBalancer({
 } = {}): Promise<NetworkBalancer> {
     const group = new TargetGroup<Machine>();
     const check = async (target: Machine): Promise<void> => group.report(target, await isHealthy(target));
-    const pick = (port: number): Endpoint[] => {
+    // Offering only one backend keeps the listener from retrying a failed connection.
+    const pickBackend = (port: number): Endpoint[] => {
         const target = group.pick(undefined);
         return target === undefined ? [] : [{ host: target.address, port }];
     };
-    const listeners = await Promise.all(PORTS.map((port) => startBalancer({ host, port }, () => pick(port))));
+    const listeners = await Promise.all(PORTS.map((port) => startBalancer({ host, port }, () => pickBackend(port))));
     const timer = setInterval(() => void Promise.all(group.targets.map(check)), intervalSeconds * 1000);
     return {
         group,

@@ -3,13 +3,12 @@ import assert from "node:assert/strict";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import type { MkeWorkerPoolArgs } from "pulumi-mke";
-import { killProcess } from "../support/engine-processes";
 import { assertCluster, eventually } from "./checks";
 import { ClientLogs } from "./client-logs";
 import { addMachine, defaultProgram, type Release, releaseOf, timed } from "./default-cluster";
-import { describeOnDefaultCluster, monitorsOfSuite } from "./default-suite";
-import { kubectl } from "./inspect";
-import { type Lab, k0sUnderTest } from "./lab";
+import { backgroundTasksOfSuite, describeOnDefaultCluster } from "./default-suite";
+import { cordonedNodes } from "./inspect";
+import { k0sUnderTest, type Lab } from "./lab";
 import { buildPostgresImages, c1, destroyMachine, type Machine, machineAt, w1 } from "./machines";
 import * as postgres from "./postgres";
 
@@ -22,9 +21,10 @@ const RECREATE: Pool = { drain: { protection: "strict", deleteLocalData: "recrea
 /** Refuses a removal that would lose a volume or a Ready replica. A "live" preview checks the cluster too. */
 const STRICT: Pool = { drain: { protection: "strict" }, preview: "live" };
 
-/** Each replacement gets new machines, and the old ones are deleted with their disks. */
+/** Four generations of workers. Each replacement gets new machines, and the old ones are deleted with their disks. */
 const [first, second, third, fourth] = [workersFrom(1), workersFrom(4), workersFrom(7), workersFrom(10)];
 
+/** Returns three workers with consecutive numbers. */
 function workersFrom(start: number): Machine[] {
     return [start, start + 1, start + 2].map((number) => machineAt(`w${number}`, 20 + number));
 }
@@ -39,16 +39,15 @@ async function addWorkers(workers: readonly Machine[]): Promise<void> {
 function declareTests(lab: () => Lab, binary: string, manifest: string): void {
     let release: Release;
     let logs: ClientLogs | undefined;
-    const monitors = monitorsOfSuite();
+    const backgroundTasks = backgroundTasksOfSuite();
     const writes = () => (logs ?? assert.fail("the writers have not started")).requests();
 
     function program(workers: readonly Machine[], pool: Pool): PulumiFn {
         return defaultProgram({ controllers: [c1], workers, release, pool });
     }
 
-    async function up(step: string, workers: readonly Machine[], pool: Pool): Promise<void> {
-        await timed(step, () => lab().engine.up(program(workers, pool)));
-    }
+    const up = (step: string, workers: readonly Machine[], pool: Pool) =>
+        timed(step, () => lab().engine.up(program(workers, pool)));
 
     /** Asserts that the database runs on these workers, accepts writes and has lost none. Prints the failed writes. */
     async function assertDatabaseOn(workers: readonly Machine[], since: number): Promise<void> {
@@ -77,7 +76,7 @@ function declareTests(lab: () => Lab, binary: string, manifest: string): void {
         await timed("the start of the operator", () => postgres.startOperator(manifest));
         await timed("the start of the database", postgres.startDatabase);
         logs = new ClientLogs([...first, ...second, ...third, ...fourth], postgres.WRITERS);
-        monitors.push(logs);
+        backgroundTasks.push(logs);
         await assertDatabaseOn(first, Date.now());
     });
 
@@ -91,8 +90,7 @@ function declareTests(lab: () => Lab, binary: string, manifest: string): void {
         await timed("the live preview", () => assert.rejects(lab().engine.preview(program(second, STRICT)), refusal));
         await timed("the refusal", () => assert.rejects(lab().engine.up(program(second, STRICT)), refusal));
         assert.deepEqual(await postgres.podsAndClaims(), before);
-        const cordoned = (await kubectl(c1, "get nodes")).items.filter(({ spec }) => spec?.unschedulable === true);
-        assert.deepEqual(cordoned, []);
+        assert.deepEqual(await cordonedNodes(c1), []);
         await assertCluster({ controllers: [c1], workers: both });
         await assertDatabaseOn(first, since);
     });
@@ -120,7 +118,7 @@ function declareTests(lab: () => Lab, binary: string, manifest: string): void {
         await timed("the killed run", async () => {
             const run = engine.up(program(fourth, RECREATE)).then(() => assert.fail("the run was not killed"));
             const claim = await Promise.race([postgres.firstDeletedClaim(), run]);
-            engine.processes().forEach(killProcess);
+            lab().killRun();
             await assert.rejects(run, { name: "CommandError" });
             console.log(
                 `lab: killed the run after it deleted ${claim}\n${(await postgres.podsAndClaims()).join("\n")}`,

@@ -2,14 +2,15 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { eventually } from "./checks";
-import { type ClientKind, type ClientRequest, longestGapSeconds } from "./client-logs";
+import { type ClientDaemonSet, type ClientRequest, longestGapSeconds } from "./client-logs";
 import { BUNDLES } from "./default-cluster";
-import { c1, type Machine, runOn, placeImage, upload, readLabFile } from "./machines";
+import { kubectl } from "./inspect";
+import { c1, type Machine, placeImage, readLabFile, runOn, upload } from "./machines";
 import { apply } from "./pods";
 
 export const IMAGES = join(BUNDLES, "postgres.tar");
 /** The DaemonSet `writer` inserts rows, and prints `ok` and the ID of each row that the database acknowledges. */
-export const WRITERS: ClientKind = { name: "writer", served: /^ok \d+$/ };
+export const WRITERS: ClientDaemonSet = { name: "writer", served: /^ok \d+$/ };
 
 const OPERATOR_IMAGE = "docker.io/library/lab-cnpg:1";
 /** The operator's limit of 0.1 CPU and its probes' timeout of 1 s are too tight if all machines share two cores. */
@@ -25,12 +26,9 @@ const OPERATOR_PATCH = {
 };
 const VOLUME_PATH = "/srv/postgres";
 
-function kubectl(command: string): Promise<string> {
-    return runOn(c1, `k0s kubectl ${command}`);
-}
-
-async function linesOf(command: string): Promise<string[]> {
-    return (await kubectl(command)).split("\n").filter((line) => line !== "");
+/** Runs kubectl, and returns the non-empty lines of its output. */
+async function kubectlLines(command: string): Promise<string[]> {
+    return (await kubectl(c1, command)).split("\n").filter((line) => line !== "");
 }
 
 /** Copies the images to a blank machine, and creates the directory of its volume. */
@@ -57,35 +55,35 @@ export async function createVolumes(workers: readonly Machine[]): Promise<void> 
 
 export async function startOperator(manifest: string): Promise<void> {
     await upload(c1, manifest, "/root/operator.yaml");
-    await kubectl("apply --server-side -f /root/operator.yaml");
+    await kubectl(c1, "apply --server-side -f /root/operator.yaml");
     const patch = JSON.stringify({ spec: { template: { spec: { containers: [OPERATOR_PATCH] } } } });
-    await kubectl(`-n cnpg-system patch deployment cnpg-controller-manager -p '${patch}'`);
-    await kubectl("-n cnpg-system rollout status deployment/cnpg-controller-manager --timeout=300s");
+    await kubectl(c1, `-n cnpg-system patch deployment cnpg-controller-manager -p '${patch}'`);
+    await kubectl(c1, "-n cnpg-system rollout status deployment/cnpg-controller-manager --timeout=300s");
 }
 
 export async function startDatabase(): Promise<void> {
     const manifest = await readLabFile("postgres.yaml");
     // The operator's webhook is reachable only some time after its pod is Ready.
     await eventually(120, () => apply(c1, manifest));
-    await kubectl("wait cluster/pg --for=jsonpath='{.status.readyInstances}'=3 --timeout=600s");
-    await kubectl("rollout status daemonset/writer --timeout=120s");
+    await kubectl(c1, "wait cluster/pg --for=jsonpath='{.status.readyInstances}'=3 --timeout=600s");
+    await kubectl(c1, "rollout status daemonset/writer --timeout=120s");
 }
 
 /** Asserts that each of the workers runs a Ready instance, and that the operator reports a healthy cluster. */
 export async function assertInstancesOn(workers: readonly Machine[]): Promise<void> {
     const columns = `'N:.spec.nodeName,R:.status.conditions[?(@.type=="Ready")].status'`;
-    const pods = await linesOf(`get pods -l cnpg.io/podRole=instance --no-headers -o custom-columns=${columns}`);
+    const pods = await kubectlLines(`get pods -l cnpg.io/podRole=instance --no-headers -o custom-columns=${columns}`);
     assert.deepEqual(
         pods.map((line) => line.replace(/ +/, " ")).sort(),
         workers.map(({ name }) => `${name} True`).sort(),
     );
-    await kubectl("wait cluster/pg --for=condition=Ready --timeout=60s");
+    await kubectl(c1, "wait cluster/pg --for=condition=Ready --timeout=60s");
 }
 
 /** Returns the UIDs and deletion timestamps of the database's pods and claims. */
 export function podsAndClaims(): Promise<string[]> {
     const columns = "NAME:.metadata.name,UID:.metadata.uid,DELETED:.metadata.deletionTimestamp";
-    return linesOf(`get pods,pvc -l cnpg.io/cluster=pg -o custom-columns=${columns}`);
+    return kubectlLines(`get pods,pvc -l cnpg.io/cluster=pg -o custom-columns=${columns}`);
 }
 
 /** Resolves with the name of the first claim whose deletion is requested. */
@@ -99,12 +97,12 @@ export async function firstDeletedClaim(): Promise<string> {
 export async function assertRowsKept(writes: readonly ClientRequest[]): Promise<void> {
     const acknowledged = writes.filter(({ isServed }) => isServed).map(({ body }) => body.slice("ok ".length));
     assert.notEqual(acknowledged.length, 0);
-    const instances = await linesOf("get pods -l cnpg.io/podRole=instance -o name");
+    const instances = await kubectlLines("get pods -l cnpg.io/podRole=instance -o name");
     assert.equal(instances.length, 3);
     for (const pod of instances) {
         // Replication is asynchronous.
         await eventually(30, async () => {
-            const rows = new Set(await linesOf(`exec ${pod} -c postgres -- psql app -Atc 'select id from rows'`));
+            const rows = new Set(await kubectlLines(`exec ${pod} -c postgres -- psql app -Atc 'select id from rows'`));
             const lost = acknowledged.filter((id) => !rows.has(id));
             assert.deepEqual(lost, [], `${pod} lacks ${lost.length} acknowledged rows`);
         });

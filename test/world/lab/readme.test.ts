@@ -2,22 +2,23 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { tmpdir, userInfo } from "node:os";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { userInfo } from "node:os";
 import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
-import { after, before, it } from "mocha";
+import { it } from "mocha";
 import { blocksOf } from "../../docs/blocks";
 import { findPulumi } from "../support/find-pulumi";
 import { publishWorkingTree } from "../support/git-repository";
 import { skipWithout } from "../support/prerequisites";
-import { joinManually } from "./manual-join";
 import { assertCluster } from "./checks";
 import { DEFAULT_FLAGS, defaultConfig, releaseOf } from "./default-cluster";
 import { describeOnDefaultCluster } from "./default-suite";
-import { binaryIn, type K0sBinary } from "./from-blank";
-import { describeOnOwnLab } from "./lab";
-import { c1, c2, c3, GATEWAY, hostKeyOf, labKey, runOn, w1, WORKER_FLAGS } from "./machines";
+import type { K0sBinary } from "./from-blank";
+import { k0sInvocationIds } from "./inspect";
+import { describeOnOwnLab, folderOfSuite, k0sUnderTest } from "./lab";
+import { c1, c2, c3, GATEWAY, hostKeyOf, labKey, w1, WORKER_FLAGS } from "./machines";
+import { joinManually } from "./manual-join";
 
 const MACHINES = [c1, c2, c3, w1];
 
@@ -27,7 +28,7 @@ async function adaptToLab(program: string, k0s: K0sBinary): Promise<string> {
     const shared = { files, preflight: { cgroupV2: false } };
     const controller = { ...shared, installFlags: DEFAULT_FLAGS, k0sConfig: await defaultConfig() };
     const worker = { ...shared, installFlags: WORKER_FLAGS };
-    const substitutions: Record<string, readonly [RegExp, string]> = {
+    const substitutions: Record<string, readonly [pattern: RegExp, replacement: string]> = {
         "the machines' addresses": [/10\.77\.0\./g, GATEWAY.replace(/\d+$/, "")],
         "a local k0s binary instead of the release on GitHub": [/k0s: \{.*?\}/, `k0s: ${JSON.stringify(k0s)}`],
         // Lab machines lack two of the README's requirements: internet access and, on many hosts, cgroup v2.
@@ -80,16 +81,11 @@ async function runAsNewUser(folder: string, script: string): Promise<string> {
 }
 
 describeOnDefaultCluster("the README, followed from an empty folder", [c1, c2, c3], () => {
-    let folder: string;
-
-    before(async () => {
-        folder = await mkdtemp(join(tmpdir(), "pulumi-mke-readme-"));
-    });
-    after(() => rm(folder, { recursive: true, force: true }));
+    const folder = folderOfSuite("pulumi-mke-readme");
 
     it("creates a cluster on blank machines, whose Nodes kubectl lists as Ready", async function () {
         skipWithout(this, "pulumi-language-nodejs");
-        const k0s = binaryIn("K0S_BINARY") ?? assert.fail("K0S_BINARY is not set");
+        const k0s = k0sUnderTest();
         // The first block runs the demo and the tests.
         const [, createProject, program = "", deploy, ...others] = blocksOf("README.md", /^(console|ts)$/);
         assert.deepEqual(others, []);
@@ -106,27 +102,19 @@ describeOnDefaultCluster("the README, followed from an empty folder", [c1, c2, c
 const GUIDE = "docs/guides/adopting-a-cluster.md";
 
 /** Returns the guide's first console block that contains these words, without the shell prompts. */
-const block = (words: string): string =>
-    blocksOf(GUIDE, /^console$/)
-        .find((one) => one.includes(words))
-        ?.replace(/^\$ /gm, "") ?? assert.fail(words);
-
-const serviceStarts = (): Promise<string[]> =>
-    Promise.all([c1, w1].map((machine) => runOn(machine, "systemctl show -p InvocationID k0scontroller k0sworker")));
+function guideCommands(words: string): string {
+    const block = blocksOf(GUIDE, /^console$/).find((commands) => commands.includes(words)) ?? assert.fail(words);
+    return block.replace(/^\$ /gm, "");
+}
 
 describeOnOwnLab("the adoption guide, followed from an empty folder", { controllers: [c1] }, (lab) => {
-    let folder: string;
-
-    before(async () => {
-        folder = await mkdtemp(join(tmpdir(), "pulumi-mke-readme-"));
-    });
-    after(() => rm(folder, { recursive: true, force: true }));
+    const folder = folderOfSuite("pulumi-mke-readme");
 
     it("adopts a cluster from hosts.yaml through a ProxyCommand", async function () {
         skipWithout(this, "pulumi-language-nodejs", "busybox");
         await lab().placeImage(w1);
-        await joinManually(w1, c1, { k0s: process.env["K0S_BINARY"] ?? "", isWorker: true });
-        const starts = await serviceStarts();
+        await joinManually(w1, c1, { k0s: k0sUnderTest().localPath, isWorker: true });
+        const invocationIds = await k0sInvocationIds([c1, w1]);
 
         for (const name of ["bin", "project"]) await mkdir(join(folder, name));
         const sshConfig = [
@@ -140,17 +128,16 @@ describeOnOwnLab("the adoption guide, followed from an empty folder", { controll
         await writeFile(join(folder, "key"), lab().connection.privateKey, { mode: 0o600 });
         await writeFile(join(folder, "config"), `${sshConfig.join("\n")}\n`);
         // ssh ignores $HOME, and the test must not edit the user's ~/.ssh/config.
-        await writeFile(join(folder, "bin/ssh"), `#!/bin/sh\nexec /usr/bin/ssh -F ${folder}/config "$@"\n`, {
-            mode: 0o755,
-        });
+        const sshWrapper = `#!/bin/sh\nexec /usr/bin/ssh -F ${folder}/config "$@"\n`;
+        await writeFile(join(folder, "bin/ssh"), sshWrapper, { mode: 0o755 });
         await writeFile(join(folder, "project/hosts.yaml"), blocksOf(GUIDE, /^yaml$/)[0] ?? "");
 
         const { status, stdout } = await lab().engine.shell(
             [
                 `set -e; exec 2>&1; cd ${folder}/project; unset PULUMI_STACK`,
                 `export REPO=${await publishWorkingTree(folder)} PATH=${folder}/bin:$PATH PULUMI_SKIP_CONFIRMATIONS=true`,
-                block("npm pack"),
-                block("pulumi stack init"),
+                guideCommands("npm pack"),
+                guideCommands("pulumi stack init"),
                 "pulumi up --refresh --expect-no-changes",
                 "pulumi stack export --show-secrets > ../state.json",
             ].join("\n"),
@@ -160,7 +147,7 @@ describeOnOwnLab("the adoption guide, followed from an empty folder", { controll
         const state = await readFile(join(folder, "state.json"), "utf8");
         assert.equal(state.match(/"origin": "adopted"/g)?.length, 2);
         assert.doesNotMatch(state, /PRIVATE KEY|busybox/);
-        assert.deepEqual(await serviceStarts(), starts);
+        assert.deepEqual(await k0sInvocationIds([c1, w1]), invocationIds);
         await assertCluster({ controllers: [c1], workers: [w1] });
     });
 });

@@ -2,7 +2,8 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { bootMachine, powerOff, LAB_DIR, type Machine } from "./machines";
+import { type BackgroundTask, repeatInBackground } from "./background";
+import { bootMachine, LAB_DIR, type Machine, powerOff } from "./machines";
 
 /** The time that the killed processes get to exit. */
 const POWER_OFF_MS = 3000;
@@ -14,34 +15,23 @@ const POWER_OFF_MS = 3000;
 export class RebootEmulator {
     /** Names of the machines that have shut down, in order. */
     readonly rebooted: string[] = [];
-    private isStopped = false;
-    private action: (() => void) | undefined;
-    private readonly watching: Promise<unknown>;
+    /** Called once, when the next machine shuts down. */
+    onNextShutdown: (() => void) | undefined;
+    private readonly watchers: readonly BackgroundTask[];
 
     constructor(machines: readonly Machine[]) {
-        this.watching = Promise.all(machines.map((machine) => this.watch(machine)));
-    }
-
-    onNextShutdown(action: () => void): void {
-        this.action = action;
+        this.watchers = machines.map((machine) => repeatInBackground(500, () => this.bootIfDown(machine)));
     }
 
     async stop(): Promise<void> {
-        this.isStopped = true;
-        await this.watching;
+        await Promise.all(this.watchers.map((watcher) => watcher.stop()));
     }
 
-    private async watch(machine: Machine): Promise<void> {
-        while (!this.isStopped) {
-            if (!(await isRunning(machine))) await this.powerCycle(machine);
-            await sleep(500);
-        }
-    }
-
-    private async powerCycle(machine: Machine): Promise<void> {
+    private async bootIfDown(machine: Machine): Promise<void> {
+        if (await isRunning(machine)) return;
         this.rebooted.push(machine.name);
-        this.action?.();
-        this.action = undefined;
+        this.onNextShutdown?.();
+        this.onNextShutdown = undefined;
         await powerOff(machine);
         await sleep(POWER_OFF_MS);
         await bootMachine(machine);
@@ -55,5 +45,7 @@ export class RebootEmulator {
 async function isRunning({ name }: Machine): Promise<boolean> {
     const read = (file: string): Promise<string> => readFile(join(LAB_DIR, "hosts", name, file), "utf8");
     const status = await readFile(`/proc/${(await read("pid")).trim()}/stat`, "utf8").catch(() => "");
-    return /\(systemd-nspawn\) [^Z]/.test(status) && !/Reached target .*System Reboot/.test(await read("console.log"));
+    // The process state Z means that the process has exited.
+    const isAlive = /\(systemd-nspawn\) [^Z]/.test(status);
+    return isAlive && !/Reached target .*System Reboot/.test(await read("console.log"));
 }

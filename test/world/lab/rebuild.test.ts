@@ -1,21 +1,17 @@
 /** Tests the rebuild of a controller whose machine was replaced at the same address. */
 import assert from "node:assert/strict";
 import { before, it } from "mocha";
-import type { MkeControllerNodeArgs } from "pulumi-mke";
 import { assertCluster, clusterSnapshot } from "./checks";
-import { monitorCluster, type Observations } from "./etcd-monitor";
+import { assertVotersInOneCluster, monitorCluster, type Observations } from "./etcd-monitor";
 import { memberIdOf } from "./inspect";
-import { describeOnLab, type Lab } from "./lab";
+import { describeOnLab, type DesiredNodes, type Lab } from "./lab";
 import { bootMachine, c1, c2, c3, destroyMachine, hostKeyOf, type Machine } from "./machines";
 
-const ALL = [c1, c2, c3];
 const NODES = { controllers: [c2, c3] };
-const OTHER_MACHINE = "the host's machine ID differs from the one in state";
+const REBUILD_PLANNED = /c3: will be updated: rebuild: the host's machine ID differs from the one in state/;
 
 describeOnLab("a new machine at the address of an existing controller", (lab) => {
-    before("joins two controllers", async () => {
-        await lab().up(NODES);
-    });
+    before("joins two controllers", () => lab().up(NODES));
 
     it("changes nothing without a refresh, and rebuilds the controller after a refresh", async () => {
         const oldMemberId = await memberIdOf(c3, c1);
@@ -26,31 +22,26 @@ describeOnLab("a new machine at the address of an existing controller", (lab) =>
 
         const outputStart = lab().output.length;
         const withRefresh = await monitorAll(() => lab().up(NODES, { refresh: true }));
-        assert.match(lab().output.slice(outputStart), new RegExp(`c3: will be updated: rebuild: ${OTHER_MACHINE}`));
+        assert.match(lab().output.slice(outputStart), REBUILD_PLANNED);
         assert.deepEqual(withRefresh.voters, [3, 2, 3]);
-        assert.deepEqual([...new Set([...withoutRefresh.clusterIds, ...withRefresh.clusterIds])].length, 1);
+        assert.equal(new Set([...withoutRefresh.clusterIds, ...withRefresh.clusterIds]).size, 1);
         assert.notEqual(await memberIdOf(c3, c1), oldMemberId);
         await assertCluster({ controllers: [c1, c2, c3] });
         assert.deepEqual((await lab().up(NODES, { refresh: true })).changes, { same: 3 });
     });
 
     it("refuses the rebuild while the old host key is pinned, and rebuilds once the new key is pinned", async () => {
-        const hostKey = await hostKeyOf(c3);
-        await lab().up({ ...NODES, inputsFor: pinHostKey(lab(), c3, hostKey) });
+        const withOldKey = await withPinnedHostKey(lab(), c3);
+        await lab().up(withOldKey);
         const oldMemberId = await memberIdOf(c3, c1);
         await replaceMachine(lab(), c3);
         const before = await clusterSnapshot(c1, [c1, c2, c3]);
-        const refusal = await lab().failingUp(
-            { ...NODES, inputsFor: pinHostKey(lab(), c3, hostKey) },
-            { refresh: true },
-        );
+        const refusal = await lab().failingUp(withOldKey, { refresh: true });
         assert.match(refusal, /c3.*connection\.hostKey/);
         assert.deepEqual(await clusterSnapshot(c1, [c1, c2, c3]), before);
 
-        const inputsFor = pinHostKey(lab(), c3, await hostKeyOf(c3));
-        const { voters, clusterIds } = await monitorAll(() => lab().up({ ...NODES, inputsFor }, { refresh: true }));
-        assert.deepEqual(voters, [3, 2, 3]);
-        assert.equal(clusterIds.length, 1);
+        const withNewKey = await withPinnedHostKey(lab(), c3);
+        assertVotersInOneCluster(await monitorAll(() => lab().up(withNewKey, { refresh: true })), [3, 2, 3]);
         assert.notEqual(await memberIdOf(c3, c1), oldMemberId);
         await assertCluster({ controllers: [c1, c2, c3] });
     });
@@ -58,7 +49,7 @@ describeOnLab("a new machine at the address of an existing controller", (lab) =>
 
 /** Monitors every controller, including the rebuilt one, so that a second cluster would be detected. */
 function monitorAll(action: () => Promise<unknown>): Promise<Observations> {
-    return monitorCluster(c1, () => ALL, action);
+    return monitorCluster(c1, [c1, c2, c3], action);
 }
 
 /** Replaces the machine at the same address. Its host key, machine ID and disk are new. */
@@ -70,6 +61,8 @@ async function replaceMachine(lab: Lab, machine: Machine): Promise<void> {
     assert.notEqual(await hostKeyOf(machine), hostKey);
 }
 
-function pinHostKey(lab: Lab, pinned: Machine, hostKey: string): (machine: Machine) => Partial<MkeControllerNodeArgs> {
-    return (machine) => (machine === pinned ? { connection: { ...lab.connection, hostKey } } : {});
+/** Returns `NODES`, with the machine's current host key as its `connection.hostKey`. */
+async function withPinnedHostKey(lab: Lab, pinned: Machine): Promise<DesiredNodes> {
+    const connection = { ...lab.connection, hostKey: await hostKeyOf(pinned) };
+    return { ...NODES, inputsFor: (machine) => (machine === pinned ? { connection } : {}) };
 }

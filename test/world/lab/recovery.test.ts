@@ -2,18 +2,16 @@
 import assert from "node:assert/strict";
 import { before, it } from "mocha";
 import { assertCluster, clusterSnapshot, eventually } from "./checks";
-import { etcdctl, memberIdOf, listEtcdMembers } from "./inspect";
+import { etcdctl, listEtcdMembers, memberIdOf, peerUrlOf } from "./inspect";
 import { describeOnLab } from "./lab";
-import { addressAt, bootMachine, c1, c2, c3, destroyMachine, powerOff, type Machine, runOn, w1 } from "./machines";
+import { bootMachine, c1, c2, c3, destroyMachine, machineAt, powerOff, runOn, w1 } from "./machines";
 import { followRunbook } from "./runbook";
 
 /** A "ghost" is an etcd member without a controller. No machine has this address. */
-const ghost: Machine = { name: "ghost", address: addressAt(99) };
+const ghost = machineAt("ghost", 99);
 
 describeOnLab("recovery on a real cluster", (lab) => {
-    before("joins a second controller", async () => {
-        await lab().up({ controllers: [c2] });
-    });
+    before("joins a second controller", () => lab().up({ controllers: [c2] }));
 
     it("refuses a join while etcd lists a ghost member, and joins after the runbook's repair", async () => {
         await followRunbook("Before anything else", 0, { helper: c1, node: ghost });
@@ -21,11 +19,11 @@ describeOnLab("recovery on a real cluster", (lab) => {
         for (const block of [0, 1]) {
             const memberId = await addGhost();
             if (block === 0) {
-                const refused = await clusterSnapshot(c1, [c3]);
+                const before = await clusterSnapshot(c1, [c3]);
                 const refusal = await lab().failingUp({ controllers: [c2, c3] });
                 assert.ok(refusal.includes(ghost.address) && refusal.includes(memberId), refusal);
                 assert.match(refusal, /docs\/runbook\.md#ghost-member/);
-                assert.deepEqual(await clusterSnapshot(c1, [c3]), refused);
+                assert.deepEqual(await clusterSnapshot(c1, [c3]), before);
             }
             await followRunbook("ghost-member", block, { helper: c1, node: ghost, memberId });
             assert.equal((await listEtcdMembers(c1)).length, 2);
@@ -91,8 +89,6 @@ describeOnLab("recovery on a real cluster", (lab) => {
 
 /** Adds a member that never starts, and returns its ID. It retries because etcd rejects additions just after a join. */
 async function addGhost(): Promise<string> {
-    await eventually(30, () =>
-        runOn(c1, etcdctl(`member add ${ghost.name} --peer-urls=https://${ghost.address}:2380`)),
-    );
+    await eventually(30, () => runOn(c1, etcdctl(`member add ${ghost.name} --peer-urls=${peerUrlOf(ghost)}`)));
     return memberIdOf(ghost, c1);
 }

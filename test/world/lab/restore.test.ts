@@ -4,40 +4,38 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { after, it } from "mocha";
-import { type Ended, pulumiMke } from "../../cli/command";
-import { temporaryFolder } from "../support/server-process";
-import { assertCluster, clusterSnapshot, eventually } from "./checks";
+import { it } from "mocha";
+import { pulumiMke } from "../../cli/command";
+import { assertBlank, assertCluster, clusterSnapshot, eventually } from "./checks";
 import { clusterProgram, type Layout } from "./from-blank";
-import { listEtcdMembers, readClusterId, readyNodes, leftoversOn } from "./inspect";
-import { describeOnOwnLab, k0sUnderTest } from "./lab";
+import { kubectl, listEtcdMembers, peerUrlOf, readClusterId, readyNodes } from "./inspect";
+import { describeOnBlankLab, folderOfSuite, k0sUnderTest } from "./lab";
 import { bootMachine, c1, c2, c3, c4, destroyMachine, type Machine, runOn, w1 } from "./machines";
 
 const CLI = join(__dirname, "../../../cli/main.js");
-const OPTIONS = { controllers: [c1, c2, c3], bootstrap: false, external: false } as const;
 /** Lists the etcd databases that a restore has preserved from the old controller on this machine. */
-const KEPT_DATABASES = "ls /var/lib/pulumi-mke/preserved/*-etcd-*/member/snap/db";
+const LIST_PRESERVED_DATABASES = "ls /var/lib/pulumi-mke/preserved/*-etcd-*/member/snap/db";
 
-describeOnOwnLab("restoring an archive of `k0s backup` while a controller survives", OPTIONS, (lab) => {
-    const folder = temporaryFolder("lab-restore");
-    const archive = join(folder.path, "backup.tar.gz");
+describeOnBlankLab("restoring an archive of `k0s backup` while a controller survives", [c1, c2, c3], (lab) => {
+    const folder = folderOfSuite("lab-restore");
+    const archive = join(folder, "backup.tar.gz");
     let clusterId: string;
-    after(() => folder.remove());
 
     async function up(controllers: Layout["controllers"]): Promise<void> {
         const layout = { controllers, workers: [w1], nodeLocal: true };
-        for (const machine of [...controllers, w1]) await lab().placeImage(machine);
+        await lab().placeImage(...controllers, w1);
         const k0s = k0sUnderTest();
         await lab().engine.up(clusterProgram(layout, k0s, { backup: { skip: true } }), { refresh: true });
         await assertCluster(layout);
     }
 
-    function argsFor(target: Machine, gone: readonly Machine[]): string[] {
+    /** `gone` are the destroyed controllers. The argument `-` reads the hosts from the stack's state on stdin. */
+    function restoreArgs(target: Machine, gone: readonly Machine[]): string[] {
         const flags = gone.flatMap(({ address }) => ["--gone", address]);
         return ["restore", "-", "--from", archive, "--on", target.address, ...flags, "--confirm", clusterId];
     }
 
-    async function restore(args: readonly string[]): Promise<Ended> {
+    async function restore(args: readonly string[]) {
         const result = await pulumiMke(args, JSON.stringify(await lab().engine.state()));
         console.log(result.stdout + result.stderr);
         return result;
@@ -59,25 +57,22 @@ describeOnOwnLab("restoring an archive of `k0s backup` while a controller surviv
     }
 
     async function assertRestoredOn(target: Machine): Promise<void> {
-        const members = await listEtcdMembers(target);
-        assert.deepEqual(
-            members.map(({ peer }) => peer),
-            [`https://${target.address}:2380`],
-        );
-        assert.equal(await runOn(target, "k0s kubectl get secrets -o name"), "secret/before\n");
+        const peers = (await listEtcdMembers(target)).map(({ peer }) => peer);
+        assert.deepEqual(peers, [peerUrlOf(target)]);
+        assert.equal(await kubectl(target, "get secrets -o name"), "secret/before\n");
         await eventually(120, async () => assert.deepEqual(await readyNodes(target), [target.name, w1.name]));
     }
 
     it("refuses to restore while etcd has quorum", async () => {
         await up([c1, c2, c3]);
         clusterId = await readClusterId(c1);
-        await runOn(c1, "k0s kubectl create secret generic before --from-literal=word=kept");
+        await kubectl(c1, "create secret generic before --from-literal=word=kept");
         const encoded = await runOn(c2, "k0s backup --save-path /root >&2 && base64 /root/k0s_backup_*.tar.gz");
         writeFileSync(archive, Buffer.from(encoded, "base64"), { mode: 0o600 });
-        await runOn(c1, "k0s kubectl create secret generic after --from-literal=word=lost");
+        await kubectl(c1, "create secret generic after --from-literal=word=lost");
 
         const before = await clusterSnapshot(c1, [c1, c2, c3, w1]);
-        const { code, stderr } = await restore(argsFor(c1, []));
+        const { code, stderr } = await restore(restoreArgs(c1, []));
         assert.notEqual(code, 0);
         assert.match(stderr, /etcd has quorum on/);
         assert.deepEqual(await clusterSnapshot(c1, [c1, c2, c3, w1]), before);
@@ -85,12 +80,12 @@ describeOnOwnLab("restoring an archive of `k0s backup` while a controller surviv
 
     it("resumes on the survivor after each kill, and keeps its etcd data", async () => {
         for (const machine of [c2, c3]) await destroyMachine(machine);
-        const args = argsFor(c1, [c2, c3]);
+        const args = restoreArgs(c1, [c2, c3]);
         const stages = ["resetting", "restoring the backup", "deleting stale objects", "redirecting the worker"];
         for (const stage of stages) await killDuring(stage, args);
         assert.equal((await restore(args)).code, 0);
         await assertRestoredOn(c1);
-        assert.equal((await runOn(c1, KEPT_DATABASES)).trim().split("\n").length, 1);
+        assert.equal((await runOn(c1, LIST_PRESERVED_DATABASES)).trim().split("\n").length, 1);
     });
 
     it("adds a controller with one up --refresh after the restore", async () => {
@@ -102,10 +97,10 @@ describeOnOwnLab("restoring an archive of `k0s backup` while a controller surviv
         await destroyMachine(c1);
         await bootMachine(c4);
         await lab().placeImage(c4);
-        assert.equal((await restore(argsFor(c4, [c1, c3]))).code, 0);
+        assert.equal((await restore(restoreArgs(c4, [c1, c3]))).code, 0);
         await assertRestoredOn(c4);
-        assert.match(await runOn(c2, KEPT_DATABASES), /snap\/db\n$/);
-        assert.deepEqual(await leftoversOn(c2), []);
+        assert.match(await runOn(c2, LIST_PRESERVED_DATABASES), /snap\/db\n$/);
+        await assertBlank([c2]);
         await up([c2, c4]);
     });
 });

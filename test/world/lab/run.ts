@@ -3,6 +3,7 @@
  * LAB_BIN lists, in the same order, a directory with etcdctl and any components that the binary does not embed.
  */
 import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { createRequire } from "node:module";
 import { delimiter, join } from "node:path";
@@ -22,18 +23,18 @@ interface SuiteResult {
 }
 
 /** This randomised test is long, so it runs only if it is named on the command line. */
-const CHAOS = "chaos.test.js";
+const CHAOS_TEST = "chaos.test.js";
 
 /** Returns the test files whose names start with one of the arguments, or all files if there are no arguments. */
 function testFiles(): string[] {
     const prefixes = process.argv.slice(2);
     const files = readdirSync(__dirname).filter((name) => name.endsWith(".test.js"));
     const isRequested = (name: string): boolean => prefixes.some((prefix) => name.startsWith(prefix));
-    const chosen = files.filter((name) => (prefixes.length === 0 ? name !== CHAOS : isRequested(name)));
+    const chosen = files.filter((name) => (prefixes.length === 0 ? name !== CHAOS_TEST : isRequested(name)));
     return chosen.sort().map((name) => join(__dirname, name));
 }
 
-function listIn(variable: string): string[] {
+function pathsIn(variable: string): string[] {
     return (process.env[variable] ?? "").split(delimiter).filter((path) => path !== "");
 }
 
@@ -43,11 +44,8 @@ async function runSuite(binary: string, binDirectory: string | undefined): Promi
     const args = [mocha, "--no-config", "--bail", "--enable-source-maps", ...testFiles()];
     const env = { ...process.env, K0S_BINARY: binary, ...(binDirectory !== undefined && { LAB_BIN: binDirectory }) };
     const child = spawn(process.execPath, args, { stdio: "inherit", env });
-    const passed = await new Promise<boolean>((resolve, reject) => {
-        child.once("error", reject);
-        child.once("exit", (code) => resolve(code === 0));
-    });
-    return { version, passed };
+    await once(child, "exit");
+    return { version, passed: child.exitCode === 0 };
 }
 
 /** Reports the results by membership protocol, including the protocols that no binary covered. */
@@ -62,8 +60,8 @@ function summary(runs: readonly SuiteResult[]): string[] {
 }
 
 async function main(): Promise<void> {
-    const listed = listIn("K0S_BINARIES");
-    const binaries = listed.length > 0 ? listed : listIn("K0S_BINARY");
+    const listed = pathsIn("K0S_BINARIES");
+    const binaries = listed.length > 0 ? listed : pathsIn("K0S_BINARY");
     if (binaries.length === 0) {
         console.log("lab: skipped, K0S_BINARY does not name a k0s binary");
         return;
@@ -72,7 +70,7 @@ async function main(): Promise<void> {
         console.log("lab: skipped, there is no Pulumi CLI on PATH or in ~/.pulumi");
         return;
     }
-    const binDirectories = listIn("LAB_BIN");
+    const binDirectories = pathsIn("LAB_BIN");
     const runs: SuiteResult[] = [];
     for (const [index, binary] of binaries.entries()) {
         runs.push(await runSuite(binary, binDirectories[index] ?? binDirectories[0]));

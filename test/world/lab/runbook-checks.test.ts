@@ -16,9 +16,9 @@ import { CONTROL_PLANE_LEASE } from "../../../provider/lock/leases";
 import { PROJECT } from "../support/engine-backend";
 import { root } from "../support/root";
 import { eventually } from "./checks";
-import { etcdctl, memberIdOf, readClusterId, transferLeadership } from "./inspect";
+import { etcdctl, kubectl, memberIdOf, peerUrlOf, readClusterId, transferLeadership } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
-import { addressAt, c1, c2, c3, type Machine, runOn, readLabFile, w1 } from "./machines";
+import { c1, c2, c3, type Machine, machineAt, readLabFile, runOn, w1 } from "./machines";
 import { apply } from "./pods";
 import { checkBlocksOf, type CheckOutput, runCheck } from "./runbook";
 
@@ -32,12 +32,16 @@ const NOT_RUN: Readonly<Record<string, string>> = {
     "replacement-refused 0": "It runs `pulumi preview`, as above.",
 };
 
-/** For each machine, the strings and patterns that the output must contain. */
-type Expected = Partial<Record<keyof CheckOutput, readonly (string | RegExp)[]>>;
+/** Strings and patterns that an output must contain. */
+type Evidence = readonly (string | RegExp)[];
 
-interface CheckOptions {
-    readonly helper?: Machine;
+/** The evidence that a check must print on `helper`, `host` and `workstation`, and how to run the check. */
+interface Expectation extends Partial<Record<keyof CheckOutput, Evidence>> {
+    /** The machine that acts as the helper. Default c1. */
+    readonly helperMachine?: Machine;
+    /** The machine that acts as the host. Default c3. */
     readonly node?: Machine;
+    /** The index of the code block in the section's check. */
     readonly block?: number;
     /** How long the check is retried while the cluster reaches the expected state. */
     readonly seconds?: number;
@@ -45,26 +49,24 @@ interface CheckOptions {
     readonly verify?: (output: CheckOutput) => void;
 }
 
+/** Runs the checks of the runbook, and records which of them ran and which failed. */
 class Checks {
     readonly failures: string[] = [];
     readonly attempted = new Set<string>();
 
     constructor(readonly lab: Lab) {}
 
-    /**
-     * Runs a section's check, and records a failure if the output differs. By default, c1 is the helper and c3 the
-     * host.
-     */
-    async expect(section: Section, expected: Expected, options: CheckOptions = {}): Promise<void> {
-        const { helper = c1, node = c3, block = 0, seconds = 0, verify } = options;
-        const target = { helper, node, lease: CONTROL_PLANE_LEASE, workstation: this.workstation };
+    /** Runs a section's check, and records a failure if the output differs. */
+    async expect(section: Section, expected: Expectation): Promise<void> {
+        const { helperMachine = c1, node = c3, block = 0, seconds = 0, verify } = expected;
+        const target = { helper: helperMachine, node, lease: CONTROL_PLANE_LEASE, workstation: this.workstation };
         this.attempted.add(`${section} ${block}`);
         await this.record(`${section} ${block}`, () =>
             eventually(seconds, async () => {
                 const output = await runCheck(checkBlocksOf(section)[block] ?? "", target);
-                for (const place of ["helper", "host", "workstation"] as const) {
-                    assert.doesNotMatch(output[place], /: command not found|Unauthorized/);
-                    assertContains(output[place], expected[place] ?? []);
+                for (const location of ["helper", "host", "workstation"] as const) {
+                    assert.doesNotMatch(output[location], /: command not found|Unauthorized/);
+                    assertContains(output[location], expected[location] ?? []);
                 }
                 verify?.(output);
             }),
@@ -72,7 +74,7 @@ class Checks {
     }
 
     /** Runs the command at the top of the runbook that calls this subcommand of the CLI. */
-    async expectOfCli(subcommand: string, expected: readonly (string | RegExp)[]): Promise<void> {
+    async expectOfCli(subcommand: string, expected: Evidence): Promise<void> {
         const runbook = readFileSync(join(root, "docs", "runbook.md"), "utf8");
         const [, command] = new RegExp(`^\\$ (.* pulumi-mke ${subcommand} .*)`, "m").exec(runbook) ?? [];
         const npx = `npx() { shift 2; node ${shellQuote(join(root, "dist/cli/main.js"))} "$@"; }`;
@@ -101,7 +103,7 @@ class Checks {
     };
 }
 
-describeOnOwnLab("the runbook's checks on a real cluster", { controllers: [c1, c2, c3], external: false }, (lab) => {
+describeOnOwnLab("the runbook's checks on a real cluster", { controllers: [c1, c2, c3], balancer: false }, (lab) => {
     it("prints the evidence that each runbook section describes", async () => {
         const checks = new Checks(lab());
         const states = [
@@ -130,7 +132,7 @@ async function duringJoins(checks: Checks): Promise<void> {
     const holder = new RegExp(`^${CONTROL_PLANE_LEASE} +\\S*lab/c[23]\\S* +\\d{4}-\\d\\d-\\d\\dT`, "m");
     await Promise.all([
         checks.lab.up({ controllers: [c2, c3], workers: [w1] }),
-        checks.expect("lock-held", { helper: [holder, /^\{"pulumi-mke\//m] }, { seconds: 240 }),
+        checks.expect("lock-held", { seconds: 240, helper: [holder, /^\{"pulumi-mke\//m] }),
     ]);
 }
 
@@ -138,16 +140,17 @@ async function duringJoins(checks: Checks): Promise<void> {
 async function withHealthyNodes(checks: Checks): Promise<void> {
     const member = await memberLine(c3);
     const machineId = (await runOn(c3, "cat /etc/machine-id")).trim();
-    const [, hostKey = ""] = (await runOn(c3, "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub")).split(" ");
+    const keyInfo = await runOn(c3, "ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub");
+    const [, hostKey = assert.fail(keyInfo)] = keyInfo.split(" ");
     const owner = `${PROJECT}/lab/c3`;
     await checks.expect(FIRST_STEPS, {
         helper: [member, BACKUP_CREATED, /^etcdmember\S+\/c3 /m, /^controlnode\S+\/c3 /m, /^node\/w1 /m],
     });
-    await checks.expect(
-        "living-node",
-        { helper: [machineId, /^\d{4}-\d\d-\d\dT/m], host: [machineId, hostKey] },
-        { seconds: 30 },
-    );
+    await checks.expect("living-node", {
+        seconds: 30,
+        helper: [machineId, /^\d{4}-\d\d-\d\dT/m],
+        host: [machineId, hostKey],
+    });
     await checks.expect("other-machine", {
         workstation: [`${c3.address} `, hostKey],
         host: [machineId, owner],
@@ -158,31 +161,26 @@ async function withHealthyNodes(checks: Checks): Promise<void> {
         host: ["Role: controller", /^ExecStart=\S+ controller/m, /^snap$/m],
         helper: [member],
     });
-    await checks.expect("wrong-role", { host: ["Role: worker", /^ExecStart=\S+ worker/m] }, { node: w1 });
+    await checks.expect("wrong-role", { node: w1, host: ["Role: worker", /^ExecStart=\S+ worker/m] });
     await checks.expect("name-taken", {
         helper: [new RegExp(`^node/c3 +\\w*Ready .*${c3.address}`, "m"), /^c3 .* True/m],
     });
     await checks.expect("bootstrap-spent", { helper: ["Role: controller"], host: ["Role: controller"] });
     const server = /https:\/\/[\d.]+:6443/.exec(await runOn(w1, "cat /var/lib/k0s/kubelet.conf"))?.[0];
-    await checks.expect(
-        "stranded-workers",
-        { host: [`server: ${server}`], helper: [new RegExp(`^w1 +${server}$`, "m")] },
-        { node: w1 },
-    );
+    await checks.expect("stranded-workers", {
+        node: w1,
+        host: [`server: ${server}`],
+        helper: [new RegExp(`^w1 +${server}$`, "m")],
+    });
     await runOn(w1, "touch /var/lib/k0s/customers.db");
     const directories = ['"DataDir": "/var/lib/k0s"', '"KubeletRootDir": "/var/lib/k0s/kubelet"'];
-    await checks.expect("directories", { host: [...directories, "ExecStart=", "customers.db"] }, { node: w1 });
-    await checks.expect("foreign-cluster", {}, { node: w1, verify: (output) => assertFingerprints(output, 1) });
-    await checks.expect(
-        "second-cluster",
-        { host: [member] },
-        { verify: ({ helper, host }) => assert.equal(host, helper) },
-    );
-    await checks.expect(
-        "storage",
-        { helper: ['"SingleNode": false', "type: etcd"] },
-        { verify: ({ helper }) => assert.doesNotMatch(helper, /externalCluster/) },
-    );
+    await checks.expect("directories", { node: w1, host: [...directories, "ExecStart=", "customers.db"] });
+    await checks.expect("foreign-cluster", { node: w1, verify: (output) => assertFingerprints(output, 1) });
+    await checks.expect("second-cluster", { host: [member], verify: ({ helper, host }) => assert.equal(host, helper) });
+    await checks.expect("storage", {
+        helper: ['"SingleNode": false', "type: etcd"],
+        verify: ({ helper }) => assert.doesNotMatch(helper, /externalCluster/),
+    });
 
     await runOn(c1, "echo old > /etc/k0s/audit-policy.yaml && cp -p /etc/k0s/k0s.yaml /root/k0s.yaml");
     await runOn(
@@ -211,101 +209,94 @@ async function withPendingWork(checks: Checks): Promise<void> {
              platforms: { linux-amd64: { url: "http://${c1.address}:1/k0s" } },
              targets: { controllers: { discovery: { static: { nodes: [absent] } } } } } }] } }`,
     );
-    await checks.expect(
-        "system-pods",
-        { helper: [/^kube-proxy-x7k2p +0\/1 .* w1 /m, /Warning .*"missing:1" is not present/, "is waiting to start"] },
-        { node: w1, seconds: 60 },
-    );
-    await checks.expect(
-        "workloads",
-        { helper: [/ db-0 +0\/1 /, /persistentvolume\/db /, /poddisruptionbudget\.policy\/db +1 +N\/A +0 /] },
-        { seconds: 30 },
-    );
-    const version = await versionOn(c1);
+    await checks.expect("system-pods", {
+        node: w1,
+        seconds: 60,
+        helper: [/^kube-proxy-x7k2p +0\/1 .* w1 /m, /Warning .*"missing:1" is not present/, "is waiting to start"],
+    });
+    await checks.expect("workloads", {
+        seconds: 30,
+        helper: [/ db-0 +0\/1 /, /persistentvolume\/db /, /poddisruptionbudget\.policy\/db +1 +N\/A +0 /],
+    });
+    const version = await versionPattern(c1);
     const versions = [new RegExp(`^c3 +${version}$`, "m"), new RegExp(`^${version}$`, "m")];
-    await checks.expect(
-        "version-mismatch",
-        { helper: [...versions, /^autopilot +IncompleteTargets/m] },
-        { seconds: 30 },
-    );
-    await runOn(c1, "k0s kubectl delete plan autopilot");
+    await checks.expect("version-mismatch", { seconds: 30, helper: [...versions, /^autopilot +IncompleteTargets/m] });
+    await kubectl(c1, "delete plan autopilot");
 }
 
+/** A worker with an invalid flag, then with an outdated containerd setting, and then with a new host name. */
 async function withBrokenWorker(checks: Checks): Promise<void> {
-    const version = await versionOn(w1);
+    const version = await versionPattern(w1);
     const unit = "/etc/systemd/system/k0sworker.service";
     const onWorker = { node: w1, seconds: 20 };
-    await runOn(c1, "k0s kubectl cordon w1");
+    await kubectl(c1, "cordon w1");
     await runOn(w1, `sed -i 's/^ExecStart=.*/& --wrong-flag=value/' ${unit} && systemctl daemon-reload`);
     await runOn(w1, "systemctl restart k0sworker");
     const cause = "unknown flag: --wrong-flag";
-    await checks.expect("k0s-settings", { host: [/^ExecStart=.*--wrong-flag/m, cause] }, onWorker);
-    await checks.expect("maintenance-failed", { host: [cause] }, onWorker);
+    await checks.expect("k0s-settings", { ...onWorker, host: [/^ExecStart=.*--wrong-flag/m, cause] });
+    await checks.expect("maintenance-failed", { ...onWorker, host: [cause] });
     await checks.expect("upgrade-failed", {
         helper: [new RegExp(`^c3 +${version}$`, "m"), /^w1 .*SchedulingDisabled/m, /^default +db /m],
     });
-    await checks.expect(
-        "upgrade-failed",
-        { host: [new RegExp(`^${version}$`, "m"), cause] },
-        { ...onWorker, block: 1 },
-    );
+    await checks.expect("upgrade-failed", { ...onWorker, block: 1, host: [new RegExp(`^${version}$`, "m"), cause] });
 
     const dropIn = "/etc/k0s/containerd.d/runtime.toml";
     await runOn(w1, `mkdir -p /etc/k0s/containerd.d && echo 'version = 2' > ${dropIn}`);
-    await checks.expect("upgrade-refused", { host: [new RegExp(version), /^(cgroup2fs|tmpfs)$/m, dropIn] }, onWorker);
+    await checks.expect("upgrade-refused", {
+        ...onWorker,
+        host: [new RegExp(version), /^(cgroup2fs|tmpfs)$/m, dropIn],
+    });
 
     await runOn(w1, `rm ${dropIn} && sed -i 's/ --wrong-flag=value//' ${unit} && systemctl daemon-reload`);
     await runOn(w1, "hostname renamed && systemctl reset-failed k0sworker && systemctl restart k0sworker");
-    await checks.expect(
-        "renamed-machine",
-        { host: [/^renamed$/m, "Role: worker"], helper: [/^w1 +NotReady/m] },
-        { node: w1, seconds: 90 },
-    );
+    await checks.expect("renamed-machine", {
+        node: w1,
+        seconds: 90,
+        host: [/^renamed$/m, "Role: worker"],
+        helper: [/^w1 +NotReady/m],
+    });
 }
 
+/** c3's EtcdMember object is missing, then has no status, then has a stale member ID. */
 async function withWrongObjects(checks: Checks): Promise<void> {
     const member = await memberLine(c3);
     const id = await memberIdOf(c3, c1);
-    const setStatus = (status: object): Promise<string> =>
-        runOn(
-            c1,
-            `k0s kubectl patch etcdmember c3 --subresource status --type merge -p '${JSON.stringify({ status })}'`,
-        );
-    await runOn(c1, "k0s kubectl delete etcdmember c3");
+    const setStatus = (status: object) =>
+        kubectl(c1, `patch etcdmember c3 --subresource status --type merge -p '${JSON.stringify({ status })}'`);
+    await kubectl(c1, "delete etcdmember c3");
     await checks.expect("member-without-cr", { host: [/^active$/m, /k0s\[\d+\]: /], helper: [member] });
 
     await apply(c1, "{ apiVersion: etcd.k0sproject.io/v1beta1, kind: EtcdMember, metadata: { name: c3 } }");
-    await checks.expect(
-        "cr-status-never-written",
-        { helper: ["kind: EtcdMember", member] },
-        { verify: ({ helper }) => assert.doesNotMatch(helper, /memberID/) },
-    );
+    await checks.expect("cr-status-never-written", {
+        helper: ["kind: EtcdMember", member],
+        verify: ({ helper }) => assert.doesNotMatch(helper, /memberID/),
+    });
 
     await setStatus({ peerAddress: c3.address, memberID: "dead" });
     await checks.expect("cr-status-stale", { helper: [/^dead /m, member] });
 
-    await runOn(c1, "k0s kubectl annotate etcdmember c3 pulumi-mke/leave-member-id=dead");
+    await kubectl(c1, "annotate etcdmember c3 pulumi-mke/leave-member-id=dead");
     await checks.expect("interrupted-removal", { helper: ['"pulumi-mke/leave-member-id":"dead"', member] });
-    await runOn(c1, "k0s kubectl annotate etcdmember c3 pulumi-mke/leave-member-id-");
+    await kubectl(c1, "annotate etcdmember c3 pulumi-mke/leave-member-id-");
     await setStatus({ memberID: id });
 }
 
+/** etcd has a learner that never starts, then also a suspended member and an alarm. */
 async function withUnhealthyEtcd(checks: Checks): Promise<void> {
-    const ghost = { name: "ghost", address: addressAt(99) };
-    await eventually(30, () =>
-        runOn(c1, etcdctl(`member add ghost --learner --peer-urls=https://${ghost.address}:2380`)),
-    );
+    // A ghost is an etcd member without a controller. It has no name, because it never starts.
+    const ghost = machineAt("ghost", 99);
+    await eventually(30, () => runOn(c1, etcdctl(`member add ghost --learner --peer-urls=${peerUrlOf(ghost)}`)));
     const id = await memberIdOf(ghost, c1);
-    const unnamed = new RegExp(`^${id} "ID":"${BigInt(`0x${id}`)}", ?"peerURLs":.*"isLearner":true`, "m");
-    await checks.expect(
-        "ghost-member",
-        { helper: [unnamed, /^node\/c3 /m] },
-        { node: ghost, verify: ({ helper }) => assert.doesNotMatch(helper, /^open$|Connection refused/m) },
-    );
+    const ghostLine = new RegExp(`^${id} "ID":"${BigInt(`0x${id}`)}", ?"peerURLs":.*"isLearner":true`, "m");
+    await checks.expect("ghost-member", {
+        node: ghost,
+        helper: [ghostLine, /^node\/c3 /m],
+        verify: ({ helper }) => assert.doesNotMatch(helper, /^open$|Connection refused/m),
+    });
     await checks.expect("ghost-member", { helper: [/^open$/m] });
-    await checks.expect("ghost-member", { helper: ["Connection refused"] }, { node: w1 });
+    await checks.expect("ghost-member", { node: w1, helper: ["Connection refused"] });
     await checks.expect("unknown-state", {
-        helper: [unnamed],
+        helper: [ghostLine],
         host: ["active (running)", "ca.crt", /^[0-9a-f]{32}$/m],
     });
     await checks.record("the files of unknown-state", async () => {
@@ -313,11 +304,10 @@ async function withUnhealthyEtcd(checks: Checks): Promise<void> {
         assertContains(await runOn(c3, "tail /root/k0s.log"), [/k0s\[\d+\]: /]);
     });
 
-    const alarm = (action: string): Promise<string> =>
-        runOn(
-            c1,
-            `${readEtcdFunctions()}etcd_api maintenance/alarm '"action": "${action}", "alarm": "NOSPACE", "memberID": "1"'`,
-        );
+    const alarm = (action: "ACTIVATE" | "DEACTIVATE") => {
+        const request = `"action": "${action}", "alarm": "NOSPACE", "memberID": "1"`;
+        return runOn(c1, `${readEtcdFunctions()}etcd_api maintenance/alarm '${request}'`);
+    };
     const member = await memberLine(c3);
     await transferLeadership([c1, c2, c3], c1);
     await signalEtcd(c3, "STOP");
@@ -328,7 +318,7 @@ async function withUnhealthyEtcd(checks: Checks): Promise<void> {
         });
         await alarm("ACTIVATE");
         await checks.expect("unhealthy-bystander", {
-            helper: [unnamed, `${c1.address} ok`, `${c3.address} Error`, '"alarm":"NOSPACE"', /^w1 +NotReady/m],
+            helper: [ghostLine, `${c1.address} ok`, `${c3.address} Error`, '"alarm":"NOSPACE"', /^w1 +NotReady/m],
         });
     } finally {
         await signalEtcd(c3, "CONT");
@@ -337,26 +327,26 @@ async function withUnhealthyEtcd(checks: Checks): Promise<void> {
     }
 }
 
+/** c3 is stopped without its data, then c2 is stopped too. Both are running again afterwards. */
 async function withoutQuorum(checks: Checks): Promise<void> {
     const member = await memberLine(c3);
     await runOn(
         c3,
         "systemctl stop k0scontroller && mkdir /root/disk && mv /var/lib/k0s/etcd /var/lib/k0s/pki /root/disk",
     );
-    await checks.expect(
-        "member-on-wiped-host",
-        { helper: [member, `${c1.address} ok`, `${c2.address} ok`, new RegExp(`^${c3.address} .*refused`, "m")] },
-        { seconds: 20, verify: assertQuorum },
-    );
+    await checks.expect("member-on-wiped-host", {
+        seconds: 20,
+        helper: [member, `${c1.address} ok`, `${c2.address} ok`, new RegExp(`^${c3.address} .*refused`, "m")],
+        verify: assertQuorum,
+    });
     await runOn(c3, "mv /root/disk/* /var/lib/k0s");
 
     await runOn(c2, "systemctl stop k0scontroller");
     const refused = [c2, c3].map(({ address }) => new RegExp(`^${address} .*refused`, "m"));
-    await checks.expect(
-        "quorum",
-        { helper: [/^NO QUORUM/m, member, `${c1.address} Error from server`, ...refused] },
-        { seconds: 20 },
-    );
+    await checks.expect("quorum", {
+        seconds: 20,
+        helper: [/^NO QUORUM/m, member, `${c1.address} Error from server`, ...refused],
+    });
     await runOn(c1, "rm /root/k0s_backup_*");
     await checks.expect(FIRST_STEPS, { helper: [/^NO QUORUM/m, member, BACKUP_CREATED] });
     await checks.expectOfCli("inspect", [
@@ -373,21 +363,19 @@ async function withoutQuorum(checks: Checks): Promise<void> {
 
     await Promise.all([c2, c3].map((machine) => runOn(machine, "systemctl start k0scontroller")));
     const ready = [c1, c2, c3].map(({ address }) => `${address} ok`);
-    await checks.expect("quorum", { helper: ready }, { seconds: 120, verify: assertQuorum });
+    await checks.expect("quorum", { seconds: 120, helper: ready, verify: assertQuorum });
 }
 
+/** c3 is removed from etcd manually, and then forms a second cluster. */
 async function withRemovedController(checks: Checks): Promise<void> {
     const id = await memberIdOf(c3, c1);
-    const [remaining, uid] = [await memberLine(c1), await readClusterId(c1)];
+    const [lineOfC1, clusterUid] = [await memberLine(c1), await readClusterId(c1)];
     await eventually(60, () => runOn(c1, `k0s etcd leave --peer-address ${c3.address}`));
-    await checks.expect(
-        "removed-out-of-band",
-        { helper: [new RegExp(`^c3 +${c3.address} +${id} `, "m"), remaining] },
-        {
-            seconds: 20,
-            verify: ({ helper }) => assert.doesNotMatch(helper, new RegExp(`^${id} |//${c3.address}:`, "m")),
-        },
-    );
+    await checks.expect("removed-out-of-band", {
+        seconds: 20,
+        helper: [new RegExp(`^c3 +${c3.address} +${id} `, "m"), lineOfC1],
+        verify: ({ helper }) => assert.doesNotMatch(helper, new RegExp(`^${id} |//${c3.address}:`, "m")),
+    });
 
     // Without its database and its join token, the controller creates a cluster with the same CA.
     await runOn(c3, "systemctl stop k0scontroller");
@@ -396,26 +384,24 @@ async function withRemovedController(checks: Checks): Promise<void> {
         "rm -r /var/lib/k0s/etcd && sed -i 's/ --token-file=[^ ]*//' /etc/systemd/system/k0scontroller.service",
     );
     await runOn(c3, "systemctl daemon-reload && systemctl start k0scontroller");
-    const clusterId = (text: string): string | undefined => /^"cluster_id":"\d+"$/m.exec(text)?.[0];
-    await checks.expect(
-        "second-cluster",
-        { helper: [uid, remaining], host: [UID, /"name":"c3"/] },
-        {
-            seconds: 90,
-            verify: ({ helper, host }) => {
-                assert.ok(!host.includes(uid) && !remaining.test(host), host);
-                assert.equal(new Set([clusterId(helper), clusterId(host), undefined]).size, 3);
-            },
+    const etcdClusterId = (text: string) => /^"cluster_id":"\d+"$/m.exec(text)?.[0] ?? assert.fail(text);
+    await checks.expect("second-cluster", {
+        seconds: 90,
+        helper: [clusterUid, lineOfC1],
+        host: [ANY_UID, /"name":"c3"/],
+        verify: ({ helper, host }) => {
+            assert.ok(!host.includes(clusterUid) && !lineOfC1.test(host), host);
+            assert.notEqual(etcdClusterId(helper), etcdClusterId(host));
         },
-    );
+    });
 }
 
 /** Turns c3 into a separate cluster, with a new CA and an external etcd. */
 async function withForeignController(checks: Checks): Promise<void> {
-    const uid = await readClusterId(c1);
+    const clusterUid = await readClusterId(c1);
     await runOn(c3, "systemctl stop k0scontroller");
     await checks.expect("bootstrap-refused", {
-        host: [/Active: (inactive|failed)/, /^pki$/m, `${PROJECT}/lab/c3`, uid],
+        host: [/Active: (inactive|failed)/, /^pki$/m, `${PROJECT}/lab/c3`, clusterUid],
     });
 
     const storage = `{ type: etcd, etcd: { externalCluster: { endpoints: ["http://127.0.0.1:2379"], etcdPrefix: k0s } } }`;
@@ -427,40 +413,41 @@ async function withForeignController(checks: Checks): Promise<void> {
         systemd-run -q /usr/local/bin/etcd --data-dir /root/external-etcd
         systemctl start k0scontroller`,
     );
-    await checks.expect(
-        "other-cluster",
-        { helper: [uid], host: [UID] },
-        { seconds: 90, verify: ({ host }) => assert.notEqual(host.trim(), uid) },
-    );
-    await checks.expect("foreign-cluster", {}, { seconds: 60, verify: (output) => assertFingerprints(output, 2) });
-    await checks.expect(
-        "storage",
-        { helper: ['"SingleNode": false', "externalCluster:"] },
-        { helper: c3, seconds: 30 },
-    );
+    await checks.expect("other-cluster", {
+        seconds: 90,
+        helper: [clusterUid],
+        host: [ANY_UID],
+        verify: ({ host }) => assert.notEqual(host.trim(), clusterUid),
+    });
+    await checks.expect("foreign-cluster", { seconds: 60, verify: (output) => assertFingerprints(output, 2) });
+    await checks.expect("storage", {
+        helperMachine: c3,
+        seconds: 30,
+        helper: ['"SingleNode": false', "externalCluster:"],
+    });
     await runOn(c3, "systemctl stop k0scontroller");
 }
 
+/** c2 leaves etcd, and then the last controller is stopped. */
 async function downToOneController(checks: Checks): Promise<void> {
-    await runOn(c1, `k0s kubectl patch etcdmember c2 --type merge -p '{"spec": {"leave": true}}'`);
-    await checks.expect("leave-in-progress", { helper: [/^c2 +true /m, /^c1 +\S+ +True$/m] }, { seconds: 20 });
-    await checks.expect(
-        "leave-in-progress",
-        { helper: [/^c2 +true +False$/m, /"name":"c1"/] },
-        { seconds: 120, verify: ({ helper }) => assert.doesNotMatch(helper, /"name":"c2"/) },
-    );
+    await kubectl(c1, `patch etcdmember c2 --type merge -p '{"spec": {"leave": true}}'`);
+    await checks.expect("leave-in-progress", { seconds: 20, helper: [/^c2 +true /m, /^c1 +\S+ +True$/m] });
+    await checks.expect("leave-in-progress", {
+        seconds: 120,
+        helper: [/^c2 +true +False$/m, /"name":"c1"/],
+        verify: ({ helper }) => assert.doesNotMatch(helper, /"name":"c2"/),
+    });
     await runOn(c1, "systemctl stop k0scontroller");
-    await checks.expect(
-        "lone-controller",
-        { host: [/Active: (inactive|failed)/, "Stopped k0scontroller", /^\/var\/lib\/k0s\/etcd\/member\/snap\/db$/m] },
-        { node: c1 },
-    );
+    await checks.expect("lone-controller", {
+        node: c1,
+        host: [/Active: (inactive|failed)/, "Stopped k0scontroller", /^\/var\/lib\/k0s\/etcd\/member\/snap\/db$/m],
+    });
 }
 
 const BACKUP_CREATED = /^-rw------- .* \d{6,} .* \/root\/k0s_backup_\S+\.tar\.gz$/m;
-const UID = /^[0-9a-f]{8}-[0-9a-f-]{27}$/m;
+const ANY_UID = /^[0-9a-f]{8}-[0-9a-f-]{27}$/m;
 
-function assertContains(output: string, expected: readonly (string | RegExp)[]): void {
+function assertContains(output: string, expected: Evidence): void {
     const missing = expected.filter((item) => (typeof item === "string" ? !output.includes(item) : !item.test(output)));
     assert.ok(missing.length === 0, `${missing.join(", ")} not found in:\n${output}`);
 }
@@ -469,7 +456,7 @@ function assertQuorum({ helper }: CheckOutput): void {
     assert.doesNotMatch(helper, /NO QUORUM/);
 }
 
-/** Asserts that each machine printed one fingerprint, and that it is not the hash of empty input. */
+/** Asserts that each machine printed one fingerprint, and that it is not the hash of empty input (e3b0c442…). */
 function assertFingerprints({ helper, host }: CheckOutput, distinctCount: number): void {
     const fingerprints = (host + helper).match(/^(?!e3b0c442)[0-9a-f]{64}/gm) ?? [];
     assert.deepEqual([fingerprints.length, new Set(fingerprints).size], [2, distinctCount], host + helper);
@@ -483,7 +470,7 @@ async function memberLine(machine: Machine): Promise<RegExp> {
 }
 
 /** Returns the k0s version, escaped for a regular expression. */
-async function versionOn(machine: Machine): Promise<string> {
+async function versionPattern(machine: Machine): Promise<string> {
     return (await runOn(machine, "k0s version")).trim().replace(/[.+]/g, "\\$&");
 }
 

@@ -4,8 +4,6 @@
  * affected node), the "helper" (a different, healthy controller) or the "workstation" (which runs Pulumi).
  */
 import assert from "node:assert/strict";
-import { omitUndefined } from "../../../provider/basics/omit-undefined";
-import { shellQuote } from "../../../provider/basics/shell";
 import {
     readEtcdFunctions,
     readResetFunction,
@@ -13,10 +11,12 @@ import {
     replaceExamples,
     replacementsForNode,
 } from "../../../cli/runbook";
+import { omitUndefined } from "../../../provider/basics/omit-undefined";
+import { shellQuote } from "../../../provider/basics/shell";
 import { c1, c2, c3, type Machine, runOn } from "./machines";
 
-/** Seconds after which a block of commands counts as hanging. */
-const BLOCK_TIMEOUT = 60;
+/** A block of commands that takes longer counts as hanging. */
+const BLOCK_TIMEOUT_SECONDS = 60;
 
 export interface RepairTarget {
     readonly helper: Machine;
@@ -61,12 +61,12 @@ export interface CheckTarget {
 export type CheckOutput = Readonly<Record<"helper" | "host" | "workstation", string>>;
 
 /** Maps the comment above a command to the machines on which it runs. The first match applies. */
-const PLACES: readonly (readonly [RegExp, readonly (keyof CheckOutput)[]])[] = [
-    [/^# (helper(, then| and) host|each (previous|listed) controller)/, ["helper", "host"]],
-    [/^# helper/, ["helper"]],
-    [/^# (host|node|each worker)/, ["host"]],
-    [/^# (workstation|where Pulumi runs)/, ["workstation"]],
-];
+const LOCATIONS = [
+    { comment: /^# (helper(, then| and) host|each (previous|listed) controller)/, runsOn: ["helper", "host"] },
+    { comment: /^# helper/, runsOn: ["helper"] },
+    { comment: /^# (host|node|each worker)/, runsOn: ["host"] },
+    { comment: /^# (workstation|where Pulumi runs)/, runsOn: ["workstation"] },
+] as const;
 
 /** The blocks of commands that precede a section's repair or its first subsection. */
 export function checkBlocksOf(topic: string): string[] {
@@ -83,13 +83,13 @@ export async function runCheck(block: string, { helper, node, lease, workstation
     };
     const output = { helper: "", host: "", workstation: "" };
     for (const part of block.split(/^(?=# )/m)) {
-        const [, places] = PLACES.find(([pattern]) => pattern.test(part)) ?? [];
-        assert.ok(places, `the comment names no known place: ${part}`);
+        const locations = LOCATIONS.find(({ comment }) => comment.test(part))?.runsOn;
+        assert.ok(locations, `the comment does not specify where the command runs: ${part}`);
         const script = shellQuote(`${readEtcdFunctions()}${replaceExamples(part, values)}true`);
-        const command = `timeout ${BLOCK_TIMEOUT} bash -c ${script} 2>&1`;
-        for (const place of places) {
-            const machine = place === "helper" ? helper : node;
-            output[place] += await (place === "workstation" ? workstation(command) : runOn(machine, command));
+        const command = `timeout ${BLOCK_TIMEOUT_SECONDS} bash -c ${script} 2>&1`;
+        for (const location of locations) {
+            const machine = location === "helper" ? helper : node;
+            output[location] += await (location === "workstation" ? workstation(command) : runOn(machine, command));
         }
     }
     return output;

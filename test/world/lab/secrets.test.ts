@@ -6,14 +6,13 @@ import { after, before, it } from "mocha";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { Engine } from "../support/engine";
 import { SecretScanner } from "../support/secret-scanner";
-import { temporaryFolder } from "../support/server-process";
+import { assertBlank } from "./checks";
 import { enableEncryption, ENCRYPTION_CONFIG } from "./encryption";
-import { listEtcdMembers, readyNodes, leftoversOn } from "./inspect";
-import { describeWithoutLab } from "./lab";
+import { listEtcdMembers, readyNodes } from "./inspect";
+import { describeWithoutLab, folderOfSuite } from "./lab";
 import {
     bootMachine,
     CONTROLLER_FLAGS,
-    destroyLab,
     labKey,
     type Machine,
     machineAt,
@@ -28,7 +27,7 @@ const s3 = machineAt("s3", 43);
 const MACHINES = [s1, s2, s3];
 
 /** A harmless word that is planted in every searched location, to prove that the search would find a secret there. */
-const CONTROL = "planted-word-for-all-to-see";
+const CANARY = "planted-word-for-all-to-see";
 const SUDO_PASSWORD = "planted-sudo-password-1";
 const PASSPHRASE = "planted-backup-passphrase-2";
 /** This user logs in with a key, and needs a password for sudo. */
@@ -69,56 +68,51 @@ const LOCATIONS: Readonly<Record<string, string>> = {
     "temporary files": "find /tmp /var/tmp /dev/shm -type f -exec cat {} +",
     "world-readable files": `find /etc /opt /run /usr/local /var/lib -xdev -type f -perm /4 -size -2M -cnewer ${MONITOR_FILES}.begin -exec cat {} +`,
 };
-const PLANT_CONTROL = `
-logger ${CONTROL}
-for file in /var/log/lab-control /root/.bash_history /tmp/lab-control /etc/lab-control; do echo ${CONTROL} >>$file; done
-LAB_MARK=${CONTROL} timeout 60 sh -c 'until grep -q "$0" ${MONITOR_FILES}.cmdline && grep -q "$0" ${MONITOR_FILES}.environ; do sleep 0.1; done' ${CONTROL}`;
+const PLANT_CANARY = `
+logger ${CANARY}
+for file in /var/log/lab-control /root/.bash_history /tmp/lab-control /etc/lab-control; do echo ${CANARY} >>$file; done
+LAB_MARK=${CANARY} timeout 60 sh -c 'until grep -q "$0" ${MONITOR_FILES}.cmdline && grep -q "$0" ${MONITOR_FILES}.environ; do sleep 0.1; done' ${CANARY}`;
 
 describeWithoutLab("secrets on real machines", (cli) => {
-    const folder = temporaryFolder("lab-secrets");
-    const scanner = new SecretScanner({ CONTROL, SUDO_PASSWORD, PASSPHRASE });
+    const folder = folderOfSuite("lab-secrets");
+    const backups = join(folder, "backups");
+    const scanner = new SecretScanner({ CANARY, SUDO_PASSWORD, PASSPHRASE });
     let engine: Engine | undefined;
-    let program: (debug: boolean) => () => Promise<void>;
 
     before("starts a cluster with an encryption key, and a process monitor on each machine", async () => {
-        await destroyLab();
         for (const machine of MACHINES) await bootMachine(machine);
         for (const machine of MACHINES) await addUser(machine);
         await startFirstController(s1);
         scanner.add("the encryption key", await enableEncryption(s1));
-        const privateKey = await labKey();
-        scanner.add("the SSH key", privateKey);
+        scanner.add("the SSH key", await labKey());
         engine = await Engine.start(cli, { name: "secrets", show: (text) => process.stdout.write(text) });
-        program = programOf(privateKey, join(folder.path, "backups"));
         for (const machine of MACHINES) await startMonitor(machine);
     });
 
-    after(async () => {
-        await engine?.close();
-        await destroyLab();
-        folder.remove();
-    });
+    after(() => engine?.close());
 
     it("are on no command line, and in no environment, log, history or readable file, after joins, restarts and removals", async () => {
         assert.ok(engine !== undefined);
-        assert.deepEqual((await engine.up(program(false))).changes, { create: 3 });
+        assert.deepEqual((await engine.up(program(backups, []))).changes, { create: 3 });
         assert.deepEqual(await readyNodes(s1), ["s1", "s2", "s3"]);
         await runOn(s2, `test -s ${ENCRYPTION_CONFIG}`);
         await addKeysOf(s1, [...OWN_KEYS, ...SHARED_KEYS], scanner);
         await addKeysOf(s2, OWN_KEYS, scanner);
-        assert.deepEqual((await engine.up(program(true))).changes, { same: 1, update: 2 });
+        // The new flag restarts both nodes with verbose logs.
+        assert.deepEqual((await engine.up(program(backups, ["--debug"]))).changes, { same: 1, update: 2 });
         const state = await engine.stateFiles();
         await engine.destroy();
         assert.equal((await listEtcdMembers(s1)).length, 1);
-        for (const machine of [s2, s3]) assert.deepEqual(await leftoversOn(machine), []);
+        await assertBlank([s2, s3]);
 
         for (const machine of MACHINES) await stopMonitor(machine);
         for (const machine of [s2, s3]) await addTokensOf(machine, scanner);
         for (const machine of MACHINES) {
             for (const [location, command] of Object.entries(LOCATIONS)) {
                 const found = scanner.findIn(await runOn(machine, `${command}; true`));
-                assert.deepEqual([machine.name, location, found], [machine.name, location, ["CONTROL"]]);
+                assert.deepEqual(found, ["CANARY"], `${location} on ${machine.name}: found [${found.join(", ")}]`);
             }
+            // sudo logs its commands, so a secret in one of them would have been found.
             assert.match(await runOn(machine, LOCATIONS["the journal"] ?? ""), /deploy : .*COMMAND=/);
         }
         assert.deepEqual(scanner.findIn(engine.output.join("")), []);
@@ -132,39 +126,36 @@ async function addUser(machine: Machine): Promise<void> {
     await runOn(machine, `install -D -o ${USER} -m 600 /root/.ssh/authorized_keys /home/${USER}/.ssh/authorized_keys`);
 }
 
-/** Declares a controller and a worker. `debug` adds `--debug`, which restarts both nodes with verbose logs. */
-function programOf(privateKey: string, directory: string): (debug: boolean) => () => Promise<void> {
-    const connection = { user: USER, privateKey, sudoPassword: SUDO_PASSWORD };
-    const common = {
-        connection,
-        cluster: { controllers: [{ host: s1.address, connection }] },
-        preflight: { cgroupV2: false, minDiskMiB: false as const },
-    };
-    return (debug) => () => {
-        const debugFlags = debug ? ["--debug"] : [];
-        const backup = { directory, passphrase: PASSPHRASE };
-        const controller = { ...common, backup, installFlags: [...CONTROLLER_FLAGS, ...debugFlags] };
+/** Declares a controller and a worker, which the provider reaches as `USER`. */
+function program(backupDirectory: string, extraFlags: readonly string[]) {
+    return async () => {
+        const connection = { user: USER, privateKey: await labKey(), sudoPassword: SUDO_PASSWORD };
+        const common = {
+            connection,
+            cluster: { controllers: [{ host: s1.address, connection }] },
+            preflight: { cgroupV2: false, minDiskMiB: false as const },
+        };
+        const backup = { directory: backupDirectory, passphrase: PASSPHRASE };
+        const controller = { ...common, backup, installFlags: [...CONTROLLER_FLAGS, ...extraFlags] };
         new MkeControllerNode("s2", { ...controller, host: s2.address });
-        new MkeWorkerNode("s3", { ...common, host: s3.address, installFlags: [...WORKER_FLAGS, ...debugFlags] });
-        return Promise.resolve();
+        new MkeWorkerNode("s3", { ...common, host: s3.address, installFlags: [...WORKER_FLAGS, ...extraFlags] });
     };
 }
 
-/** Starts the process monitor, plants `CONTROL`, and waits until the monitor has recorded it. */
+/** Starts the process monitor, plants `CANARY`, and waits until the monitor has recorded it. */
 async function startMonitor(machine: Machine): Promise<void> {
     await runOn(
         machine,
         `touch ${MONITOR_FILES}.begin; nohup perl -MIO::Handle -e '${MONITOR_SCRIPT}' >${MONITOR_FILES}.rounds 2>${MONITOR_FILES}.errors </dev/null &`,
     );
-    await runOn(machine, PLANT_CONTROL);
+    await runOn(machine, PLANT_CANARY);
 }
 
 async function stopMonitor(machine: Machine): Promise<void> {
     const rounds = `timeout 60 sh -c 'until [ -s ${MONITOR_FILES}.rounds ]; do sleep 0.1; done'; cat ${MONITOR_FILES}.rounds`;
     const countLines = `grep -c . ${MONITOR_FILES}.cmdline`;
-    const [samples, lines] = (await runOn(machine, `touch ${MONITOR_FILES}.end; ${rounds}; echo; ${countLines}`)).split(
-        "\n",
-    );
+    const output = await runOn(machine, `touch ${MONITOR_FILES}.end; ${rounds}; echo; ${countLines}`);
+    const [samples, lines] = output.split("\n");
     console.log(`  ${machine.name}: ${samples} samples, ${lines} distinct command-line arguments`);
     assert.ok(Number(samples) > 0 && Number(lines) > 0);
 }

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster } from "./checks";
-import { binaryIn, clusterProgram, type Layout } from "./from-blank";
+import { clusterProgram, type Layout } from "./from-blank";
 import { etcdctl } from "./inspect";
-import { describeOnOwnLab, k0sUnderTest } from "./lab";
+import { describeOnBlankLab, k0sUnderTest, k0sUpgradeOrSkip } from "./lab";
 import { c1, c2, c3, type Machine, runOn, w1 } from "./machines";
 
 const LAYOUT: Layout = { controllers: [c1, c2, c3], workers: [w1], nodeLocal: true };
@@ -20,25 +20,21 @@ async function etcdVersion(machine: Machine): Promise<string> {
     return running;
 }
 
-describeOnOwnLab(
-    "an upgrade between two k0s versions",
-    { controllers: LAYOUT.controllers, bootstrap: false, external: false },
-    (lab) => {
-        it("upgrades from K0S_BINARY to K0S_UPGRADE_BINARY, with a hook before and after each node", async function () {
-            const from = k0sUnderTest();
-            const to = binaryIn("K0S_UPGRADE_BINARY") ?? this.skip();
-            for (const machine of ALL) await lab().placeImage(machine);
-            for (const k0s of [from, to]) {
-                await lab().engine.up(clusterProgram(LAYOUT, k0s, { hooks, backup: { skip: true } }));
-                const versions = new Set(await Promise.all(LAYOUT.controllers.map(etcdVersion)));
-                console.log(`  k0s ${k0s.version}: etcd ${[...versions].join(", ")}`);
-                assert.equal(versions.size, 1);
-            }
-            for (const machine of ALL) {
-                const logged = (await runOn(machine, "cat /root/hooks.log")).trim().split("\n");
-                assert.deepEqual(logged, [from.version, to.version], machine.name);
-            }
-            await assertCluster(LAYOUT);
-        });
-    },
-);
+describeOnBlankLab("an upgrade between two k0s versions", LAYOUT.controllers, (lab) => {
+    it("upgrades from K0S_BINARY to K0S_UPGRADE_BINARY, with a hook before and after each node", async function () {
+        const oldK0s = k0sUnderTest();
+        const newK0s = k0sUpgradeOrSkip(this);
+        await lab().placeImage(...ALL);
+        for (const k0s of [oldK0s, newK0s]) {
+            await lab().engine.up(clusterProgram(LAYOUT, k0s, { hooks, backup: { skip: true } }));
+            const versions = new Set(await Promise.all(LAYOUT.controllers.map(etcdVersion)));
+            console.log(`  k0s ${k0s.version}: etcd ${[...versions].join(", ")}`);
+            assert.equal(versions.size, 1);
+        }
+        for (const machine of ALL) {
+            const logged = (await runOn(machine, "cat /root/hooks.log")).trim().split("\n");
+            assert.deepEqual(logged, [oldK0s.version, newK0s.version], machine.name);
+        }
+        await assertCluster(LAYOUT);
+    });
+});

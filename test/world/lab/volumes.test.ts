@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { eventually } from "./checks";
 import { describeOnOwnLab } from "./lab";
-import { c1, runOn, readLabFile, w1 } from "./machines";
-import { apply, podsOf } from "./pods";
+import { c1, readLabFile, runOn, w1 } from "./machines";
+import { apply, readyPodsOf } from "./pods";
 
 /** The lab mounts a disk at /var/lib/k0s. This moves it to /data and leaves a symlink. */
 const LINK_DATA_DIRECTORY = `set -e
@@ -19,6 +19,7 @@ const WITH_WORKER = {
     workerInputs: { drain: { timeout: 5, onFailure: "continue" } },
 } as const;
 
+/** Counts the lines of these files on w1 that match the pattern. */
 async function countMatches(pattern: string, files: string): Promise<number> {
     return Number(await runOn(w1, `cat ${files} 2>/dev/null | grep -c '${pattern}' || true`));
 }
@@ -29,9 +30,7 @@ describeOnOwnLab("a worker with mounted volumes and a symlinked data directory",
         await runOn(w1, LINK_DATA_DIRECTORY);
         await lab().up(WITH_WORKER);
         await apply(c1, await readLabFile("volumes.yaml"));
-        await eventually(120, async () => {
-            assert.equal((await podsOf(c1, "storage")).filter(({ ready }) => ready).length, 2);
-        });
+        await eventually(120, async () => assert.equal((await readyPodsOf(c1, "storage")).length, 2));
         assert.equal(await countMatches("/srv/volumes/.* /data/k0s/kubelet/pods/", "/proc/self/mountinfo"), 2);
         // Each pod has two such processes, because the lab's pause image has the same binary.
         assert.equal(await countMatches("^app$", "/proc/[0-9]*/comm"), 4);
@@ -44,10 +43,8 @@ describeOnOwnLab("a worker with mounted volumes and a symlinked data directory",
         assert.equal(await runOn(w1, "ls -A /var/lib/k0s/"), "");
         assert.equal(await countMatches("/k0s/", "/proc/self/mountinfo"), 0);
         assert.equal(await countMatches("^app$", "/proc/[0-9]*/comm"), 0);
-        assert.equal(
-            await runOn(w1, "cd /var/lib/pulumi-mke/preserved/*/data/k0s && ls -A && cat notes"),
-            "notes\nmine\n",
-        );
+        const preserved = await runOn(w1, "cd /var/lib/pulumi-mke/preserved/*/data/k0s && ls -A && cat notes");
+        assert.equal(preserved, "notes\nmine\n");
         assert.match(lab().output, /k0s recommends rebooting/);
         assert.doesNotMatch(lab().output, /incomplete reset/);
     });

@@ -3,8 +3,10 @@ import assert from "node:assert/strict";
 import { after, before, it } from "mocha";
 import { type K0sConfig, MkeControlPlane, type MkeControlPlaneArgs } from "pulumi-mke";
 import { balancerHooks } from "../../scenes/examples/example";
+import { ApiWriter } from "./api-writer";
 import { assertCluster, eventually } from "./checks";
 import { timed } from "./default-cluster";
+import { kubectl } from "./inspect";
 import { describeOnOwnLab, k0sUnderTest } from "./lab";
 import {
     addGatewayAddress,
@@ -20,9 +22,8 @@ import {
     runOn,
 } from "./machines";
 import { acceptsJoins, type NetworkBalancer, servesReadyz, startNetworkBalancer } from "./network-balancer";
-import { ApiWriter } from "./api-writer";
 
-const NAME = "api.lab.test";
+const API_HOST_NAME = "api.lab.test";
 /** The balancer's addresses. Each serves the controllers at its own position in `OLD` and `NEW`. */
 const ZONES = [machineAt("a", 2), machineAt("b", 3), machineAt("c", 4)];
 const OLD = [c1, c2, c3] as const;
@@ -32,20 +33,21 @@ const ALL = [...OLD, ...NEW] as const;
 const CHECK_SECONDS = 2;
 /** How long a stopping controller keeps serving after it starts to fail the balancer's health checks. */
 const DELAY_SECONDS = 4 * CHECK_SECONDS;
-const WRITE_PAUSE_MS = 300;
+const WRITER_OPTIONS = { pauseMs: 300, keepAlive: false };
+/** These controllers run no kubelet, so they have no worker profile. */
 const FLAGS = CONTROLLER_FLAGS.filter((flag) => !flag.startsWith("--profile"));
 
 function configWith(api: object = {}): K0sConfig {
     return {
         spec: {
-            api: { externalAddress: NAME, sans: ZONES.map(({ address }) => address), ...api },
+            api: { externalAddress: API_HOST_NAME, sans: ZONES.map(({ address }) => address), ...api },
             network: { provider: "custom", kubeProxy: { disabled: true } },
             telemetry: { enabled: false },
         },
     };
 }
 
-const AUTHENTICATION = "/etc/apiserver-authentication.yaml";
+const AUTHENTICATION_FILE = "/etc/apiserver-authentication.yaml";
 const ANONYMOUS_READYZ = {
     apiVersion: "apiserver.config.k8s.io/v1",
     kind: "AuthenticationConfiguration",
@@ -57,11 +59,11 @@ const ANONYMOUS_READYZ = {
  */
 const GRACEFUL: Partial<MkeControlPlaneArgs> = {
     hooks: {},
-    files: { [AUTHENTICATION]: { content: JSON.stringify(ANONYMOUS_READYZ), mode: "0644" } },
+    files: { [AUTHENTICATION_FILE]: { content: JSON.stringify(ANONYMOUS_READYZ), mode: "0644" } },
     installFlags: [...FLAGS, `--api-server-stop-timeout=${DELAY_SECONDS + 12}s`],
     k0sConfig: configWith({
         extraArgs: {
-            "authentication-config": AUTHENTICATION,
+            "authentication-config": AUTHENTICATION_FILE,
             "shutdown-delay-duration": `${DELAY_SECONDS}s`,
             // k0s would derive this period from the whole stop timeout, which includes the shutdown delay.
             "shutdown-watch-termination-grace-period": "5s",
@@ -69,7 +71,7 @@ const GRACEFUL: Partial<MkeControlPlaneArgs> = {
     }),
 };
 
-const OPTIONS = { controllers: ALL, bootstrap: false, external: false, image: false } as const;
+const OPTIONS = { controllers: ALL, install: false, balancer: false, podImage: false } as const;
 
 describeOnOwnLab("controllers behind a balancer with one address per zone", OPTIONS, (lab) => {
     const zones: NetworkBalancer[] = [];
@@ -81,16 +83,13 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
         inputs: Partial<MkeControlPlaneArgs> = {},
         restarted?: Machine,
     ): Promise<void> {
-        const entries = controllers.map(
-            (machine, index) =>
-                [
-                    `n${index + 1}`,
-                    { host: machine.address, ...(machine === restarted && { restartTriggers: [1] }) },
-                ] as const,
-        );
+        const hosts = controllers.map((machine) => ({
+            host: machine.address,
+            ...(machine === restarted && { restartTriggers: [1] }),
+        }));
         await lab().engine.up(async () => {
             new MkeControlPlane("cp", {
-                hosts: Object.fromEntries(entries),
+                hosts: Object.fromEntries(hosts.map((host, index) => [`n${index + 1}`, host])),
                 connection: lab().connection,
                 role: "controller",
                 bootstrap: true,
@@ -110,9 +109,8 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
     }
 
     function waitForHealthyTargets(targets: number): Promise<void> {
-        return eventually(30, () => {
+        return eventually(30, async () => {
             for (const { group } of zones) assert.equal(group.inState("healthy").length, targets);
-            return Promise.resolve();
         });
     }
 
@@ -121,15 +119,13 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
      * writes.
      */
     async function failuresDuring(step: string, admin: Machine, action: () => Promise<void>): Promise<number> {
-        const writers = await Promise.all(
-            ZONES.map((zone) => ApiWriter.start(admin, () => [zone], WRITE_PAUSE_MS, false)),
-        );
+        const writers = await Promise.all(ZONES.map((zone) => ApiWriter.start(admin, () => [zone], WRITER_OPTIONS)));
         await timed(step, action).finally(() => Promise.all(writers.map((writer) => writer.stop())));
-        for (const { stats: written, errors } of writers) {
-            console.log(`lab: ${step}: ${JSON.stringify({ ...written, errors })}`);
-            assert.ok(written.writes > 10);
+        for (const { stats, errors } of writers) {
+            console.log(`lab: ${step}: ${JSON.stringify({ ...stats, errors })}`);
+            assert.ok(stats.writes > 10);
         }
-        return writers.reduce((sum, { stats: written }) => sum + written.failures, 0);
+        return writers.reduce((sum, { stats }) => sum + stats.failures, 0);
     }
 
     before("starts the balancer", async () => {
@@ -138,7 +134,7 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
             await addGatewayAddress(host);
             zones.push(await startNetworkBalancer({ host, isHealthy, intervalSeconds: CHECK_SECONDS }));
         }
-        const records = ZONES.map(({ address }) => `echo '${address} ${NAME}' >> /etc/hosts`);
+        const records = ZONES.map(({ address }) => `echo '${address} ${API_HOST_NAME}' >> /etc/hosts`);
         for (const machine of ALL) await runOn(machine, [...records, "echo 'multi on' > /etc/host.conf"].join(" && "));
     });
     after("stops the balancer", () => Promise.all(zones.map((zone) => zone.close())));
@@ -147,7 +143,7 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
         registerByZone(OLD);
         await timed("the bootstrap", () => up(OLD));
         // Every ApiWriter patches this ConfigMap. Create it now, or the writers would race to create it.
-        await runOn(c1, "k0s kubectl create configmap written");
+        await kubectl(c1, "create configmap written");
         await waitForHealthyTargets(1);
     });
 
@@ -175,9 +171,9 @@ describeOnOwnLab("controllers behind a balancer with one address per zone", OPTI
         await waitForHealthyTargets(3);
 
         const invocation = (): Promise<string> => runOn(c6, "systemctl show -p InvocationID k0scontroller");
-        const first = await invocation();
+        const invocationBefore = await invocation();
         const restart = await failuresDuring("the restart", c4, () => up(NEW, GRACEFUL, c6));
-        assert.notEqual(await invocation(), first);
+        assert.notEqual(await invocation(), invocationBefore);
         const removal = await failuresDuring("the removal", c4, () => up([c4, c5], GRACEFUL));
         assert.deepEqual({ restart, removal }, { restart: 0, removal: 0 });
     });

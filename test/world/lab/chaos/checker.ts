@@ -1,8 +1,8 @@
 /** The invariant checker of chaos.test.ts. It queries etcd, the API server and the machines, but never the provider. */
 import assert from "node:assert/strict";
 import { errorViolations } from "../../soak/invariants/errors";
-import { assertClusterQuietly, eventually } from "../checks";
-import { listEtcdMemberObjects, queryEtcd, listNames, type EtcdInfo, leftoversOn } from "../inspect";
+import { assertBlank, assertClusterQuietly, eventually } from "../checks";
+import { type EtcdInfo, listEtcdMemberObjects, listNames, peerUrlOf, queryEtcd } from "../inspect";
 import type { Machine } from "../machines";
 
 /** The result of one Pulumi command. */
@@ -19,11 +19,12 @@ export interface Outcome {
     readonly controllers: readonly Machine[];
     readonly workers: readonly Machine[];
     /** The machines whose nodes the command has removed from the state. */
-    readonly gone: readonly Machine[];
+    readonly removed: readonly Machine[];
 }
 
+/** The cluster as the etcd member on one machine reports it. */
 interface MemberView extends EtcdInfo {
-    readonly by: Machine;
+    readonly machine: Machine;
 }
 
 /** k0s and the API server reflect a change in etcd within this time. */
@@ -36,18 +37,18 @@ export class Checker {
 
     async check(outcome: Outcome): Promise<void> {
         this.violations.push(...outcome.errors.flatMap(errorViolations));
-        const etcds = await this.etcds(outcome.faulty);
-        const ids = new Set(etcds.map(({ clusterId }) => clusterId));
+        const views = await this.memberViews(outcome.faulty);
+        const ids = new Set(views.map(({ clusterId }) => clusterId));
         if (ids.size > 1) this.violations.push(`there are ${ids.size} clusters: ${[...ids].join(", ")}`);
-        const [seenFrom] = etcds;
-        if (seenFrom === undefined) {
+        const controller = views[0]?.machine;
+        if (controller === undefined) {
             if (outcome.isUndisturbed) this.violations.push("etcd lost its quorum without a fault");
             return;
         }
-        await this.expect("a node still exists after it left the state", () => assertGone(seenFrom.by, outcome));
+        await this.expect("a node still exists after it left the state", () => assertRemoved(controller, outcome));
         if (outcome.isSuccessfulUp)
-            await this.expect("a successful up did not reach the program", () =>
-                this.assertReached(seenFrom.by, outcome),
+            await this.expect("the cluster differs from the program after a successful up", () =>
+                this.assertMatchesProgram(controller, outcome),
             );
     }
 
@@ -55,69 +56,64 @@ export class Checker {
      * Returns whether the machine's disk can be erased without costing etcd its quorum: either the machine is not a
      * member, or no member is leaving and the other running members are a majority.
      */
-    async canLose({ address }: Machine): Promise<boolean> {
-        const etcds = await this.etcds([]);
-        const [first] = etcds;
+    async canErase(machine: Machine): Promise<boolean> {
+        const views = await this.memberViews();
+        const [first] = views;
         if (first === undefined) return false;
-        const isLeaving = (await listEtcdMemberObjects(first.by)).some(({ leave }) => leave);
-        const isMember = first.members.some(({ peer }) => peer === peerOf({ address }));
-        const others = etcds.filter(({ by }) => by.address !== address);
-        return !isMember || (!isLeaving && others.length > first.members.length / 2);
+        const isAnyLeaving = (await listEtcdMemberObjects(first.machine)).some(({ leave }) => leave);
+        const isMember = first.members.some(({ peer }) => peer === peerUrlOf(machine));
+        const others = views.filter((view) => view.machine.address !== machine.address);
+        return !isMember || (!isAnyLeaving && others.length > first.members.length / 2);
     }
 
     /** Asserts that every member that etcd lists is running on its machine. */
-    async assertAllServe(): Promise<void> {
-        const etcds = await this.etcds([]);
-        const [first] = etcds;
-        assert.deepEqual(etcds.map(({ by }) => peerOf(by)).sort(), first?.members.map(({ peer }) => peer).sort());
+    async assertAllMembersRun(): Promise<void> {
+        const views = await this.memberViews();
+        const running = views.map(({ machine }) => peerUrlOf(machine));
+        assert.deepEqual(running.sort(), views[0]?.members.map(({ peer }) => peer).sort());
     }
 
     /** Returns the view of each member that has quorum. A member without quorum cannot list the members. */
-    private async etcds(faulty: readonly string[]): Promise<readonly MemberView[]> {
-        const asked = this.machines
-            .filter(({ name }) => !faulty.includes(name))
-            .map(async (by) => {
-                try {
-                    return [{ ...(await queryEtcd(by)), by }];
-                } catch {
-                    return [];
-                }
-            });
-        return (await Promise.all(asked)).flat();
+    private async memberViews(skippedNames: readonly string[] = []): Promise<readonly MemberView[]> {
+        const queried = this.machines.filter(({ name }) => !skippedNames.includes(name));
+        const results = await Promise.allSettled(
+            queried.map(async (machine) => ({ ...(await queryEtcd(machine)), machine })),
+        );
+        return results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []));
     }
 
-    private async assertReached(seenFrom: Machine, { controllers, workers, isUndisturbed }: Outcome): Promise<void> {
+    private async assertMatchesProgram(
+        controller: Machine,
+        { controllers, workers, isUndisturbed }: Outcome,
+    ): Promise<void> {
         const [first, ...others] = controllers;
         if (isUndisturbed && first !== undefined) {
             const blank = this.machines.filter((machine) => ![...controllers, ...workers].includes(machine));
             await assertClusterQuietly({ controllers: [first, ...others], workers, blank });
             return;
         }
-        const { members } = await queryEtcd(seenFrom);
-        assert.deepEqual(members.map(({ peer }) => peer).sort(), controllers.map(peerOf).sort());
+        const { members } = await queryEtcd(controller);
+        assert.deepEqual(members.map(({ peer }) => peer).sort(), controllers.map(peerUrlOf).sort());
     }
 
-    private async expect(what: string, check: () => Promise<void>): Promise<void> {
+    /** Records the violation if the check keeps failing. */
+    private async expect(violation: string, check: () => Promise<void>): Promise<void> {
         try {
             await eventually(PROPAGATION_SECONDS, check);
         } catch (error) {
-            this.violations.push(`${what}: ${String(error)}`);
+            this.violations.push(`${violation}: ${String(error)}`);
         }
     }
 }
 
-async function assertGone(seenFrom: Machine, { gone, faulty }: Outcome): Promise<void> {
-    if (gone.length === 0) return;
-    const { members } = await queryEtcd(seenFrom);
+async function assertRemoved(controller: Machine, { removed, faulty }: Outcome): Promise<void> {
+    if (removed.length === 0) return;
+    const { members } = await queryEtcd(controller);
     const peers = members.map(({ peer }) => peer);
-    const nodes = await listNames(seenFrom, "nodes");
-    for (const machine of gone) {
-        assert.ok(!peers.includes(peerOf(machine)), `${machine.name} is a member`);
+    const nodes = await listNames(controller, "nodes");
+    for (const machine of removed) {
+        assert.ok(!peers.includes(peerUrlOf(machine)), `${machine.name} is a member`);
         assert.ok(!nodes.includes(machine.name), `${machine.name} has a Node`);
-        if (!faulty.includes(machine.name)) assert.deepEqual(await leftoversOn(machine), [], machine.name);
+        if (!faulty.includes(machine.name)) await assertBlank([machine]);
     }
-}
-
-function peerOf({ address }: Pick<Machine, "address">): string {
-    return `https://${address}:2380`;
 }

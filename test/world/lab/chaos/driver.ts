@@ -2,15 +2,15 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
+import { firstLine } from "../../../../provider/basics/text";
 import { allEnded } from "../../../scenes/e2e/ends";
-import { killProcess } from "../../support/engine-processes";
 import { eventually } from "../checks";
-import type { Lab } from "../lab";
+import type { Lab, RefreshOption } from "../lab";
 import { bootMachine, CONTROLLER_FLAGS, destroyMachine, type Machine, WORKER_FLAGS } from "../machines";
-import type { Clock } from "./clock";
 import { Checker } from "./checker";
-import { INITIAL_PROGRAM, CONTROLLERS, type Program, type Step, type Fault, WORKERS } from "./plan";
+import type { Clock } from "./clock";
 import { FaultInjector } from "./faults";
+import { CONTROLLERS, type Fault, INITIAL_PROGRAM, type Program, type Step, WORKERS } from "./plan";
 
 /**
  * A Pulumi command that takes longer is killed, and counts as a violation. The limit allows for machines that share two
@@ -23,7 +23,7 @@ const PAUSE_SECONDS = 30;
 /** A repaired machine rejoins etcd within this time. */
 const REJOIN_SECONDS = 60;
 /** Matches the line that the provider logs when it completes a stage, which is one step of an operation. */
-const STAGE = / … .+ after [\d.]+ s/g;
+const STAGE_COMPLETED = / … .+ after [\d.]+ s/g;
 
 export class ChaosDriver {
     private readonly checker: Checker;
@@ -33,7 +33,7 @@ export class ChaosDriver {
      * The nodes that a killed run may have joined without recording them in Pulumi's state. The next run declares them
      * even if the plan has dropped them, because Pulumi can delete only what is in its state.
      */
-    private unknown: Program = new Map();
+    private unrecorded: Program = new Map();
 
     constructor(
         private readonly lab: Lab,
@@ -54,9 +54,12 @@ export class ChaosDriver {
     async perform({ operation, node, program, fault }: Step): Promise<string> {
         this.program = program;
         const isRebuilt = operation === "rebuild" && (await this.rebuild(this.machine(node)));
-        const summary = await this.command(operation === "refresh" ? "refresh" : "up", isRebuilt, fault);
-        if (fault?.lasts !== undefined) await this.repairFaults();
-        return operation === "rebuild" && !isRebuilt ? `${summary} (its machine was needed)` : summary;
+        const command = operation === "refresh" ? "refresh" : "up";
+        const summary = await this.runCommand(command, { refresh: isRebuilt }, fault);
+        if (fault?.durationSeconds !== undefined) await this.repairFaults();
+        return operation === "rebuild" && !isRebuilt
+            ? `${summary} (not rebuilt: its machine has a fault or is needed for quorum)`
+            : summary;
     }
 
     /** Repairs all faults, and requires that repeating `up` makes the cluster match the program. */
@@ -64,96 +67,98 @@ export class ChaosDriver {
         await this.repairFaults();
         let summary = "";
         for (let count = 1; count <= MAX_RUNS; count += 1) {
-            const wasKnown = this.unknown.size === 0;
-            summary = await this.command("up", true);
-            if (summary.startsWith("done") && wasKnown) return `${summary}, ${count} × up`;
+            const wasStateComplete = this.unrecorded.size === 0;
+            summary = await this.runCommand("up", { refresh: true });
+            if (summary.startsWith("done") && wasStateComplete) return `${summary}, ${count} × up`;
             await sleep(PAUSE_SECONDS * 1000);
         }
-        this.checker.violations.push(`the program is never reached: ${summary}`);
+        this.checker.violations.push(`the cluster never matches the program: ${summary}`);
         return summary;
     }
 
-    private async command(command: "up" | "refresh", refresh: boolean, fault?: Fault): Promise<string> {
+    /** Runs a Pulumi command with the fault, checks the invariants, and returns a summary. */
+    private async runCommand(command: "up" | "refresh", upOptions: RefreshOption, fault?: Fault): Promise<string> {
         const { engine } = this.lab;
-        const began = performance.now();
-        const wasUndisturbed = this.faults.lasting.length === 0;
-        const program = new Map([...this.unknown, ...this.program]);
+        const start = performance.now();
+        const wasUndisturbed = this.faults.activeTargets.length === 0;
+        const program = new Map([...this.unrecorded, ...this.program]);
         const before = await this.namesInState();
-        const knownErrors = this.errors.length;
-        const injection = this.schedule(fault);
-        const end = await this.untilEnd(() =>
-            command === "refresh" ? engine.refresh() : engine.up(this.programOf(program), { refresh }),
+        const earlierErrorCount = this.errors.length;
+        const finishInjection = this.scheduleFault(fault);
+        const result = await this.runWithTimeout(() =>
+            command === "refresh" ? engine.refresh() : engine.up(this.programOf(program), upOptions),
         );
-        const wasInjected = await injection.isOver();
-        const wasKilled = end !== "done" && wasInjected && / (is|are) killed$/.test(fault?.what ?? "");
-        if (wasKilled || end === "endless") {
+        const wasInjected = await finishInjection();
+        const wasKilled = result !== "done" && wasInjected && / (is|are) killed$/.test(fault?.kind ?? "");
+        if (wasKilled || result === "timed out") {
             await allEnded(engine);
             await engine.cancel();
         }
         const after = await this.namesInState();
-        this.unknown = new Map([...program].filter(([name]) => wasKilled && !after.includes(name)));
-        const errors = wasKilled ? [] : this.errors.slice(knownErrors);
+        this.unrecorded = new Map([...program].filter(([name]) => wasKilled && !after.includes(name)));
+        const errors = wasKilled ? [] : this.errors.slice(earlierErrorCount);
         await this.checker.check({
-            isSuccessfulUp: command === "up" && end === "done",
+            isSuccessfulUp: command === "up" && result === "done",
             errors,
             isUndisturbed: wasUndisturbed && !wasInjected,
-            faulty: this.faults.lasting,
-            controllers: this.among(CONTROLLERS.filter((name) => program.has(name))),
-            workers: this.among(WORKERS.filter((name) => program.has(name))),
-            gone: this.among(before.filter((name) => !after.includes(name) && !this.unknown.has(name))),
+            faulty: this.faults.activeTargets,
+            controllers: this.machinesNamed(CONTROLLERS.filter((name) => program.has(name))),
+            workers: this.machinesNamed(WORKERS.filter((name) => program.has(name))),
+            removed: this.machinesNamed(before.filter((name) => !after.includes(name) && !this.unrecorded.has(name))),
         });
-        const seconds = ((performance.now() - began) / 1000).toFixed(0);
-        return [wasKilled ? "killed" : end, `after ${seconds} s`, ...errors.map(firstLine)].join(", ");
+        const seconds = ((performance.now() - start) / 1000).toFixed(0);
+        return [wasKilled ? "killed" : result, `after ${seconds} s`, ...errors.map(firstLine)].join(", ");
     }
 
-    private async untilEnd(run: () => Promise<unknown>): Promise<"done" | "failed" | "endless"> {
-        const began = performance.now();
+    private async runWithTimeout(run: () => Promise<unknown>): Promise<"done" | "failed" | "timed out"> {
+        const start = performance.now();
         const limit = setTimeout(() => {
             this.checker.violations.push("a command did not finish");
-            this.lab.engine.processes().forEach(killProcess);
+            this.lab.killRun();
         }, COMMAND_LIMIT_MS);
         try {
             await run();
             return "done";
         } catch {
-            return performance.now() - began > COMMAND_LIMIT_MS ? "endless" : "failed";
+            return performance.now() - start > COMMAND_LIMIT_MS ? "timed out" : "failed";
         } finally {
             clearTimeout(limit);
         }
     }
 
-    /** Injects the fault at its planned time. Call `isOver` when the command exits; it returns whether the fault occurred. */
-    private schedule(fault: Fault | undefined): { readonly isOver: () => Promise<boolean> } {
+    /**
+     * Injects the fault at its planned time. Call the returned function when the command exits; it returns whether the
+     * fault occurred.
+     */
+    private scheduleFault(fault: Fault | undefined): () => Promise<boolean> {
         const { output } = this.lab.engine;
-        const from = output.length;
-        let isOver = false;
+        const outputStart = output.length;
+        let hasExited = false;
         const waitFor = async (seconds: number): Promise<void> => {
             const end = performance.now() + seconds * 1000;
-            while (!isOver && performance.now() < end) await sleep(200);
+            while (!hasExited && performance.now() < end) await sleep(200);
         };
         const inject = async (planned: Fault): Promise<boolean> => {
-            const stagesLogged = (): number => output.slice(from).join("").match(STAGE)?.length ?? 0;
-            while (!isOver && stagesLogged() < planned.stages) await sleep(200);
-            await waitFor(planned.seconds);
-            if (isOver || !(await this.faults.inject(planned, this.machine(planned.machine)))) return false;
-            if (planned.lasts !== undefined) {
-                await waitFor(planned.lasts);
-                await this.faults.end();
+            const stagesLogged = (): number => output.slice(outputStart).join("").match(STAGE_COMPLETED)?.length ?? 0;
+            while (!hasExited && stagesLogged() < planned.afterStages) await sleep(200);
+            await waitFor(planned.delaySeconds);
+            if (hasExited || !(await this.faults.inject(planned, this.machine(planned.machine)))) return false;
+            if (planned.durationSeconds !== undefined) {
+                await waitFor(planned.durationSeconds);
+                await this.faults.repairAll();
             }
             return true;
         };
         const result = fault === undefined ? Promise.resolve(false) : inject(fault);
-        return {
-            isOver: () => {
-                isOver = true;
-                return result;
-            },
+        return () => {
+            hasExited = true;
+            return result;
         };
     }
 
     /** Replaces the machine with a blank machine at the same address, if etcd can spare the old disk. */
     private async rebuild(machine: Machine): Promise<boolean> {
-        if (this.faults.lasting.includes(machine.name) || !(await this.checker.canLose(machine))) return false;
+        if (this.faults.activeTargets.includes(machine.name) || !(await this.checker.canErase(machine))) return false;
         await destroyMachine(machine);
         await bootMachine(machine);
         return true;
@@ -161,8 +166,8 @@ export class ChaosDriver {
 
     /** Repairs the faults, and waits for the etcd members that still have their data. */
     private async repairFaults(): Promise<void> {
-        await this.faults.end();
-        await eventually(REJOIN_SECONDS, () => this.checker.assertAllServe()).catch(() => undefined);
+        await this.faults.repairAll();
+        await eventually(REJOIN_SECONDS, () => this.checker.assertAllMembersRun()).catch(() => undefined);
     }
 
     private async namesInState(): Promise<readonly string[]> {
@@ -173,13 +178,13 @@ export class ChaosDriver {
     }
 
     private programOf(program: Program): PulumiFn {
-        const common = this.lab.inputs(this.among(CONTROLLERS).map(({ address }) => address));
-        return () => {
+        const common = this.lab.inputs(this.machinesNamed(CONTROLLERS));
+        return async () => {
             for (const [name, { zone, debug, generation }] of program) {
-                const [Node, flags] = CONTROLLERS.includes(name)
-                    ? [MkeControllerNode, CONTROLLER_FLAGS]
-                    : [MkeWorkerNode, WORKER_FLAGS];
-                new Node(name, {
+                const isController = CONTROLLERS.includes(name);
+                const NodeResource = isController ? MkeControllerNode : MkeWorkerNode;
+                const flags = isController ? CONTROLLER_FLAGS : WORKER_FLAGS;
+                new NodeResource(name, {
                     ...common,
                     host: this.machine(name).address,
                     installFlags: [...flags, ...(debug ? ["--debug"] : [])],
@@ -187,11 +192,10 @@ export class ChaosDriver {
                     triggers: [generation],
                 });
             }
-            return Promise.resolve();
         };
     }
 
-    private among(names: readonly string[]): Machine[] {
+    private machinesNamed(names: readonly string[]): Machine[] {
         return this.machines.filter(({ name }) => names.includes(name));
     }
 
@@ -200,8 +204,4 @@ export class ChaosDriver {
         if (machine === undefined) throw new Error(`the lab has no machine ${wanted}`);
         return machine;
     }
-}
-
-function firstLine(text: string): string {
-    return text.split("\n")[0] ?? "";
 }

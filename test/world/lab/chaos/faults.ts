@@ -1,7 +1,7 @@
 /** Injects faults into lab machines and Pulumi's processes, and repairs them. */
 import type { Engine } from "../../support/engine";
-import { killProcess, type EngineProcess } from "../../support/engine-processes";
-import { bootMachine, partition, powerOff, type Machine, runOn, reconnect } from "../machines";
+import { type EngineProcess, killProcess } from "../../support/engine-processes";
+import { bootMachine, type Machine, partition, powerOff, reconnect, runOn } from "../machines";
 import type { Clock } from "./clock";
 import type { Fault } from "./plan";
 
@@ -15,7 +15,7 @@ type Repair = () => Promise<void>;
 /** Returns the repair, or undefined if the fault ends by itself. */
 type Injection = (machine: Machine, targets: FaultTargets) => Promise<Repair | undefined>;
 
-const INJECTIONS: Readonly<Record<Fault["what"], Injection>> = {
+const INJECTIONS: Readonly<Record<Fault["kind"], Injection>> = {
     "the CLI is killed": kill(({ kind }) => kind === "cli"),
     "CLI and provider are killed": kill(() => true),
     "the clock is an hour ahead": setClock(3600),
@@ -28,9 +28,9 @@ const INJECTIONS: Readonly<Record<Fault["what"], Injection>> = {
         await runOn(machine, "systemctl kill -s KILL 'k0s*.service'; true");
         return undefined;
     },
-    "loses its network": cut(),
-    "loses its SSH": cut(22),
-    "loses etcd's port": cut(2380),
+    "loses its network": dropPackets(),
+    "loses its SSH": dropPackets(22),
+    "loses etcd's port": dropPackets(2380),
 };
 
 export class FaultInjector {
@@ -39,20 +39,20 @@ export class FaultInjector {
     constructor(private readonly targets: FaultTargets) {}
 
     /** The targets of the active faults: names of machines, or "the clock". */
-    get lasting(): readonly string[] {
+    get activeTargets(): readonly string[] {
         return [...this.repairs.keys()];
     }
 
     /** Returns false if the target already has a fault. */
-    async inject({ what }: Fault, machine: Machine): Promise<boolean> {
-        const target = what.startsWith("the clock") ? "the clock" : machine.name;
+    async inject({ kind }: Fault, machine: Machine): Promise<boolean> {
+        const target = kind.startsWith("the clock") ? "the clock" : machine.name;
         if (this.repairs.has(target)) return false;
-        const repair = await INJECTIONS[what](machine, this.targets);
+        const repair = await INJECTIONS[kind](machine, this.targets);
         if (repair !== undefined) this.repairs.set(target, repair);
         return true;
     }
 
-    async end(): Promise<void> {
+    async repairAll(): Promise<void> {
         for (const [target, repair] of this.repairs) {
             await repair();
             this.repairs.delete(target);
@@ -74,7 +74,7 @@ function setClock(offset: number): Injection {
     };
 }
 
-function cut(port?: number): Injection {
+function dropPackets(port?: number): Injection {
     return async (machine) => {
         await partition(machine, port);
         return () => reconnect(machine);

@@ -30,13 +30,13 @@ export const FAULTS = [
 
 /** A fault that occurs during a command. */
 export interface Fault {
-    readonly what: (typeof FAULTS)[number];
+    readonly kind: (typeof FAULTS)[number];
     readonly machine: string;
-    /** The fault occurs `seconds` after the provider has logged this many completed stages (steps of an operation). */
-    readonly stages: number;
-    readonly seconds: number;
-    /** The fault's duration in seconds. If undefined, the fault outlasts the command. */
-    readonly lasts: number | undefined;
+    /** The fault occurs `delaySeconds` after the provider has logged this many completed steps of an operation. */
+    readonly afterStages: number;
+    readonly delaySeconds: number;
+    /** If undefined, the fault outlasts the command. */
+    readonly durationSeconds: number | undefined;
 }
 
 /** One Pulumi command. */
@@ -52,12 +52,12 @@ export const CONTROLLERS = ["c1", "c2", "c3", "c4"];
 export const WORKERS = ["w1"];
 /** Two CPU cores cannot run more controllers. */
 const MAX_CONTROLLERS = 3;
-const FRESH: Settings = { zone: "a", debug: false, generation: 0 };
+const INITIAL_SETTINGS: Settings = { zone: "a", debug: false, generation: 0 };
 
-export const INITIAL_PROGRAM: Program = new Map(["c1", "c2", "c3", "w1"].map((name) => [name, FRESH]));
+export const INITIAL_PROGRAM: Program = new Map(["c1", "c2", "c3", "w1"].map((name) => [name, INITIAL_SETTINGS]));
 
 /** The plan depends only on the seed, not on the results of its steps. */
-export function planOf(seed: number, count: number): Step[] {
+export function generatePlan(seed: number, count: number): Step[] {
     const random = new TrialRandom({ seed });
     const steps: Step[] = [];
     let program = INITIAL_PROGRAM;
@@ -77,41 +77,42 @@ function nextStep(random: TrialRandom, before: Program): Omit<Step, "fault"> {
     ];
     const program = new Map(before);
     const node = random.pick([...before.keys()]);
-    const settings = before.get(node) ?? FRESH;
+    const settings = before.get(node) ?? INITIAL_SETTINGS;
+    // Each operation has a range of this number. If an operation is impossible, the next one takes its range.
     const choice = random.next();
     if (choice < 0.3 && blank.length > 0) {
         const added = random.pick(blank);
-        return { operation: "create", node: added, program: program.set(added, FRESH) };
+        return { operation: "create", node: added, program: program.set(added, INITIAL_SETTINGS) };
     }
     if (choice < 0.5 && (WORKERS.includes(node) || controllers.length > 1)) {
         program.delete(node);
         return { operation: "delete", node, program };
     }
-    if (choice < 0.65) return { operation: "replace", node, program: replaced(random, program, node) };
+    if (choice < 0.65) return { operation: "replace", node, program: withNodeReplaced(random, program, node) };
     if (choice < 0.8) return { operation: "rebuild", node, program };
     if (choice < 0.9) return { operation: "refresh", node, program };
-    const other = random.chance(0.5) ? { debug: !settings.debug } : { zone: random.word(2) };
-    return { operation: "update", node, program: program.set(node, { ...settings, ...other }) };
+    const change = random.chance(0.5) ? { debug: !settings.debug } : { zone: random.word(2) };
+    return { operation: "update", node, program: program.set(node, { ...settings, ...change }) };
 }
 
 /** Replaces the node on its own machine or on another machine. */
-function replaced(random: TrialRandom, program: Map<string, Settings>, node: string): Program {
-    const other = CONTROLLERS.find((name) => !program.has(name));
-    const settings = program.get(node) ?? FRESH;
-    if (other === undefined || WORKERS.includes(node) || random.chance(0.5)) {
+function withNodeReplaced(random: TrialRandom, program: Map<string, Settings>, node: string): Program {
+    const spare = CONTROLLERS.find((name) => !program.has(name));
+    const settings = program.get(node) ?? INITIAL_SETTINGS;
+    if (spare === undefined || WORKERS.includes(node) || random.chance(0.5)) {
         return program.set(node, { ...settings, generation: settings.generation + 1 });
     }
     program.delete(node);
-    return program.set(other, settings);
+    return program.set(spare, settings);
 }
 
 function drawFault(random: TrialRandom): Fault | undefined {
     const fault = {
-        what: random.pick(FAULTS),
+        kind: random.pick(FAULTS),
         machine: random.pick([...CONTROLLERS, ...WORKERS]),
-        stages: random.below(16),
-        seconds: random.below(6),
-        lasts: random.chance(0.8) ? 5 + random.below(60) : undefined,
+        afterStages: random.below(16),
+        delaySeconds: random.below(6),
+        durationSeconds: random.chance(0.8) ? 5 + random.below(60) : undefined,
     };
     return random.chance(0.6) ? fault : undefined;
 }
