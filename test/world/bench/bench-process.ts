@@ -1,8 +1,18 @@
 /** Calls functions in a child process, so that their CPU time and memory are measured apart from the benchmark's. */
-import { type ChildProcess, fork, type ForkOptions } from "node:child_process";
+import { fork } from "node:child_process";
 import { join } from "node:path";
 
-/** The functions that a child process offers. Their arguments and results must be serialisable as JSON. */
+/** The modules in this folder that run as child processes, and the methods that each passes to `serve`. */
+export interface ChildMethods {
+    "load-time-process": typeof import("./load-time-process").methods;
+    "provider-process": typeof import("./provider-process").methods;
+    "pulumi-process": typeof import("./pulumi-process").methods;
+    "rollout-process": typeof import("./rollout-process").methods;
+    "simulation-process": typeof import("./simulation-process").methods;
+    "ssh2-process": typeof import("./ssh2-process").methods;
+}
+
+/** The arguments and results of these methods must be serialisable as JSON. */
 type Methods = Readonly<Record<string, (...args: never[]) => unknown>>;
 
 interface Request {
@@ -13,44 +23,36 @@ interface Request {
 
 type Response = { readonly id: number } & ({ readonly value: unknown } | { readonly error: string });
 
-/** The parent's handle of a child process. The child exits when it is stopped or when the parent exits. */
-export class BenchProcess<M extends Methods> {
-    private readonly child: ChildProcess;
-    /** The callback of each request, by request ID. */
-    private readonly callbacks = new Map<number, (response: Response) => void>();
+/** Calls a method in a child process, and returns the method's result. */
+export type Call<M extends Methods> = <Name extends keyof M & string>(
+    method: Name,
+    ...args: Parameters<M[Name]>
+) => Promise<Awaited<ReturnType<M[Name]>>>;
 
-    /** `file` is the name of a compiled module in this folder that calls `serve`. */
-    constructor(file: string) {
-        // The child does not inherit `--enable-source-maps`, because Pulumi starts a provider without that flag.
-        const options: ForkOptions = { execArgv: [], stdio: ["ignore", "ignore", "inherit", "ipc"] };
-        this.child = fork(join(__dirname, file), options);
-        this.child.on("message", (response: Response) => this.callbacks.get(response.id)?.(response));
-        this.child.once("exit", () => {
-            for (const [id, callback] of this.callbacks) callback({ id, error: `${file} has exited` });
-        });
-    }
+/** Starts a module as a child process, which exits when `action` has finished or this process exits. */
+export function withProcess<Module extends keyof ChildMethods, T>(
+    module: Module,
+    action: (call: Call<ChildMethods[Module]>) => Promise<T>,
+): Promise<T> {
+    // The child does not inherit `--enable-source-maps`, because Pulumi starts a provider without that flag.
+    const child = fork(join(__dirname, `${module}.js`), {
+        execArgv: [],
+        stdio: ["ignore", "ignore", "inherit", "ipc"],
+    });
+    const callbacksById = new Map<number, (response: Response) => void>();
+    child.on("message", (response: Response) => callbacksById.get(response.id)?.(response));
+    child.once("exit", () => callbacksById.forEach((callback, id) => callback({ id, error: `${module} has exited` })));
 
-    /** Starts a child process for one action, and stops the process afterwards. */
-    static using<M extends Methods, T>(file: string, action: (child: BenchProcess<M>) => Promise<T>): Promise<T> {
-        const child = new BenchProcess<M>(file);
-        return action(child).finally(() => child.stop());
-    }
-
-    /** Calls a method in the child process, and returns its result. */
-    call<N extends keyof M & string>(method: N, ...args: Parameters<M[N]>): Promise<Awaited<ReturnType<M[N]>>> {
-        const id = this.callbacks.size;
-        return new Promise((resolve, reject) => {
-            this.callbacks.set(id, (response) => {
+    const call: Call<ChildMethods[Module]> = (method, ...args) =>
+        new Promise((resolve, reject) => {
+            const id = callbacksById.size;
+            callbacksById.set(id, (response) => {
                 if ("error" in response) reject(new Error(response.error));
-                else resolve(response.value as Awaited<ReturnType<M[N]>>);
+                else resolve(response.value as never);
             });
-            this.child.send({ id, method, args } satisfies Request);
+            child.send({ id, method, args });
         });
-    }
-
-    stop(): void {
-        this.child.disconnect();
-    }
+    return action(call).finally(() => child.disconnect());
 }
 
 /** In a child process, serves the parent's calls of these methods until the parent disconnects. */

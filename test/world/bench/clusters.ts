@@ -18,6 +18,7 @@ import {
 import { clusterConfig, clusterProgram, type K0sBinary, type Layout } from "../lab/from-blank";
 import {
     bootMachine,
+    buildImage,
     c1,
     c2,
     c3,
@@ -25,19 +26,19 @@ import {
     destroyLab,
     GATEWAY,
     type Machine,
-    machineAt,
-    buildImage,
     placeImage,
     w1,
+    w2,
 } from "../lab/machines";
 import { withTempFolder } from "./setup";
 
-const MACHINES: Layout = { controllers: [c1, c2, c3], workers: [w1, machineAt("w2", 22)] };
+const MACHINES: Layout = { controllers: [c1, c2, c3], workers: [w1, w2] };
 
 export interface BenchCluster {
     readonly title: string;
     readonly layout: Layout;
     readonly boot: (machine: Machine) => Promise<void>;
+    /** Returns the binary together with the image bundle that its system pods need, if any. */
     readonly releaseOf: (k0s: K0sBinary) => Promise<Release>;
     readonly program: (release: Release) => PulumiFn;
     /** The k0s configuration and the flags with which k0sctl installs the same cluster. */
@@ -50,7 +51,7 @@ export interface BenchCluster {
 }
 
 /** A cluster whose only system pod is the optional node-local load balancer. The pods' image is built in `folder`. */
-export async function minimalCluster(folder: string, nodeLocal: boolean): Promise<BenchCluster> {
+export async function minimalCluster(folder: string, { nodeLocal }: { nodeLocal: boolean }): Promise<BenchCluster> {
     const layout = { ...MACHINES, nodeLocal };
     const image = join(folder, "image.tar");
     await buildImage(image);
@@ -103,10 +104,8 @@ export async function onBlankMachines<T>({ layout, boot }: BenchCluster, action:
     await destroyLab();
     for (const machine of [...controllers, ...workers]) await boot(machine);
     // `GATEWAY` is this host's address on the machines' network.
-    const balancers = await Promise.all(
-        [6443, 9443].map((port) =>
-            startBalancer({ host: GATEWAY, port }, () => controllers.map(({ address }) => ({ host: address, port }))),
-        ),
-    );
+    const balancePort = (port: number) =>
+        startBalancer({ host: GATEWAY, port }, () => controllers.map(({ address }) => ({ host: address, port })));
+    const balancers = await Promise.all([6443, 9443].map(balancePort));
     return action().finally(() => Promise.all(balancers.map((balancer) => balancer.close())));
 }

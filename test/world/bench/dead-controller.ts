@@ -26,15 +26,13 @@ export async function benchDeadController(): Promise<Figure[]> {
         sim.bootstrapController("c1");
         sim.addJoinedNode("c2", "controller+worker");
         const connection = sim.connectionArgs("c1");
+        const addressOf = (name: string) => sim.getHost(name).address;
         // Returns the arguments of the resource `name`, which runs on `machine`.
-        const argsOf = (name: string, machine = name, thirdController = "c3"): RawObject => ({
+        const argsOf = (name: string, { machine = name, thirdController = "c3" } = {}): RawObject => ({
             connection,
-            host: sim.getHost(machine).address,
+            host: addressOf(machine),
             onUnreachable: "remove-from-cluster",
-            cluster: {
-                connection,
-                controllers: ["c1", "c2", thirdController].map((host) => sim.getHost(host).address),
-            },
+            cluster: { connection, controllers: ["c1", "c2", thirdController].map(addressOf) },
             owner: `organization/project/stack/${name}`,
         });
         // Only the second update of a Pulumi run is timed, because the first may wait for the dead controller.
@@ -44,31 +42,35 @@ export async function benchDeadController(): Promise<Figure[]> {
             await controller.update(id, outs, inputs);
             return secondsOf(() => controller.update(id, outs, inputs));
         };
+
         const c2 = await checkAndCreate(controller, argsOf("c2"));
         const readStopwatch = startStopwatch();
         const c3 = await checkAndCreate(controller, argsOf("c3"));
-        const join = readStopwatch().seconds;
-        const healthy = await timeSecondUpdate(c2);
+        const joinSeconds = readStopwatch().seconds;
+        const healthySeconds = await timeSecondUpdate(c2);
+
+        // Five simulated minutes after the power loss, the cluster reports c3 as dead.
         sim.getHost("c3").powerOff();
         await sim.runFor(300);
-        const degraded = await timeSecondUpdate(c2);
+        const degradedSeconds = await timeSecondUpdate(c2);
         closeAll();
-        const replacement = await secondsOf(() => replaceNode(c3, argsOf("c3", "c4", "c4")));
+        const argsOnC4 = argsOf("c3", { machine: "c4", thirdController: "c4" });
+        const replacementSeconds = await secondsOf(() => replaceNode(c3, argsOnC4));
         sim.assertInvariants();
         return [
             {
                 name: "replace a dead controller",
-                measured: `${replacement.toFixed(1)} s`,
-                reference: `a plain join: ${join.toFixed(1)} s`,
+                measured: `${replacementSeconds.toFixed(1)} s`,
+                baseline: `a plain join: ${joinSeconds.toFixed(1)} s`,
                 goal: `≤ ${JOIN_FACTOR}× + ${DEAD_HOST_WAIT_SECONDS} s`,
-                met: replacement <= JOIN_FACTOR * join + DEAD_HOST_WAIT_SECONDS,
+                isMet: replacementSeconds <= JOIN_FACTOR * joinSeconds + DEAD_HOST_WAIT_SECONDS,
             },
             {
                 name: "each further update beside a dead controller",
-                measured: `${degraded.toFixed(1)} s`,
-                reference: `all healthy: ${healthy.toFixed(1)} s`,
+                measured: `${degradedSeconds.toFixed(1)} s`,
+                baseline: `all healthy: ${healthySeconds.toFixed(1)} s`,
                 goal: `≤ 1× + ${UPDATE_MARGIN_SECONDS} s`,
-                met: degraded <= healthy + UPDATE_MARGIN_SECONDS,
+                isMet: degradedSeconds <= healthySeconds + UPDATE_MARGIN_SECONDS,
             },
         ];
     } finally {

@@ -1,10 +1,11 @@
 /** Bootstraps and upgrades lab machines with Pulumi, with k0sctl or with a script of k0s commands. */
 import assert from "node:assert/strict";
-import { joinManually } from "../lab/manual-join";
+import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { eventually } from "../lab/checks";
 import type { Release } from "../lab/default-cluster";
 import type { K0sBinary, Layout } from "../lab/from-blank";
 import { GATEWAY, type Machine, runOn, upload, startFirstController, WORKER_FLAGS } from "../lab/machines";
+import { joinManually } from "../lab/manual-join";
 import type { Engine } from "../support/engine";
 import type { BenchCluster } from "./clusters";
 import { k0sctlApply, k0sctlHost } from "./k0sctl";
@@ -18,14 +19,16 @@ export interface Installer {
     readonly upgrade: (release: Release) => Promise<unknown>;
 }
 
-/** Prints the duration of each stage after every `pulumi up`. */
-export function pulumiInstaller({ program }: Pick<BenchCluster, "program">, engine: Engine): Installer {
-    const up = async (release: Release): Promise<void> => {
-        const outputStart = engine.output.length;
-        await engine.up(program(release));
-        const table = stageTable(engine.output.slice(outputStart).join(""));
-        console.log(`Seconds in each stage, to ${release.k0s.version}:\n${table}\n`);
-    };
+/** Runs `pulumi up`, and prints the duration of each stage. */
+export async function upAndPrintStages(engine: Engine, program: PulumiFn, { k0s }: Release): Promise<void> {
+    const outputStart = engine.output.length;
+    await engine.up(program);
+    const table = stageTable(engine.output.slice(outputStart).join(""));
+    console.log(`Seconds in each stage, to ${k0s.version}:\n${table}\n`);
+}
+
+export function pulumiInstaller({ program }: BenchCluster, engine: Engine): Installer {
+    const up = (release: Release) => upAndPrintStages(engine, program(release), release);
     return { name: "pulumi up", bootstrap: up, upgrade: up };
 }
 
@@ -38,7 +41,7 @@ export function k0sctlInstaller(cluster: BenchCluster, k0sctl: string): Installe
 export function k0sctlSpec(cluster: BenchCluster, { k0s, files }: Release, reset: readonly Machine[] = []): object {
     const { controllers, workers } = cluster.layout;
     const hosts = [...controllers, ...workers].map((machine) => ({
-        ...k0sctlHost(machine, workers.includes(machine)),
+        ...k0sctlHost(machine, { isWorker: workers.includes(machine) }),
         installFlags: workers.includes(machine) ? WORKER_FLAGS : cluster.controllerFlags,
         // Without this, k0sctl ignores `k0sBinaryPath` and has each host download the release.
         uploadBinary: true,
@@ -46,35 +49,32 @@ export function k0sctlSpec(cluster: BenchCluster, { k0s, files }: Release, reset
         k0sBinaryPath: k0s.localPath,
         files: Object.entries(files).map(([dst, { source }]) => ({ src: source, dst })),
     }));
-    // This is the grace period of the server in client.yaml, which ignores SIGTERM. k0sctl's default is two minutes.
+    // The server in ../lab/client.yaml ignores SIGTERM and has this grace period. k0sctl's default is two minutes.
     const options = { drain: { gracePeriod: "8s" } };
     return { hosts, options, k0s: { version: k0s.version, config: cluster.k0sConfig } };
 }
 
+/** The baseline if k0sctl is not available. Runs the k0s commands of a manual installation and upgrade over SSH. */
 export function scriptInstaller({ controllers, workers }: Layout): Installer {
-    const [first, ...others] = controllers;
+    const [firstController, ...otherControllers] = controllers;
     const upgradeNode = async (machine: Machine, { version }: K0sBinary): Promise<void> => {
-        await runOn(first, `k0s kubectl drain ${machine.name} --ignore-daemonsets`);
+        await runOn(firstController, `k0s kubectl drain ${machine.name} --ignore-daemonsets`);
         await runOn(machine, "k0s stop && cd /usr/local/bin && chmod 755 k0s.next && mv k0s.next k0s && k0s start");
-        await eventually(WAIT_SECONDS, async () => {
-            await runOn(
-                first,
-                `k0s kubectl get node ${machine.name} | grep ' Ready' | grep -F ${minorVersionPrefix(version)}`,
-            );
-        });
-        await runOn(first, `k0s kubectl uncordon ${machine.name}`);
+        const checkUpgraded = `k0s kubectl get node ${machine.name} | grep ' Ready' | grep -F ${minorPrefix(version)}`;
+        await eventually(WAIT_SECONDS, () => runOn(firstController, checkUpgraded));
+        await runOn(firstController, `k0s kubectl uncordon ${machine.name}`);
     };
     return {
         name: "a script of k0s commands",
         async bootstrap({ k0s: { localPath: k0s } }) {
-            await startFirstController(first, { externalAddress: GATEWAY });
-            for (const machine of others) await joinManually(machine, first, { k0s });
-            await Promise.all(workers.map((machine) => joinManually(machine, first, { k0s, isWorker: true })));
+            await startFirstController(firstController, { externalAddress: GATEWAY });
+            for (const machine of otherControllers) await joinManually(machine, firstController, { k0s });
+            await Promise.all(workers.map((worker) => joinManually(worker, firstController, { k0s, isWorker: true })));
         },
         async upgrade({ k0s }) {
-            const all = [...controllers, ...workers];
-            await Promise.all(all.map((machine) => upload(machine, k0s.localPath, "/usr/local/bin/k0s.next")));
-            for (const machine of all) await upgradeNode(machine, k0s);
+            const machines = [...controllers, ...workers];
+            await Promise.all(machines.map((machine) => upload(machine, k0s.localPath, "/usr/local/bin/k0s.next")));
+            for (const machine of machines) await upgradeNode(machine, k0s);
         },
     };
 }
@@ -86,26 +86,22 @@ export function scriptInstaller({ controllers, workers }: Layout): Installer {
 export function waitUntilAllReady({ layout, podsPerNode }: BenchCluster, { version }: K0sBinary): Promise<void> {
     const { controllers, workers } = layout;
     const machines = [...controllers, ...workers];
+    const minorVersion = minorPrefix(version);
     return eventually(WAIT_SECONDS, async () => {
-        const lines = (await runOn(controllers[0], "k0s kubectl -n kube-system get nodes,pods --no-headers")).split(
-            "\n",
-        );
-        const [nodes, pods = []] = ["node/", "pod/"].map((kind) => lines.filter((line) => line.startsWith(kind)));
-        assert.equal(
-            nodes?.filter((line) => line.includes(" Ready ") && line.includes(minorVersionPrefix(version))).length,
-            machines.length,
-        );
-        assert.ok(pods.length >= podsPerNode * machines.length, pods.join("\n"));
-        assert.deepEqual(
-            pods.filter((line) => !/ 1\/1 +Running /.test(line)),
-            [],
-        );
+        const listing = await runOn(controllers[0], "k0s kubectl -n kube-system get nodes,pods --no-headers");
+        const linesOf = (kind: string) => listing.split("\n").filter((line) => line.startsWith(`${kind}/`));
+        const readyNodes = linesOf("node").filter((line) => line.includes(" Ready ") && line.includes(minorVersion));
+        const pods = linesOf("pod");
+        assert.equal(readyNodes.length, machines.length, `not all Nodes are Ready at ${version}:\n${listing}`);
+        assert.ok(pods.length >= podsPerNode * machines.length, `system pods are missing:\n${listing}`);
+        const unreadyPods = pods.filter((line) => !/ 1\/1 +Running /.test(line));
+        assert.deepEqual(unreadyPods, []);
         for (const status of await Promise.all(machines.map((machine) => runOn(machine, "k0s status"))))
-            assert.ok(status.includes(version));
+            assert.ok(status.includes(version), `a host does not run ${version}:\n${status}`);
     });
 }
 
 /** For example, returns "v1.36." for "v1.36.3+k0s.2". */
-function minorVersionPrefix(version: string): string {
+function minorPrefix(version: string): string {
     return `${version.split(".", 2).join(".")}.`;
 }

@@ -6,8 +6,10 @@ import { promisify } from "node:util";
 import { LAB_DIR, type Machine } from "../lab/machines";
 import { withTempFolder } from "./setup";
 
+const MAX_OUTPUT_BYTES = 64 * 1024 * 1024;
+
 /** Returns the fields that every entry of `spec.hosts` in a k0sctl.yaml needs. */
-export function k0sctlHost({ address }: Machine, isWorker: boolean): object {
+export function k0sctlHost({ address }: Machine, { isWorker }: { isWorker: boolean }): object {
     return {
         role: isWorker ? "worker" : "controller+worker",
         ssh: { address, user: "root", keyPath: join(LAB_DIR, "key") },
@@ -26,6 +28,9 @@ export function k0sctlApply(k0sctl: string, spec: object, ...flags: readonly str
             // The file starts empty, because a recreated lab machine has a new host key at the same address.
             SSH_KNOWN_HOSTS: join(folder, "known_hosts"),
         };
-        await promisify(execFile)(k0sctl, ["apply", ...flags, "--config", config], { env, maxBuffer: 64 << 20 });
+        await promisify(execFile)(k0sctl, ["apply", ...flags, "--config", config], {
+            env,
+            maxBuffer: MAX_OUTPUT_BYTES,
+        });
     });
 }

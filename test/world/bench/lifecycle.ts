@@ -16,7 +16,7 @@ import { type Installer, k0sctlInstaller, pulumiInstaller, scriptInstaller, wait
 import { secondsOf } from "./measure";
 import { measureMembership, membershipFigures, type MembershipTimings } from "./membership";
 import { withEngine } from "./setup";
-import { type Figure, median, medianRatio, notMeasured, ratio, withoutBaseline } from "./figures";
+import { type Figure, median, notMeasured, ratio, withoutGoal } from "./figures";
 import { floorTable, upgradeFloor } from "./upgrade-floor";
 import { recordUpgrade } from "./upgrade-recorder";
 
@@ -30,8 +30,7 @@ const K0SCTL_GOALS: Readonly<Record<ClusterKind, Goals>> = {
     default: { bootstrap: 1.1, upgrade: 1.5, longestGap: 1 },
 };
 const SCRIPT_GOALS: Goals = { bootstrap: 1.2, upgrade: 1.2, longestGap: 1.2 };
-/** The highest acceptable multiple of an upgrade's floor. */
-const FLOOR_GOAL = 1.15;
+const FLOOR_GOAL = { maxRatio: 1.15, baselineName: "k0s and the pods", unit: "s" };
 
 /** The times are in seconds. */
 interface RunResult {
@@ -48,101 +47,94 @@ interface RunResult {
 interface Baseline {
     readonly installer: Installer;
     readonly goals: Goals;
+    readonly runs: RunResult[];
 }
 
 /** In each run, the baseline and then Pulumi bootstrap and upgrade blank machines. Reports the medians of the runs. */
 export async function benchLifecycle(kind: ClusterKind, runs: number): Promise<Figure[]> {
     // Each *_BINARY variable is a path. The cluster is upgraded from K0S_BINARY to K0S_UPGRADE_BINARY.
-    const [from, to, cli] = [binaryIn("K0S_BINARY"), binaryIn("K0S_UPGRADE_BINARY"), findPulumi()];
-    const { K0SCTL_BINARY: k0sctl, KUBE_ROUTER_BINARY: router } = process.env;
-    const part = `bootstrap and upgrade of the ${kind} cluster`;
-    if (from === undefined || to === undefined || cli === undefined)
-        return notMeasured(part, "K0S_BINARY, K0S_UPGRADE_BINARY and the Pulumi CLI");
-    if (kind === "default" && router === undefined) return notMeasured(part, "KUBE_ROUTER_BINARY");
+    const [oldK0s, newK0s, cli] = [binaryIn("K0S_BINARY"), binaryIn("K0S_UPGRADE_BINARY"), findPulumi()];
+    const { K0SCTL_BINARY: k0sctl, KUBE_ROUTER_BINARY: kubeRouter } = process.env;
+    const title = `bootstrap and upgrade of the ${kind} cluster`;
+    if (oldK0s === undefined || newK0s === undefined || cli === undefined)
+        return notMeasured(title, "K0S_BINARY, K0S_UPGRADE_BINARY and the Pulumi CLI");
+    if (kind === "default" && kubeRouter === undefined) return notMeasured(title, "KUBE_ROUTER_BINARY");
     // Only the debug log has a line for every stage, which the table of stages needs.
     process.env[LOG_VARIABLE] = "debug";
     return withLab(async (folder) => {
         // Without k0sctl, the baseline is a script, which cannot set up node-local load balancing.
-        const cluster = await (kind === "default" ? defaultCluster() : minimalCluster(folder, k0sctl !== undefined));
+        const nodeLocal = k0sctl !== undefined;
+        const cluster = kind === "default" ? await defaultCluster() : await minimalCluster(folder, { nodeLocal });
         const baseline = baselineFor(kind, cluster, k0sctl);
-        const releases = [await cluster.releaseOf(from), await cluster.releaseOf(to)] as const;
-        const [baselineRuns, providerRuns, membership]: [RunResult[], RunResult[], MembershipTimings[]] = [[], [], []];
+        const [oldRelease, newRelease] = [await cluster.releaseOf(oldK0s), await cluster.releaseOf(newK0s)];
+        const measure = (installer: Installer) => bootstrapAndUpgrade(installer, cluster, oldRelease, newRelease);
+        const pulumiRuns: RunResult[] = [];
+        const membership: MembershipTimings[] = [];
         for (let run = 0; run < runs; run += 1) {
             if (baseline !== undefined)
-                baselineRuns.push(
-                    await onBlankMachines(cluster, () => measure(baseline.installer, cluster, ...releases)),
-                );
-            await withEngine(cli, (engine) =>
+                baseline.runs.push(await onBlankMachines(cluster, () => measure(baseline.installer)));
+            await withEngine(cli, {}, (engine) =>
                 onBlankMachines(cluster, async () => {
-                    providerRuns.push(await measure(pulumiInstaller(cluster, engine), cluster, ...releases));
-                    if (kind === "minimal") membership.push(await measureMembership(cluster.layout, engine, to));
+                    pulumiRuns.push(await measure(pulumiInstaller(cluster, engine)));
+                    if (kind === "minimal") membership.push(await measureMembership(cluster.layout, engine, newK0s));
                 }),
             );
         }
-        const figures = lifecycleFigures(cluster.title, { measured: providerRuns, baseline: baselineRuns }, baseline);
+        const figures = lifecycleFigures(cluster.title, pulumiRuns, baseline);
         return kind === "minimal" ? [...figures, ...membershipFigures(membership)] : figures;
     });
 }
 
 /** Without k0sctl, the baseline is a script, which can install only the minimal cluster. */
 function baselineFor(kind: ClusterKind, cluster: BenchCluster, k0sctl: string | undefined): Baseline | undefined {
-    if (k0sctl !== undefined) return { installer: k0sctlInstaller(cluster, k0sctl), goals: K0SCTL_GOALS[kind] };
-    return kind === "minimal" ? { installer: scriptInstaller(cluster.layout), goals: SCRIPT_GOALS } : undefined;
+    if (k0sctl !== undefined)
+        return { installer: k0sctlInstaller(cluster, k0sctl), goals: K0SCTL_GOALS[kind], runs: [] };
+    return kind === "minimal"
+        ? { installer: scriptInstaller(cluster.layout), goals: SCRIPT_GOALS, runs: [] }
+        : undefined;
 }
 
-function lifecycleFigures(
-    title: string,
-    runs: Readonly<Record<"measured" | "baseline", readonly RunResult[]>>,
-    baseline: Baseline | undefined,
-): Figure[] {
-    const providerMedian = (field: keyof RunResult): number => median(runs.measured.map((run) => run[field]));
-    const compare = (name: string, field: keyof Goals): Figure => {
-        const what = `${title}: ${name}`;
-        if (baseline === undefined)
-            return withoutBaseline(what, `${providerMedian(field).toFixed(1)} s`, "K0SCTL_BINARY is not set");
-        return medianRatio(what, field, runs, {
-            baselineName: baseline.installer.name,
-            goal: baseline.goals[field],
-            unit: "s",
-        });
+function lifecycleFigures(title: string, runs: readonly RunResult[], baseline: Baseline | undefined): Figure[] {
+    const compare = (label: string, field: keyof Goals): Figure => {
+        const [name, seconds] = [`${title}: ${label}`, median(runs, field)];
+        if (baseline === undefined) return withoutGoal(name, `${seconds.toFixed(1)} s`, "K0SCTL_BINARY is not set");
+        const goal = { maxRatio: baseline.goals[field], baselineName: baseline.installer.name, unit: "s" };
+        return ratio(name, seconds, median(baseline.runs, field), goal);
     };
-    const sum = (results: readonly RunResult[], field: keyof RunResult): number =>
-        results.reduce((total, result) => total + result[field], 0);
-    const failures = (results: readonly RunResult[]): string =>
-        `${sum(results, "failedRequests")} of ${sum(results, "requests")}`;
     return [
         compare("bootstrap", "bootstrap"),
         compare("upgrade", "upgrade"),
-        ratio(`${title}: upgrade against its floor`, {
-            measured: providerMedian("upgrade"),
-            baseline: providerMedian("floor"),
-            baselineName: "k0s and the pods",
-            goal: FLOOR_GOAL,
-            unit: "s",
-        }),
+        ratio(`${title}: upgrade against its floor`, median(runs, "upgrade"), median(runs, "floor"), FLOOR_GOAL),
         compare("longest gap between writes in the upgrade", "longestGap"),
         {
             name: `${title}: failed requests in all upgrades`,
-            measured: failures(runs.measured),
-            reference: baseline === undefined ? "" : `${baseline.installer.name}: ${failures(runs.baseline)}`,
+            measured: describeFailures(runs),
+            baseline: baseline === undefined ? "" : `${baseline.installer.name}: ${describeFailures(baseline.runs)}`,
             goal: "0",
-            met: sum(runs.measured, "failedRequests") === 0,
+            isMet: runs.every(({ failedRequests }) => failedRequests === 0),
         },
     ];
 }
 
-/** Bootstraps the cluster, and then upgrades it while clients send requests. */
-async function measure(installer: Installer, cluster: BenchCluster, from: Release, to: Release): Promise<RunResult> {
+function describeFailures(runs: readonly RunResult[]): string {
+    const sum = (field: keyof RunResult) => runs.reduce((total, run) => total + run[field], 0);
+    return `${sum("failedRequests")} of ${sum("requests")}`;
+}
+
+/** Bootstraps the cluster, and then upgrades the cluster while clients send requests. */
+async function bootstrapAndUpgrade(installer: Installer, cluster: BenchCluster, from: Release, to: Release) {
     const { controllers, workers } = cluster.layout;
     const install = (action: "bootstrap" | "upgrade", release: Release): Promise<void> =>
         installer[action](release).then(() => waitUntilAllReady(cluster, release.k0s));
     const bootstrap = await secondsOf(() => install("bootstrap", from));
+
     if (cluster.servesClients) await Clients.start(c1, workers);
     const clients = new ClientLogs(cluster.servesClients ? workers : []);
     const writer = await ApiWriter.start(c1, () => controllers);
     const recording = await recordUpgrade(cluster.layout, () => install("upgrade", to)).finally(() =>
         Promise.all([writer.stop(), clients.stop()]),
     );
+
     const floor = upgradeFloor(recording);
     const [, fiveMinuteLoad = NaN] = loadavg();
     console.log(`${installer.name}, at a load average of ${fiveMinuteLoad.toFixed(1)}:\n${floorTable(floor)}\n`);
@@ -151,7 +143,7 @@ async function measure(installer: Installer, cluster: BenchCluster, from: Releas
     const clientRequests = await clients.requests();
     const unserved = clientRequests.filter(({ isServed }) => !isServed);
     for (const { line } of unserved) console.error(`${installer.name}: failed request on ${line}`);
-    const result = {
+    const result: RunResult = {
         bootstrap,
         upgrade: (recording.end - recording.start) / 1000,
         floor: floor.total,

@@ -4,21 +4,17 @@ import type * as Provider from "../../../provider";
 import { serve } from "./bench-process";
 import { SDK_LOAD_SECONDS } from "./sdk-load-time";
 
-export type LoadTimeMethods = typeof methods;
+const INPUTS = { host: "10.0.0.12", cluster: { controllers: [{ host: "10.0.0.11" }] }, owner: "org/project/stack/w1" };
 
-/** Both values are in milliseconds. `provider` includes the first calls of `check` and `diff`. */
-export type LoadTimes = Readonly<Record<"sdk" | "provider", number>>;
-
-const INPUTS = { host: "10.0.0.12", cluster: { controllers: [{ host: "10.0.0.11" }] }, owner: "o/p/s/n" };
-
-const methods = {
-    async load(): Promise<LoadTimes> {
+export const methods = {
+    /** Returns both load times. The time of the provider includes its first calls of `check` and `diff`. */
+    async load() {
         const start = performance.now();
         // The serialised provider in a Pulumi state loads the package in the same way.
         const { worker } = createRequire(__filename)("pulumi-mke/provider") as typeof Provider;
         const { inputs } = await worker.check({}, INPUTS);
         await worker.diff("w1", inputs, inputs);
-        return { sdk: SDK_LOAD_SECONDS * 1000, provider: performance.now() - start };
+        return { sdkMs: SDK_LOAD_SECONDS * 1000, providerMs: performance.now() - start };
     },
 };
 

@@ -4,16 +4,23 @@ import { setImmediate } from "node:timers/promises";
 export interface Cost {
     readonly seconds: number;
     readonly cpuSeconds: number;
-    /** The longest time for which the event loop was blocked, in milliseconds. */
-    readonly longestStall: number;
-    /** The peak resident memory since the process started, in MiB. */
-    readonly memory: number;
+    /** The longest time for which the event loop was blocked. */
+    readonly stallMs: number;
+    /** The peak resident memory since the process started. */
+    readonly memoryMiB: number;
 }
 
 /** The number of nodes that the provider and its baseline each work on at a time. */
 const CONCURRENCY = 64;
 /** The interval of the timer that detects event loop stalls. */
 const TIMER_INTERVAL_MS = 5;
+
+/** Runs a measurement `count` times, one after another, and returns the results. */
+export async function repeat<T>(count: number, measure: (index: number) => Promise<T>): Promise<T[]> {
+    const results: T[] = [];
+    while (results.length < count) results.push(await measure(results.length));
+    return results;
+}
 
 /** Returns a function that reports the elapsed time and the CPU time since this call. */
 export function startStopwatch(): () => Pick<Cost, "seconds" | "cpuSeconds"> {
@@ -39,25 +46,16 @@ export function cpuMillisecondsPerCall(action: () => unknown, calls: number): nu
 
 export async function costOf(action: () => Promise<unknown>): Promise<Cost> {
     const readStopwatch = startStopwatch();
-    const stopMonitor = monitorEventLoop();
-    await action();
-    return { ...readStopwatch(), longestStall: stopMonitor(), memory: process.resourceUsage().maxRSS / 1024 };
-}
-
-/** Returns a function that stops the monitor and returns the longest delay of a timer, in milliseconds. */
-function monitorEventLoop(): () => number {
-    let longestStall = 0;
+    let stallMs = 0;
     let sinceLastTick = startStopwatch();
     const timer = setInterval(() => {
         const { seconds, cpuSeconds } = sinceLastTick();
-        // The CPU time caps the delay, because time that the kernel gave to other processes is not a stall.
-        longestStall = Math.max(longestStall, Math.min(seconds, cpuSeconds) * 1000 - TIMER_INTERVAL_MS);
+        // The CPU time caps the timer's delay, because time that the kernel gave to other processes is not a stall.
+        stallMs = Math.max(stallMs, Math.min(seconds, cpuSeconds) * 1000 - TIMER_INTERVAL_MS);
         sinceLastTick = startStopwatch();
     }, TIMER_INTERVAL_MS);
-    return () => {
-        clearInterval(timer);
-        return longestStall;
-    };
+    await action().finally(() => clearInterval(timer));
+    return { ...readStopwatch(), stallMs, memoryMiB: process.resourceUsage().maxRSS / 1024 };
 }
 
 /**

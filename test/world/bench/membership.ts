@@ -15,16 +15,11 @@ import { type Figure, median, ratio } from "./figures";
 
 /** A large image bundle. Membership backups omit bundles, so it must hardly slow them down. */
 const BUNDLE = "/var/lib/k0s/images/bench.tar";
-/** The highest acceptable ratio of `backupWithBundle` to `backup`, and of `twoToOne` to `threeToTwo`. */
-const GOAL = 1.5;
+const BACKUP_GOAL = { maxRatio: 1.5, baselineName: "without", unit: "s" };
+const REMOVAL_GOAL = { maxRatio: 1.5, baselineName: "three to two", unit: "s" };
 
 /** All values are in seconds. */
-export interface MembershipTimings {
-    readonly backup: number;
-    readonly backupWithBundle: number;
-    readonly threeToTwo: number;
-    readonly twoToOne: number;
-}
+export type MembershipTimings = Record<"backup" | "backupWithBundle" | "threeToTwo" | "twoToOne", number>;
 
 /**
  * Removes two controllers, and then backs up the third. The second removal is the slow case: it removes the controller
@@ -32,14 +27,15 @@ export interface MembershipTimings {
  */
 export async function measureMembership(layout: Layout, engine: Engine, k0s: K0sBinary): Promise<MembershipTimings> {
     const leader = await findK0sLeader(layout.controllers);
-    const survivor =
-        layout.controllers.find((machine) => machine !== leader) ?? assert.fail("there is only one controller");
-    const shrinkTo = (...kept: Machine[]): Promise<number> => {
-        const [first = survivor, ...others] = layout.controllers.filter((machine) => kept.includes(machine));
-        return secondsOf(() => engine.up(clusterProgram({ ...layout, controllers: [first, ...others] }, k0s)));
+    const survivor = layout.controllers.find((machine) => machine !== leader);
+    assert.ok(survivor, "the cluster has only one controller");
+    const timeShrinkTo = (...remaining: Machine[]) => {
+        // The remaining controllers keep their order in the program.
+        const [first = survivor, ...rest] = layout.controllers.filter((machine) => remaining.includes(machine));
+        return secondsOf(() => engine.up(clusterProgram({ ...layout, controllers: [first, ...rest] }, k0s)));
     };
-    const threeToTwo = await shrinkTo(survivor, leader);
-    const twoToOne = await shrinkTo(survivor);
+    const threeToTwo = await timeShrinkTo(survivor, leader);
+    const twoToOne = await timeShrinkTo(survivor);
     const backup = await timeBackup(survivor);
     // containerd is paused, so that k0s cannot import the file. Like an image layer, random data does not compress.
     await runOn(survivor, `pkill -STOP -x containerd; head -c 450M /dev/urandom >${BUNDLE}; sync`);
@@ -49,30 +45,20 @@ export async function measureMembership(layout: Layout, engine: Engine, k0s: K0s
 }
 
 export function membershipFigures(runs: readonly MembershipTimings[]): Figure[] {
-    const medianOf = (field: keyof MembershipTimings): number => median(runs.map((timings) => timings[field]));
-    const common = { unit: "s", goal: GOAL };
+    const [backup, backupWithBundle] = [median(runs, "backup"), median(runs, "backupWithBundle")];
     return [
-        ratio("membership backup beside a 450 MB bundle on real k0s", {
-            ...common,
-            measured: medianOf("backupWithBundle"),
-            baseline: medianOf("backup"),
-            baselineName: "without",
-        }),
-        ratio("two controllers to one on real k0s", {
-            ...common,
-            measured: medianOf("twoToOne"),
-            baseline: medianOf("threeToTwo"),
-            baselineName: "three to two",
-        }),
+        ratio("membership backup beside a 450 MB bundle on real k0s", backupWithBundle, backup, BACKUP_GOAL),
+        ratio("two controllers to one on real k0s", median(runs, "twoToOne"), median(runs, "threeToTwo"), REMOVAL_GOAL),
     ];
 }
 
+/** The leader is the controller whose own Lease has the same holder identity as k0s's leader Lease. */
 async function findK0sLeader(controllers: Layout["controllers"]): Promise<Machine> {
-    const holderOf = (lease: string): Promise<string> =>
+    const holderOf = (lease: string) =>
         runOn(controllers[0], `k0s kubectl -n kube-node-lease get lease ${lease} -o jsonpath={.spec.holderIdentity}`);
-    const leader = await holderOf("k0s-endpoint-reconciler");
+    const leaderIdentity = await holderOf("k0s-endpoint-reconciler");
     const holders = await Promise.all(controllers.map(({ name }) => holderOf(`k0s-ctrl-${name}`)));
-    return controllers[holders.indexOf(leader)] ?? assert.fail("k0s has no leader");
+    return controllers[holders.indexOf(leaderIdentity)] ?? assert.fail("k0s has no leader");
 }
 
 /**
@@ -85,8 +71,7 @@ async function timeBackup(machine: Machine): Promise<number> {
     const host = openHost(machine.address, connection).bindToMachine({ machineId });
     const paths = { k0sPath: "/usr/local/bin/k0s", dataDir: "/var/lib/k0s" };
     const request = { ...paths, directory: "/var/lib/pulumi-mke/backups", keep: 5, files: [], omitBundles: true };
-    const backUp = (): Promise<unknown> =>
-        host.backUp({ ...request, name: `${randomUUID()}-before-add` }, Deadline.afterSeconds(600));
+    const backUp = () => host.backUp({ ...request, name: `${randomUUID()}-before-add` }, Deadline.afterSeconds(600));
     try {
         await backUp();
         return await secondsOf(backUp);

@@ -1,52 +1,37 @@
 /** Compares `pulumi preview` of a pool of unchanged workers with a preview of as many trivial dynamic resources. */
-import { join } from "node:path";
 import { findPulumi } from "../support/find-pulumi";
-import { BenchProcess } from "./bench-process";
-import type { BenchStack, PreviewCost, PulumiMethods } from "./pulumi-process";
+import { withProcess } from "./bench-process";
+import { type Figure, median, notMeasured, ratio } from "./figures";
+import { repeat } from "./measure";
 import { withTempFolder } from "./setup";
-import type { ClusterSize, SimulationMethods } from "./simulation-process";
-import { type Figure, medianRatio, notMeasured } from "./figures";
 
-/** The highest acceptable multiple of the trivial resources' time and memory. */
-const GOAL = 2;
+const TIME_GOAL = { maxRatio: 2, baselineName: "trivial dynamic resources", unit: "s" };
+const MEMORY_GOAL = { ...TIME_GOAL, unit: "MiB" };
 
-/** Previews the two stacks alternately, and reports the medians. */
-export async function benchPoolPreview(size: ClusterSize, runs: number): Promise<Figure[]> {
+/** Deploys a stack of each kind, previews the two stacks alternately, and reports the medians. */
+export async function benchPoolPreview(workerCount: number, runs: number): Promise<Figure[]> {
     const cli = findPulumi();
     if (cli === undefined) return notMeasured("the preview of a pool", "the Pulumi CLI");
-    const [measured, baseline]: [PreviewCost[], PreviewCost[]] = [[], []];
-    await withTempFolder(async (folder) => {
-        const [workers, trivial] = await deployStacks(cli, size, folder);
-        for (let run = 0; run < runs; run += 1) {
-            baseline.push(await inNewProcess((child) => child.call("preview", trivial)));
-            measured.push(await inNewProcess((child) => child.call("preview", workers)));
-        }
-    });
-    const title = `preview of ${size.workers} unchanged workers`;
-    const comparison = { baselineName: "trivial dynamic resources", goal: GOAL };
-    const figure = (name: string, cost: keyof PreviewCost, unit: string): Figure =>
-        medianRatio(`${title}: ${name}`, cost, { measured, baseline }, { ...comparison, unit });
-    return [figure("time", "seconds", "s"), figure("peak memory", "memory", "MiB")];
-}
-
-/** The simulated cluster is stopped after the deployments, because a preview contacts no host. */
-function deployStacks(cli: string, size: ClusterSize, folder: string): Promise<readonly [BenchStack, BenchStack]> {
-    return BenchProcess.using("simulation-process.js", async (simulation: BenchProcess<SimulationMethods>) => {
-        const { controllers, workers } = await simulation.call("start", size);
-        const hosts = workers.map(({ host, connection }) => ({ host, connection }));
-        const stackOf = (kind: BenchStack["kind"]): BenchStack => ({
-            cli,
-            kind,
-            controllers,
-            hosts,
-            stateFile: join(folder, kind),
+    const previews = await withTempFolder(async (stateFolder) => {
+        // The simulated cluster stops after the deployments, because a preview contacts no host.
+        const setup = await withProcess("simulation-process", async (callSimulation) => {
+            const { controllers, workers } = await callSimulation("start", workerCount);
+            const hosts = workers.map(({ host, connection }) => ({ host, connection }));
+            const stackSetup = { cli, controllers, hosts, stateFolder };
+            await withProcess("pulumi-process", (call) => call("deploy", "pool", stackSetup));
+            await withProcess("pulumi-process", (call) => call("deploy", "trivial", stackSetup));
+            return stackSetup;
         });
-        const stacks = [stackOf("workers"), stackOf("trivial")] as const;
-        for (const stack of stacks) await inNewProcess((child) => child.call("deploy", stack));
-        return stacks;
+        return repeat(runs, async () => ({
+            trivial: await withProcess("pulumi-process", (call) => call("preview", "trivial", setup)),
+            pool: await withProcess("pulumi-process", (call) => call("preview", "pool", setup)),
+        }));
     });
-}
-
-function inNewProcess<T>(action: (child: BenchProcess<PulumiMethods>) => Promise<T>): Promise<T> {
-    return BenchProcess.using("pulumi-process.js", action);
+    const title = `preview of ${workerCount} unchanged workers`;
+    const pool = previews.map((run) => run.pool);
+    const trivial = previews.map((run) => run.trivial);
+    return [
+        ratio(`${title}: time`, median(pool, "seconds"), median(trivial, "seconds"), TIME_GOAL),
+        ratio(`${title}: peak memory`, median(pool, "memoryMiB"), median(trivial, "memoryMiB"), MEMORY_GOAL),
+    ];
 }

@@ -5,69 +5,47 @@ import { type RawObject, UNKNOWN } from "../../../provider/model/raw-object";
 import { diff } from "../../../provider/state/diff";
 import { checkedInputs, MINIMAL_INPUTS, storedOutputs } from "../support/node-builders";
 import { newSshKey } from "../support/ssh-key";
-import type { LoadTimeMethods, LoadTimes } from "./load-time-process";
-import { cpuMillisecondsPerCall } from "./measure";
-import { BenchProcess } from "./bench-process";
-import { type Figure, ratio } from "./figures";
+import { withProcess } from "./bench-process";
+import { type Figure, minimum, ratio } from "./figures";
+import { cpuMillisecondsPerCall, repeat } from "./measure";
 
 const WARM_UP_CALLS = 50;
 const MEASURED_CALLS = 500;
 const CONTROLLERS = 20;
-/** The highest acceptable multiple of the CPU time for a JSON round trip of the same inputs. */
-const CALL_GOAL = 5;
+/** The baseline serialises and parses the same inputs. */
+const CALL_GOAL = { maxRatio: 5, baselineName: "JSON round trip", unit: "ms CPU" };
+const LOAD_GOAL = { maxRatio: 0.2, baselineName: "loading the SDK", unit: "ms" };
 /** The fastest of this many process starts counts. */
 const STARTS = 5;
-/** The highest acceptable fraction of the time that Pulumi's SDK takes to load. */
-const LOAD_GOAL = 0.2;
 
 /** Measures `check` and `diff` with the inputs that are slowest to process. */
 export function benchCheckAndDiff(): Figure[] {
     const args = largeInputs();
     const inputs = checkedInputs(args);
     const state = storedOutputs(inputs);
-    const unknown = {
-        ...inputs,
-        connection: { ...(inputs["connection"] as RawObject), privateKey: UNKNOWN },
-        host: UNKNOWN,
-    };
-    const cases: Readonly<Record<string, () => unknown>> = {
+    const connectionWithUnknownKey = { ...(inputs["connection"] as RawObject), privateKey: UNKNOWN };
+    const unknownInputs = { ...inputs, connection: connectionWithUnknownKey, host: UNKNOWN };
+    const cases = {
         "`check`, 20 controllers, all inputs": () => check("controller", { ...MINIMAL_INPUTS, ...args }),
         "`diff`, nothing changed": () => diff(state, inputs, silentLog),
-        "`diff`, not known yet": () => diff(state, unknown, silentLog),
+        "`diff`, not known yet": () => diff(state, unknownInputs, silentLog),
         "`diff`, everything changed": () => diff(state, checkedInputs(), silentLog),
     };
-    return Object.entries(cases).map(([what, action]) => {
+    return Object.entries(cases).map(([name, action]) => {
         const baseline = warmCpuTime(() => JSON.parse(JSON.stringify(inputs)));
-        return ratio(what, {
-            measured: warmCpuTime(action),
-            baseline,
-            baselineName: "JSON round trip",
-            unit: "ms CPU",
-            goal: CALL_GOAL,
-        });
+        return ratio(name, warmCpuTime(action), baseline, CALL_GOAL);
     });
 }
 
 /** Measures the time from when Pulumi's SDK has loaded until the first `check` and `diff` have returned. */
 export async function benchLoadTime(): Promise<Figure> {
-    const starts: LoadTimes[] = [];
-    while (starts.length < STARTS)
-        starts.push(
-            await BenchProcess.using("load-time-process.js", (child: BenchProcess<LoadTimeMethods>) =>
-                child.call("load"),
-            ),
-        );
-    return ratio("loading for a preview", {
-        measured: Math.min(...starts.map(({ provider }) => provider)),
-        baseline: Math.min(...starts.map(({ sdk }) => sdk)),
-        baselineName: "loading the SDK",
-        unit: "ms",
-        goal: LOAD_GOAL,
-    });
+    const starts = await repeat(STARTS, () => withProcess("load-time-process", (call) => call("load")));
+    return ratio("loading for a preview", minimum(starts, "providerMs"), minimum(starts, "sdkMs"), LOAD_GOAL);
 }
 
 /** Returns large values for the inputs that can grow, and separate credentials for each controller. */
 function largeInputs(): RawObject {
+    const listOf = <T>(length: number, item: (index: number) => T) => Array.from({ length }, (_, i) => item(i));
     const newConnection = () => ({
         user: "admin",
         privateKey: newSshKey(),
@@ -76,20 +54,16 @@ function largeInputs(): RawObject {
         hostKey: `SHA256:${"a".repeat(43)}`,
         proxy: { host: "bastion.example.com", privateKey: newSshKey() },
     });
-    const controllers = Array.from({ length: CONTROLLERS }, (_, i) => ({
-        host: `10.0.1.${i + 1}`,
-        connection: newConnection(),
-    }));
     return {
         connection: newConnection(),
-        cluster: { controllers },
-        labels: Object.fromEntries(Array.from({ length: 30 }, (_, i) => [`example.com/label-${i}`, `value-${i}`])),
-        taints: Array.from({ length: 10 }, (_, i) => `example.com/taint-${i}=x:NoSchedule`),
-        installFlags: Array.from({ length: 20 }, (_, i) => `--flag-${i}=value`),
-        triggers: Array.from({ length: 20 }, (_, i) => ({ id: `i-${i}`, tags: { a: "b", c: ["d"] } })),
-        k0sConfig: {
-            spec: { extensions: Array.from({ length: 100 }, (_, i) => ({ name: `chart-${i}`, values: {} })) },
+        cluster: {
+            controllers: listOf(CONTROLLERS, (i) => ({ host: `10.0.1.${i + 1}`, connection: newConnection() })),
         },
+        labels: Object.fromEntries(listOf(30, (i) => [`example.com/label-${i}`, `value-${i}`] as const)),
+        taints: listOf(10, (i) => `example.com/taint-${i}=x:NoSchedule`),
+        installFlags: listOf(20, (i) => `--flag-${i}=value`),
+        triggers: listOf(20, (i) => ({ id: `i-${i}`, tags: { a: "b", c: ["d"] } })),
+        k0sConfig: { spec: { extensions: listOf(100, (i) => ({ name: `chart-${i}`, values: {} })) } },
     };
 }
 

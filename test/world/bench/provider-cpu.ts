@@ -1,22 +1,23 @@
 /** Separates the provider's CPU time from the simulation's, when both run in one process. */
 import type { Profiler } from "node:inspector";
 import { Session } from "node:inspector/promises";
+import { startStopwatch } from "./measure";
 
 const SAMPLING_MICROSECONDS = 2000;
 
 /** Returns the process's CPU time in milliseconds, multiplied by the provider's share of a sampling profile. */
-export async function providerCpu(work: () => Promise<void>): Promise<number> {
+export async function providerCpuMilliseconds(action: () => Promise<void>): Promise<number> {
     const session = new Session();
     session.connect();
     try {
         await session.post("Profiler.enable");
         await session.post("Profiler.setSamplingInterval", { interval: SAMPLING_MICROSECONDS });
         await session.post("Profiler.start");
-        const before = process.cpuUsage();
-        await work();
-        const { user, system } = process.cpuUsage(before);
+        const readStopwatch = startStopwatch();
+        await action();
+        const { cpuSeconds } = readStopwatch();
         const { profile } = await session.post("Profiler.stop");
-        return ((user + system) / 1000) * providerShare(profile);
+        return cpuSeconds * 1000 * providerShare(profile);
     } finally {
         session.disconnect();
     }
@@ -28,7 +29,7 @@ export async function providerCpu(work: () => Promise<void>): Promise<number> {
  */
 function providerShare({ nodes, samples = [] }: Profiler.Profile): number {
     const providerFrames = new Set<number>();
-    // Callers precede their callees.
+    // The profile lists callers before their callees, so a frame inherits from its caller unless its own file decides.
     for (const { id, callFrame, children = [] } of nodes) {
         if (callFrame.url.includes("/dist/provider/")) providerFrames.add(id);
         if (callFrame.url.includes("/dist/test/")) providerFrames.delete(id);

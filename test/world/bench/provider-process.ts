@@ -1,4 +1,5 @@
 /** A child process that loads Pulumi's SDK and the provider, like a dynamic provider's process, and times its calls. */
+// This import must come first, because it times the loading of the SDK.
 import { SDK_LOAD_SECONDS } from "./sdk-load-time";
 import * as providers from "../../../provider";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
@@ -22,15 +23,11 @@ export interface StoredNode {
     readonly outs: RawObject;
 }
 
-export type ProviderMethods = typeof methods;
-
 let log = "";
 
-const methods = {
+export const methods = {
     /** Checks and creates the nodes, as `pulumi up` does. */
-    async create(
-        nodes: readonly DeclaredNode[],
-    ): Promise<{ readonly created: readonly StoredNode[]; readonly cost: Cost }> {
+    async create(nodes: readonly DeclaredNode[]) {
         const created: StoredNode[] = [];
         const cost = await costOf(() =>
             forEachConcurrently(nodes, async ({ kind, args }) => {

@@ -4,122 +4,100 @@
  */
 import { check } from "../../../provider/inputs/check";
 import type { NodeInputs } from "../../../provider/model/inputs";
-import { encodeOutputs, buildNodeOutputs } from "../../../provider/state/outputs";
-import type { Cost } from "./measure";
-import { BenchProcess } from "./bench-process";
-import type { DeclaredNode, ProviderMethods, StoredNode } from "./provider-process";
-import type { ClusterSize, SimulatedCluster, SimulatedWorker, SimulationMethods } from "./simulation-process";
-import type { Ssh2Methods } from "./ssh2-process";
-import { type Comparison, type Figure, ratio } from "./figures";
+import { buildNodeOutputs, encodeOutputs } from "../../../provider/state/outputs";
+import { type Call, type ChildMethods, withProcess } from "./bench-process";
+import { type Figure, maximum, minimum, ratio } from "./figures";
+import { type Cost, repeat } from "./measure";
+import type { DeclaredNode, StoredNode } from "./provider-process";
+import type { SimulatedWorker, SshHost } from "./simulation-process";
 
-/** The highest acceptable multiples of the costs of bare ssh2. */
-const GOALS = { refresh: 1.3, memory: 3, longestStall: 3, adoptionCpu: 10 };
+const TIME_GOAL = { maxRatio: 1.3, baselineName: "bare ssh2", unit: "s" };
+const MEMORY_GOAL = { maxRatio: 3, baselineName: "bare ssh2", unit: "MiB" };
+const STALL_GOAL = { maxRatio: 3, baselineName: "bare ssh2", unit: "ms" };
+const ADOPTION_GOAL = { maxRatio: 10, baselineName: "bare ssh2", unit: "s CPU" };
 /** The most commands on controllers and listings of the Nodes in one refresh, at any cluster size. */
 const MAX_COMMANDS = 10;
 const MAX_LISTINGS = 2;
 
 interface Processes {
-    readonly cluster: SimulatedCluster;
-    readonly simulation: BenchProcess<SimulationMethods>;
-    readonly provider: BenchProcess<ProviderMethods>;
-    readonly ssh2: BenchProcess<Ssh2Methods>;
+    readonly callSimulation: Call<ChildMethods["simulation-process"]>;
+    readonly callProvider: Call<ChildMethods["provider-process"]>;
+    readonly callSsh2: Call<ChildMethods["ssh2-process"]>;
 }
 
 /** The provider and bare ssh2 run alternately. The best round of each counts, because other load only adds time. */
-export function benchRefresh(size: ClusterSize, rounds: number): Promise<Figure[]> {
-    return withCluster(size, async ({ cluster, simulation, provider, ssh2 }) => {
-        await simulation.call("markAsOwned", cluster.workers);
-        const nodes = cluster.workers.map((worker) => stateOf(cluster, worker));
-        const [probes, reads, commands, listings]: [Cost[], Cost[], number[], number[]] = [[], [], [], []];
-        for (let round = 0; round < rounds; round += 1) {
-            probes.push(await ssh2.call("probeAll", cluster.workers));
-            reads.push(await provider.call("read", nodes));
-            commands.push(await simulation.call("takeControllerCommands"));
-            listings.push(await simulation.call("takeNodeListings"));
-            await provider.call("disconnect");
-        }
-        const what = `refresh ${size.workers} workers`;
-        const time = ratio(what, { ...bestRounds(reads, probes, "seconds"), unit: "s", goal: GOALS.refresh });
+export function benchRefresh(workerCount: number, roundCount: number): Promise<Figure[]> {
+    return withProcesses(async ({ callSimulation, callProvider, callSsh2 }) => {
+        const { controllers, workers } = await callSimulation("start", workerCount);
+        await callSimulation("markAsOwned", workers);
+        const nodes = workers.map((worker) => storedNode(worker, controllers));
+        const rounds = await repeat(roundCount, async () => {
+            const probe = await callSsh2("probeAll", workers);
+            const read = await callProvider("read", nodes);
+            const commands = await callSimulation("takeControllerCommands");
+            const listings = await callSimulation("takeNodeListings");
+            await callProvider("disconnect");
+            return { probe, read, commands, listings };
+        });
+
+        const title = `refresh ${workerCount} workers`;
+        const reads = rounds.map(({ read }) => read);
+        const probes = rounds.map(({ probe }) => probe);
+        const cpuPerNode = (costs: readonly Cost[]) =>
+            `${((minimum(costs, "cpuSeconds") * 1000) / workerCount).toFixed(1)} ms CPU per node`;
+        const time = ratio(title, minimum(reads, "seconds"), minimum(probes, "seconds"), TIME_GOAL);
         return [
             {
                 ...time,
-                measured: `${time.measured}, ${describeCpuPerNode(reads, size)}`,
-                reference: `${time.reference}, ${describeCpuPerNode(probes, size)}`,
+                measured: `${time.measured}, ${cpuPerNode(reads)}`,
+                baseline: `${time.baseline}, ${cpuPerNode(probes)}`,
             },
-            atMost(`${what}: commands on the controllers`, Math.max(...commands), MAX_COMMANDS),
-            atMost(`${what}: Node listings`, Math.max(...listings), MAX_LISTINGS),
-            ratio(`${what}: peak memory`, { ...bestRounds(reads, probes, "memory"), unit: "MiB", goal: GOALS.memory }),
-            stallFigure(what, reads, probes),
+            atMost(`${title}: commands on the controllers`, maximum(rounds, "commands"), MAX_COMMANDS),
+            atMost(`${title}: Node listings`, maximum(rounds, "listings"), MAX_LISTINGS),
+            ratio(`${title}: peak memory`, minimum(reads, "memoryMiB"), minimum(probes, "memoryMiB"), MEMORY_GOAL),
+            ratio(`${title}: event loop blocked`, minimum(reads, "stallMs"), minimum(probes, "stallMs"), STALL_GOAL),
         ];
     });
 }
 
 /** Measures the first `pulumi up` of a program whose workers have already joined the cluster. */
-export function benchAdoption(size: ClusterSize): Promise<Figure[]> {
-    return withCluster(size, async ({ cluster, provider, ssh2 }) => {
-        const nodes = cluster.workers.map((worker) => declareNode(cluster, worker));
+export function benchAdoption(workerCount: number): Promise<Figure[]> {
+    return withProcesses(async ({ callSimulation, callProvider, callSsh2 }) => {
+        const { controllers, workers } = await callSimulation("start", workerCount);
+        const nodes = workers.map((worker) => declaredNode(worker, controllers));
         // The first node loads the modules and is not counted.
-        await provider.call("create", nodes.slice(0, 1));
-        await ssh2.call("probeAll", cluster.workers.slice(0, 1));
-        const { cost } = await provider.call("create", nodes.slice(1));
-        const probeCost = await ssh2.call("probeAll", cluster.workers.slice(1));
-        const what = `adopt ${size.workers} workers`;
+        await callProvider("create", nodes.slice(0, 1));
+        await callSsh2("probeAll", workers.slice(0, 1));
+        const { cost } = await callProvider("create", nodes.slice(1));
+        const probeCost = await callSsh2("probeAll", workers.slice(1));
+        const title = `adopt ${workerCount} workers`;
         return [
-            ratio(what, { ...bestRounds([cost], [probeCost], "cpuSeconds"), unit: "s CPU", goal: GOALS.adoptionCpu }),
-            stallFigure(what, [cost], [probeCost]),
+            ratio(title, cost.cpuSeconds, probeCost.cpuSeconds, ADOPTION_GOAL),
+            ratio(`${title}: event loop blocked`, cost.stallMs, probeCost.stallMs, STALL_GOAL),
         ];
     });
 }
 
 /** The simulation, the provider and the baseline run in separate processes, so that their costs are separate. */
-async function withCluster<T>(size: ClusterSize, action: (processes: Processes) => Promise<T>): Promise<T> {
-    const simulation = new BenchProcess<SimulationMethods>("simulation-process.js");
-    const provider = new BenchProcess<ProviderMethods>("provider-process.js");
-    const ssh2 = new BenchProcess<Ssh2Methods>("ssh2-process.js");
-    try {
-        return await action({ cluster: await simulation.call("start", size), simulation, provider, ssh2 });
-    } finally {
-        ssh2.stop();
-        provider.stop();
-        simulation.stop();
-    }
+function withProcesses(action: (processes: Processes) => Promise<Figure[]>): Promise<Figure[]> {
+    return withProcess("simulation-process", (callSimulation) =>
+        withProcess("provider-process", (callProvider) =>
+            withProcess("ssh2-process", (callSsh2) => action({ callSimulation, callProvider, callSsh2 })),
+        ),
+    );
 }
 
-function declareNode({ controllers }: SimulatedCluster, { host, connection, owner }: SimulatedWorker): DeclaredNode {
+function declaredNode({ host, connection, owner }: SimulatedWorker, controllers: readonly SshHost[]): DeclaredNode {
     return { kind: "worker", args: { host, connection, owner, cluster: { controllers } } };
 }
 
 /** Returns the state that an earlier `pulumi up` would have stored for the worker. */
-function stateOf(cluster: SimulatedCluster, worker: SimulatedWorker): StoredNode {
-    const { inputs } = check("worker", declareNode(cluster, worker).args);
-    const outs = buildNodeOutputs(inputs as unknown as NodeInputs, worker.outputs);
-    return { kind: "worker", id: worker.host, outs: encodeOutputs(outs) };
+function storedNode(worker: SimulatedWorker, controllers: readonly SshHost[]): StoredNode {
+    const { inputs } = check("worker", declaredNode(worker, controllers).args);
+    const outputs = buildNodeOutputs(inputs as unknown as NodeInputs, worker.outputs);
+    return { kind: "worker", id: worker.host, outs: encodeOutputs(outputs) };
 }
 
-function minimum(costs: readonly Cost[], field: keyof Cost): number {
-    return Math.min(...costs.map((cost) => cost[field]));
-}
-
-function describeCpuPerNode(costs: readonly Cost[], { workers }: ClusterSize): string {
-    return `${((minimum(costs, "cpuSeconds") * 1000) / workers).toFixed(1)} ms CPU per node`;
-}
-
-function bestRounds(
-    provider: readonly Cost[],
-    ssh2: readonly Cost[],
-    field: keyof Cost,
-): Omit<Comparison, "unit" | "goal"> {
-    return { measured: minimum(provider, field), baseline: minimum(ssh2, field), baselineName: "bare ssh2" };
-}
-
-function stallFigure(what: string, provider: readonly Cost[], ssh2: readonly Cost[]): Figure {
-    return ratio(`${what}: event loop blocked`, {
-        ...bestRounds(provider, ssh2, "longestStall"),
-        unit: "ms",
-        goal: GOALS.longestStall,
-    });
-}
-
-function atMost(what: string, count: number, goal: number): Figure {
-    return { name: what, measured: String(count), reference: "", goal: `≤ ${goal}`, met: count <= goal };
+function atMost(name: string, count: number, limit: number): Figure {
+    return { name, measured: String(count), baseline: "", goal: `≤ ${limit}`, isMet: count <= limit };
 }

@@ -7,6 +7,7 @@ import { parseArgs } from "node:util";
 import { messageOf } from "../../../provider/basics/errors";
 import { benchCopyBinary } from "./copy-binary";
 import { benchDeadController } from "./dead-controller";
+import { type Figure, formatFigures } from "./figures";
 import { benchHostsFiles } from "./hosts-file";
 import { benchLifecycle } from "./lifecycle";
 import { benchOverlap } from "./overlap";
@@ -15,11 +16,7 @@ import { benchCheckAndDiff, benchLoadTime } from "./preview";
 import { benchRealHosts } from "./real-hosts";
 import { benchAdoption, benchRefresh } from "./refresh-and-adopt";
 import { benchReplacement } from "./replacement";
-import { rollOut } from "./rollout";
-import type { ClusterSize } from "./simulation-process";
-import { type Figure, formatFigures } from "./figures";
-
-const CONTROLLERS = 3;
+import { benchRollouts } from "./rollout";
 
 interface Options {
     /** The cluster sizes from `--workers`. Each part has its own default. */
@@ -35,7 +32,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     pool: (options) => atEachSize(options, [500], (size) => benchPoolPreview(size, options.runs)),
     refresh: (options) => atEachSize(options, [300, 1000, 3000], (size) => benchRefresh(size, options.rounds)),
     adopt: (options) => atEachSize(options, [300], benchAdoption),
-    rollout: (options) => rollOut(sizesOf(options, [30, 300])),
+    rollout: (options) => benchRollouts(sizesOf(options, [30, 300])),
     copy: benchCopyBinary,
     dead: benchDeadController,
     files: async () => benchHostsFiles(),
@@ -46,6 +43,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     real: ({ runs }) => benchRealHosts(runs),
 };
 
+/** Returns the numbers of workers with which a part runs. */
 function sizesOf({ workers, maxWorkers }: Options, defaults: readonly number[]): number[] {
     return [...new Set((workers ?? defaults).map((size) => Math.min(size, maxWorkers)))];
 }
@@ -53,11 +51,10 @@ function sizesOf({ workers, maxWorkers }: Options, defaults: readonly number[]):
 async function atEachSize(
     options: Options,
     defaults: readonly number[],
-    measure: (size: ClusterSize) => Promise<Figure[]>,
+    measure: (workerCount: number) => Promise<Figure[]>,
 ): Promise<Figure[]> {
     const figures: Figure[] = [];
-    for (const workers of sizesOf(options, defaults))
-        figures.push(...(await measure({ controllers: CONTROLLERS, workers })));
+    for (const size of sizesOf(options, defaults)) figures.push(...(await measure(size)));
     return figures;
 }
 
@@ -92,7 +89,7 @@ async function main(): Promise<void> {
     }
     if (figures.length === 0) throw new Error("nothing was measured");
     console.log(formatFigures(figures));
-    if (!values.report && figures.some(({ met }) => !met)) process.exitCode = 1;
+    if (!values.report && figures.some(({ isMet }) => !isMet)) process.exitCode = 1;
 }
 
 main().catch((error: unknown) => {

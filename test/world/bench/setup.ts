@@ -12,8 +12,8 @@ export async function withTempFolder<T>(action: (folder: string) => Promise<T>):
 /** Calls `action` with a new, empty stack. By default, the output of the Pulumi CLI goes to standard error. */
 export async function withEngine<T>(
     cli: string,
+    options: Pick<EngineOptions, "preload" | "show">,
     action: (engine: Engine) => Promise<T>,
-    options: Pick<EngineOptions, "preload" | "show"> = {},
 ): Promise<T> {
     const engine = await Engine.start(cli, { name: "bench", show: (text) => process.stderr.write(text), ...options });
     return action(engine).finally(() => engine.close());

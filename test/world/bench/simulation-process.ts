@@ -5,13 +5,8 @@ import type { HostMarker } from "../../../provider/model/host";
 import type { ObservedOutputs } from "../../../provider/state/outputs";
 import { K0S_VERSION, RESOURCES, type Simulation, startSimulation } from "../sim";
 import { takeNodeListings } from "../sim/servers/api-objects";
-import { padNode } from "./node-size";
 import { serve } from "./bench-process";
-
-export interface ClusterSize {
-    readonly controllers: number;
-    readonly workers: number;
-}
+import { padNode } from "./realistic-nodes";
 
 /** The inputs for a direct SSH connection to a simulated host. */
 export interface SshHost {
@@ -25,23 +20,18 @@ export interface SimulatedWorker extends SshHost {
     readonly outputs: ObservedOutputs;
 }
 
-export interface SimulatedCluster {
-    readonly controllers: readonly SshHost[];
-    readonly workers: readonly SimulatedWorker[];
-}
-
-export type SimulationMethods = typeof methods;
+const CONTROLLERS = ["c1", "c2", "c3"];
 
 let sim: Simulation;
 
-const methods = {
-    async start({ controllers, workers }: ClusterSize): Promise<SimulatedCluster> {
+export const methods = {
+    async start(workerCount: number) {
         sim = await startSimulation({ speed: 1, flapNewNodes: false });
-        const names = (letter: string, count: number) => Array.from({ length: count }, (_, i) => `${letter}${i + 1}`);
-        for (const name of [...names("c", controllers), ...names("w", workers)]) addNode(name);
+        const workers = Array.from({ length: workerCount }, (_, index) => `w${index + 1}`);
+        for (const name of [...CONTROLLERS, ...workers]) addNode(name);
         return {
-            controllers: await Promise.all(names("c", controllers).map(describeHost)),
-            workers: await Promise.all(names("w", workers).map(describeWorker)),
+            controllers: await Promise.all(CONTROLLERS.map(describeHost)),
+            workers: await Promise.all(workers.map(describeWorker)),
         };
     },
 
@@ -54,12 +44,9 @@ const methods = {
             const { token, nodeName, clusterId = "", machineId = "" } = outputs;
             const marker: HostMarker = { version: 1, role: "worker", owner, token, nodeName, clusterId, machineId };
             sim.getHost(nodeName).files.write(MARKER_PATH, JSON.stringify(marker), 0o600);
+            const ownership = { [OWNER_ANNOTATION]: owner, [TOKEN_ANNOTATION]: token };
             sim.cluster.store.update(RESOURCES.nodes, nodeName, ({ metadata }) => {
-                metadata.annotations = {
-                    ...metadata.annotations,
-                    [OWNER_ANNOTATION]: owner,
-                    [TOKEN_ANNOTATION]: token,
-                };
+                metadata.annotations = { ...metadata.annotations, ...ownership };
             });
         }
     },
@@ -68,18 +55,16 @@ const methods = {
     takeNodeListings: (): number => takeNodeListings(sim.cluster),
 
     /** Returns how many commands the controllers have run since the last call. */
-    takeControllerCommands(): number {
-        const controllers = sim.hosts.filter(({ name }) => name.startsWith("c"));
-        return controllers.reduce((sum, { commandLines }) => sum + commandLines.splice(0).length, 0);
-    },
+    takeControllerCommands: (): number =>
+        CONTROLLERS.flatMap((name) => sim.getHost(name).commandLines.splice(0)).length,
 };
 
 /** Adds a host that has already joined the cluster. Each host has its own loopback address. */
 function addNode(name: string): void {
     const index = sim.hosts.length + 1;
-    sim.addHost(name, { address: `127.77.${index >> 8}.${index & 255}` });
+    sim.addHost(name, { address: `127.77.${Math.floor(index / 256)}.${index % 256}` });
     if (name === "c1") sim.bootstrapController(name);
-    else sim.addJoinedNode(name, name.startsWith("c") ? "controller+worker" : "worker");
+    else sim.addJoinedNode(name, CONTROLLERS.includes(name) ? "controller+worker" : "worker");
     padNode(sim, name);
 }
 
@@ -89,7 +74,6 @@ async function describeHost(name: string): Promise<SshHost> {
 }
 
 async function describeWorker(name: string): Promise<SimulatedWorker> {
-    const { cluster } = sim;
     const { address, machineId } = sim.getHost(name);
     const outputs: ObservedOutputs = {
         nodeName: name,
@@ -98,8 +82,8 @@ async function describeWorker(name: string): Promise<SimulatedWorker> {
         drift: [],
         installedBinary: true,
         token: `token-${name}`,
-        clusterId: cluster.id,
-        caFingerprint: caFingerprint(cluster.pki.ca),
+        clusterId: sim.cluster.id,
+        caFingerprint: caFingerprint(sim.cluster.pki.ca),
         peerAddress: address,
         machineId,
         k0sVersion: K0S_VERSION,

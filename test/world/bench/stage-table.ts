@@ -15,13 +15,14 @@ export function stageTable(output: string): string {
     const nodes = new Set<string>();
     for (const { groups } of output.matchAll(STAGE_END)) {
         const { node = "", stage = "", seconds } = groups ?? {};
-        const byNode = stages.get(stage) ?? new Map<string, number>();
-        stages.set(stage, byNode.set(node, (byNode.get(node) ?? 0) + Number(seconds)));
+        const secondsByNode = stages.get(stage) ?? new Map<string, number>();
+        secondsByNode.set(node, (secondsByNode.get(node) ?? 0) + Number(seconds));
+        stages.set(stage, secondsByNode);
         nodes.add(node);
     }
     const columns = [...nodes].sort();
     const rows = [...stages]
-        .filter(([, byNode]) => Math.max(...byNode.values()) >= MIN_SECONDS)
-        .map(([stage, byNode]) => [stage, ...columns.map((node) => byNode.get(node)?.toFixed(1) ?? "")]);
-    return markdownTable([["Stage", ...columns], ...rows]);
+        .filter(([, secondsByNode]) => Math.max(...secondsByNode.values()) >= MIN_SECONDS)
+        .map(([stage, secondsByNode]) => [stage, ...columns.map((node) => secondsByNode.get(node)?.toFixed(1) ?? "")]);
+    return markdownTable(["Stage", ...columns], rows);
 }

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { upgradeFloor, type UpgradeFloor } from "./upgrade-floor";
+import { upgradeFloor } from "./upgrade-floor";
 import type { HostRecording, WatchedObject, WatchEvent } from "./upgrade-recording";
 
 const READY = { type: "Ready", status: "True" };
@@ -22,7 +22,7 @@ type States = readonly (readonly [number, keyof typeof CONDITIONS])[];
 type JournalLine = readonly [time: number, text: string];
 
 /** A host whose k0s takes 2 s to stop, is started 1 s later, and serves its status after another 4 s. */
-function host(name: string, stoppingAt: number, ...otherLines: readonly JournalLine[]): HostRecording {
+function restartedHost(name: string, stoppingAt: number, ...otherLines: readonly JournalLine[]): HostRecording {
     const lines: readonly JournalLine[] = [
         ...otherLines,
         [stoppingAt, "systemd[1]: Stopping k0sworker.service - k0s - Zero Friction Kubernetes..."],
@@ -42,7 +42,7 @@ function bundleImport(file: string, startedAt: number, loadedAt: number): Journa
 }
 
 /** Returns the watch events for renewals of a Node's Lease. Each event arrives 1 s after its renewal. */
-function renewals(name: string, ...times: number[]): WatchEvent[] {
+function leaseRenewals(name: string, ...times: number[]): WatchEvent[] {
     return times.map((time) => ({
         time: (time + 1) * 1000,
         type: "MODIFIED",
@@ -54,8 +54,8 @@ function renewals(name: string, ...times: number[]): WatchEvent[] {
     }));
 }
 
-/** A pod's owner is the part of its name before the first hyphen. */
-function history(kind: WatchedObject["kind"], name: string, nodeName: string, states: States): WatchEvent[] {
+/** Returns a watch event for each state. A pod's owner is the part of its name before the first hyphen. */
+function history(kind: WatchedObject["kind"], name: string, nodeName: string, ...states: States): WatchEvent[] {
     const ownerReferences = [{ uid: name.split("-")[0] ?? "" }];
     return states.map(([time, state]) => ({
         time: time * 1000,
@@ -70,21 +70,21 @@ function history(kind: WatchedObject["kind"], name: string, nodeName: string, st
 }
 
 function pod(name: string, nodeName: string, ...states: States): WatchEvent[] {
-    return history("Pod", name, nodeName, states);
+    return history("Pod", name, nodeName, ...states);
 }
 
-function floorOf(hosts: readonly HostRecording[], ...events: readonly WatchEvent[][]): UpgradeFloor {
+function floorOf(hosts: readonly HostRecording[], ...events: readonly WatchEvent[][]) {
     return upgradeFloor({ start: 10_000, end: 500_000, hosts, events: events.flat().sort((a, b) => a.time - b.time) });
 }
 
 /** Evaluates the events together with a restart of w1 that begins at 100 s, ends at 110 s and has a floor of 9 s. */
-function floorWithRestart(...events: readonly WatchEvent[][]): UpgradeFloor {
-    return floorOf([host("w1", 100)], renewals("w1", 95, 110, 120), ...events);
+function floorWithRestart(...events: readonly WatchEvent[][]) {
+    return floorOf([restartedHost("w1", 100)], leaseRenewals("w1", 95, 110, 120), ...events);
 }
 
 describe("upgradeFloor", () => {
     it("counts the stop, and the start until the new kubelet's first Lease renewal", () => {
-        assert.deepEqual(floorWithRestart(renewals("w2", 105)), {
+        assert.deepEqual(floorWithRestart(leaseRenewals("w2", 105)), {
             total: 9,
             imageImport: 0,
             nodes: [{ name: "w1", drain: 0, restart: 9, recovery: 0 }],
@@ -92,15 +92,17 @@ describe("upgradeFloor", () => {
     });
 
     it("counts the start until k0s serves its status, if the kubelet is faster", () => {
-        assert.equal(floorOf([host("w1", 100)], renewals("w1", 104)).total, 6);
+        assert.equal(floorOf([restartedHost("w1", 100)], leaseRenewals("w1", 104)).total, 6);
     });
 
     it("adds up consecutive restarts, and leaves out the pause between them", () => {
-        assert.equal(floorOf([host("w1", 100), host("w2", 300)], renewals("w1", 110), renewals("w2", 320)).total, 28);
+        const hosts = [restartedHost("w1", 100), restartedHost("w2", 300)];
+        assert.equal(floorOf(hosts, leaseRenewals("w1", 110), leaseRenewals("w2", 320)).total, 28);
     });
 
     it("counts the time of concurrent restarts once", () => {
-        assert.equal(floorOf([host("w1", 100), host("w2", 104)], renewals("w1", 110), renewals("w2", 112)).total, 11);
+        const hosts = [restartedHost("w1", 100), restartedHost("w2", 104)];
+        assert.equal(floorOf(hosts, leaseRenewals("w1", 110), leaseRenewals("w2", 112)).total, 11);
     });
 
     it("counts each eviction until the pod is deleted and replaced, but not the delay before the next eviction", () => {
@@ -111,7 +113,7 @@ describe("upgradeFloor", () => {
             pod("web-4", "w2", [71, "notReady"], [72, "ready"]),
             pod("other-1", "w2", [50, "notReady"], [69, "ready"]),
         );
-        assert.deepEqual([nodes[0]?.drain, total], [14, 23]);
+        assert.deepEqual({ drain: nodes[0]?.drain, total }, { drain: 14, total: 23 });
     });
 
     it("counts the slower replacement if two pods of one owner are evicted together", () => {
@@ -130,18 +132,15 @@ describe("upgradeFloor", () => {
             pod("db-1", "w1", [10, "ready"], [50, "evicted"], [53, "deleted"]),
             pod("db-2", "w1", [53, "unscheduled"], [140, "notReady"], [144, "ready"]),
         );
-        assert.equal(total, 3 + 9 + 4);
+        assert.equal(total, 16, "3 s for the eviction, 9 s for the restart and 4 s for the replacement must count");
     });
 
     it("counts the time until the Node and its pods have recovered from the restart", () => {
         const { total, nodes } = floorWithRestart(
-            history("Node", "w1", "w1", [
-                [111, "notReady"],
-                [113, "ready"],
-            ]),
+            history("Node", "w1", "w1", [111, "notReady"], [113, "ready"]),
             pod("proxy-1", "w1", [10, "ready"], [112, "notReady"], [121, "notReady"], [125, "ready"]),
         );
-        assert.deepEqual([nodes[0]?.recovery, total], [14, 23]);
+        assert.deepEqual({ recovery: nodes[0]?.recovery, total }, { recovery: 14, total: 23 });
     });
 
     it("leaves out the probe pod, other nodes' pods, and pods whose failure the restart did not cause", () => {
@@ -157,25 +156,25 @@ describe("upgradeFloor", () => {
 
     it("counts only the slowest image import, with k0s's delay of 10 s", () => {
         const hosts = [
-            host("w1", 100, ...bundleImport("new.tar", 30, 35)),
-            host("w2", 200, ...bundleImport("new.tar", 50, 60)),
+            restartedHost("w1", 100, ...bundleImport("new.tar", 30, 35)),
+            restartedHost("w2", 200, ...bundleImport("new.tar", 50, 60)),
         ];
-        const { imageImport, total } = floorOf(hosts, renewals("w1", 110), renewals("w2", 210));
-        assert.deepEqual([imageImport, total], [20, 38]);
+        const { imageImport, total } = floorOf(hosts, leaseRenewals("w1", 110), leaseRenewals("w2", 210));
+        assert.deepEqual({ imageImport, total }, { imageImport: 20, total: 38 });
     });
 
     it("leaves out the import of the renamed old bundle, and does not count an import during a restart twice", () => {
-        const hosts = [host("w1", 100, ...bundleImport("new.tar.pulumi-mke-previous", 30, 40))];
-        assert.equal(floorOf(hosts, renewals("w1", 110)).imageImport, 0);
+        const hosts = [restartedHost("w1", 100, ...bundleImport("new.tar.pulumi-mke-previous", 30, 40))];
+        assert.equal(floorOf(hosts, leaseRenewals("w1", 110)).imageImport, 0);
     });
 
     it("leaves out the import of the old bundle during a restart", () => {
-        const hosts = [host("w1", 100, ...bundleImport("new.tar.pulumi-mke-previous", 105, 109))];
-        assert.equal(floorOf(hosts, renewals("w1", 110)).total, 5);
+        const hosts = [restartedHost("w1", 100, ...bundleImport("new.tar.pulumi-mke-previous", 105, 109))];
+        assert.equal(floorOf(hosts, leaseRenewals("w1", 110)).total, 5);
     });
 
     it("fails if the recording lacks a node's restart or its Lease renewal", () => {
-        assert.throws(() => floorOf([{ ...host("w1", 100), journal: "" }]), /w1's journal lacks/);
-        assert.throws(() => floorOf([host("w1", 100)], renewals("w1", 95)), /did not renew its Lease/);
+        assert.throws(() => floorOf([{ ...restartedHost("w1", 100), journal: "" }]), /w1's journal lacks/);
+        assert.throws(() => floorOf([restartedHost("w1", 100)], leaseRenewals("w1", 95)), /did not renew its Lease/);
     });
 });

@@ -31,8 +31,8 @@ interface NodeFloor {
 /** Milliseconds since 1970. */
 type Interval = readonly [start: number, end: number];
 
-/** The events of one object, oldest first. */
-type History = readonly [WatchEvent, ...WatchEvent[]];
+/** The watch events of one object, oldest first. */
+type ObjectHistory = readonly [WatchEvent, ...WatchEvent[]];
 
 /** A kubelet posts its first statuses within one Lease interval. A later loss of readiness has another cause. */
 const FIRST_STATUS_MS = 10_000;
@@ -43,14 +43,14 @@ export function upgradeFloor({ hosts, events }: UpgradeRecording): UpgradeFloor 
     const histories = groupByObject(events);
     const evictions = evictionIntervals(histories);
     const nodes = hosts.map((host) => {
-        const { period, needed: restart } = findRestart(host, events);
-        const [stoppingAt, upAt] = period;
+        const { stoppingAt, runningAt, intervals: restart } = findRestart(host, events);
         const ownHistories = histories.filter((history) => belongsToNode(history, host.name));
         const drain = ownHistories.flatMap((history) => evictions.get(history) ?? []);
+        // A loss of readiness counts if the restart caused it, and only from the end of the restart.
         const recovery = ownHistories
             .flatMap(notReadyIntervals)
-            .filter(([from, to]) => from >= stoppingAt && from <= upAt + FIRST_STATUS_MS && to > upAt)
-            .map(([from, to]): Interval => [Math.max(from, upAt), to]);
+            .filter(([from, to]) => from >= stoppingAt && from <= runningAt + FIRST_STATUS_MS && to > runningAt)
+            .map(([from, to]): Interval => [Math.max(from, runningAt), to]);
         return { name: host.name, drain, restart, recovery };
     });
     const intervals = nodes.flatMap(({ drain, restart, recovery }) => [...drain, ...restart, ...recovery]);
@@ -72,14 +72,14 @@ export function floorTable({ total, imageImport, nodes }: UpgradeFloor): string 
     const columns = ["drain", "restart", "recovery"] as const;
     const rows = nodes.map((node) => [node.name, ...columns.map((column) => node[column].toFixed(1))]);
     const summary = `Floor: ${total.toFixed(1)} s, including ${imageImport.toFixed(1)} s for the image import`;
-    return `${summary}\n${markdownTable([["node", ...columns], ...rows])}`;
+    return `${summary}\n${markdownTable(["node", ...columns], rows)}`;
 }
 
 /**
- * Returns when the restart began and ended, and the intervals in between that k0s needed. They leave out the pause
- * between the stop and the start, and the import of a bundle that is kept for a rollback.
+ * Returns when the restart began and ended, and the intervals in between that k0s needed. The intervals leave out the
+ * pause between the stop and the start, and the import of a bundle that is kept for a rollback.
  */
-function findRestart(host: HostRecording, events: readonly WatchEvent[]): { period: Interval; needed: Interval[] } {
+function findRestart(host: HostRecording, events: readonly WatchEvent[]) {
     const timeOf = (text: string): number =>
         timeOfLine(host.journal, text) ?? assert.fail(`${host.name}'s journal lacks ${text}`);
     const stoppingAt = timeOf("systemd[1]: Stopping k0s");
@@ -89,15 +89,16 @@ function findRestart(host: HostRecording, events: readonly WatchEvent[]): { peri
         .map(({ object }) => Date.parse(object.spec.renewTime ?? ""))
         .find((time) => time > startedAt);
     assert.ok(renewedAt !== undefined, `${host.name}'s kubelet did not renew its Lease after the restart`);
-    const upAt = Math.max(renewedAt, timeOf("Listening address /run/k0s/status.sock"));
-    const needed: Interval[] = [[stoppingAt, timeOf("systemd[1]: Stopped k0s")]];
-    let neededFrom = startedAt;
+    const runningAt = Math.max(renewedAt, timeOf("Listening address /run/k0s/status.sock"));
+    const intervals: Interval[] = [[stoppingAt, timeOf("systemd[1]: Stopped k0s")]];
+    let intervalStart = startedAt;
     for (const [from, to] of importIntervals(host, isRollbackBundle)) {
-        if (from < startedAt || to > upAt) continue;
-        needed.push([neededFrom, from]);
-        neededFrom = to;
+        if (from < startedAt || to > runningAt) continue;
+        intervals.push([intervalStart, from]);
+        intervalStart = to;
     }
-    return { period: [stoppingAt, upAt], needed: [...needed, [neededFrom, upAt]] };
+    intervals.push([intervalStart, runningAt]);
+    return { stoppingAt, runningAt, intervals };
 }
 
 /** Returns the time that k0s took to notice and import new bundles before `until`. Later imports are part of a restart. */
@@ -106,12 +107,13 @@ function importSeconds(host: HostRecording, until: number): number {
     return imports.length === 0 ? 0 : IMPORT_DELAY_SECONDS + coveredSeconds(imports);
 }
 
+/** Returns the intervals in which k0s imported the selected image bundles. Each journal line starts with its time. */
 function importIntervals({ journal }: HostRecording, isSelected: (path: string) => boolean): Interval[] {
-    return [...journal.matchAll(/^(\S+) .*"Loading OCI bundle (\/[^"]+)"/gm)]
-        .filter(([, , path = ""]) => isSelected(path))
-        .flatMap(({ 1: seconds, 2: path = "", index }) =>
-            between(Number(seconds) * 1000, timeOfLine(journal.slice(index), `"OCI bundle ${path} loaded"`)),
-        );
+    return [...journal.matchAll(/^(\S+) .*"Loading OCI bundle (\/[^"]+)"/gm)].flatMap((match) => {
+        const [, startSeconds, path = ""] = match;
+        const loadedAt = timeOfLine(journal.slice(match.index), `"OCI bundle ${path} loaded"`);
+        return isSelected(path) ? between(Number(startSeconds) * 1000, loadedAt) : [];
+    });
 }
 
 /** The provider keeps a replaced bundle for a rollback. k0s would not import that bundle otherwise, so it never counts. */
@@ -130,16 +132,16 @@ function timeOfLine(journal: string, text: string): number | undefined {
  * A replacement is the next pod that the same owner creates. Its start counts only from when it has a Node, because it
  * may have to wait for an uncordon.
  */
-function evictionIntervals(histories: readonly History[]): Map<History, Interval[]> {
+function evictionIntervals(histories: readonly ObjectHistory[]): Map<ObjectHistory, Interval[]> {
     const evictions = histories.flatMap((pod) => {
         const evictedAt = firstTime(pod, ({ object }) => isEvicted(object));
         return evictedAt === undefined ? [] : [{ pod, evictedAt }];
     });
     const candidates = new Set(histories.filter((history) => ownerOf(history) !== undefined));
-    const intervals = new Map<History, Interval[]>();
+    const intervals = new Map<ObjectHistory, Interval[]>();
     for (const { pod, evictedAt } of evictions.sort((a, b) => a.evictedAt - b.evictedAt)) {
         const replacement = [...candidates].find(
-            (other) => other[0].time >= evictedAt && other !== pod && ownerOf(other) === ownerOf(pod),
+            (candidate) => candidate[0].time >= evictedAt && candidate !== pod && ownerOf(candidate) === ownerOf(pod),
         );
         if (replacement !== undefined) candidates.delete(replacement);
         const deletedAt = firstTime(pod, ({ type }) => type === "DELETED");
@@ -151,7 +153,7 @@ function evictionIntervals(histories: readonly History[]): Map<History, Interval
 }
 
 /** Returns the intervals in which a Node or a pod was not Ready, if it then became Ready or was deleted. */
-function notReadyIntervals(history: History): Interval[] {
+function notReadyIntervals(history: ObjectHistory): Interval[] {
     const isDown = ({ type, object }: WatchEvent): boolean => type !== "DELETED" && !isReady(object);
     return history.flatMap((event, index) => {
         const previous = history[index - 1];
@@ -161,14 +163,14 @@ function notReadyIntervals(history: History): Interval[] {
 }
 
 /** True for the Node itself and for its pods, except the probe pod that the provider starts to check pod networking. */
-function belongsToNode(history: History, nodeName: string): boolean {
+function belongsToNode(history: ObjectHistory, nodeName: string): boolean {
     const { kind, metadata } = history[0].object;
     if (kind === "Node") return metadata.name === nodeName;
     return !metadata.name.startsWith(PROBE_POD_NAME) && history.some(({ object }) => object.spec.nodeName === nodeName);
 }
 
-function groupByObject(events: readonly WatchEvent[]): History[] {
-    const histories = new Map<string, History>();
+function groupByObject(events: readonly WatchEvent[]): ObjectHistory[] {
+    const histories = new Map<string, ObjectHistory>();
     for (const event of events) {
         const earlier = histories.get(event.object.metadata.uid);
         histories.set(event.object.metadata.uid, earlier === undefined ? [event] : [...earlier, event]);
@@ -176,7 +178,7 @@ function groupByObject(events: readonly WatchEvent[]): History[] {
     return [...histories.values()];
 }
 
-function firstTime(history: History | undefined, matches: (event: WatchEvent) => boolean): number | undefined {
+function firstTime(history: ObjectHistory | undefined, matches: (event: WatchEvent) => boolean): number | undefined {
     return history?.find(matches)?.time;
 }
 
@@ -185,7 +187,7 @@ function between(from: number | undefined, to: number | undefined): Interval[] {
     return from === undefined || to === undefined ? [] : [[from, to]];
 }
 
-function ownerOf([{ object }]: History): string | undefined {
+function ownerOf([{ object }]: ObjectHistory): string | undefined {
     return object.metadata.ownerReferences?.[0]?.uid;
 }
 

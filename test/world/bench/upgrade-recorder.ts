@@ -36,18 +36,17 @@ export async function recordUpgrade(layout: Layout, upgrade: () => Promise<unkno
     await upgrade().finally(() => stop.abort());
     const end = Date.now();
     await Promise.all(watches);
-    const hosts = await Promise.all([...controllers, ...workers].map((machine) => readHost(machine, start)));
+    const hosts = await Promise.all([...controllers, ...workers].map((machine) => readJournal(machine, start)));
     return { start, end, hosts, events: [...events.values()] };
 }
 
 /** Watches until the request's signal aborts, and reconnects whenever the API server is unavailable. */
-async function watch(request: RequestOptions, onEvent: (event: WatchEvent) => void): Promise<void> {
-    while (request.signal?.aborted === false) {
+async function watch(options: RequestOptions, onEvent: (event: WatchEvent) => void): Promise<void> {
+    while (options.signal?.aborted === false) {
         try {
-            const [response] = (await once(
-                get(request).on("error", () => undefined),
-                "response",
-            )) as [IncomingMessage];
+            // Without a listener, an error after the response has arrived would crash the process.
+            const request = get(options).on("error", () => undefined);
+            const [response] = (await once(request, "response")) as [IncomingMessage];
             for await (const line of createInterface({ input: response })) {
                 const event = JSON.parse(line) as Omit<WatchEvent, "time">;
                 if (["ADDED", "MODIFIED", "DELETED"].includes(event.type)) onEvent({ ...event, time: Date.now() });
@@ -72,7 +71,7 @@ async function adminCredentials(controller: Machine): Promise<RequestOptions> {
     };
 }
 
-async function readHost(machine: Machine, since: number): Promise<HostRecording> {
+async function readJournal(machine: Machine, since: number): Promise<HostRecording> {
     const units = "-u k0scontroller -u k0sworker";
     const journal = await runOn(machine, `journalctl -q ${units} -o short-unix --since @${Math.floor(since / 1000)}`);
     return { name: machine.name, journal };

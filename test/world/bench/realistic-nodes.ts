@@ -3,10 +3,12 @@ import { RESOURCES, type Simulation } from "../sim";
 import type { KubeObject } from "../sim/model/store";
 import { historyOf } from "../sim/servers/api-watch";
 
+/** The numbers of images and of entries in `managedFields` that bring a Node to about 10 KiB. */
 const IMAGES = 30;
 const OWNED_FIELDS = 120;
 /** The default of the kubelet's `nodeStatusReportFrequency`. */
 const REPORT_SECONDS = 300;
+/** The Nodes report in this many batches, which are spread evenly over that interval. */
 const REPORT_BATCHES = 60;
 
 /** Pads a Node to a realistic size with the images that a long-running kubelet reports, and `managedFields`. */
@@ -26,14 +28,15 @@ export function keepNodesPadded({ cluster }: Simulation): void {
  * status every five minutes even if nothing has changed, and each watch receives the whole Node. The events bypass the
  * simulated object store, because every write there would wake the simulated Kubernetes controllers.
  */
-export function sendStatusReports({ cluster }: Pick<Simulation, "cluster">, batch = 0): void {
+export function sendStatusReports(sim: Simulation, batch = 0): void {
+    const { cluster } = sim;
     const nodes = cluster.store.list(RESOURCES.nodes).filter((_, index) => index % REPORT_BATCHES === batch);
     for (const node of nodes) {
         cluster.store.nextRevision();
         historyOf(cluster, RESOURCES.nodes).record(node, "changed");
     }
-    const next = (): void => sendStatusReports({ cluster }, (batch + 1) % REPORT_BATCHES);
-    cluster.world.clock.after(REPORT_SECONDS / REPORT_BATCHES, next);
+    const sendNextBatch = (): void => sendStatusReports(sim, (batch + 1) % REPORT_BATCHES);
+    cluster.world.clock.after(REPORT_SECONDS / REPORT_BATCHES, sendNextBatch);
 }
 
 function pad(node: KubeObject): void {
@@ -43,10 +46,8 @@ function pad(node: KubeObject): void {
 
 function imageOf(index: number): object {
     const name = `registry.example.com/team-${index}/service-${index}`;
-    return {
-        names: [`${name}@sha256:${"0123456789abcdef".repeat(4)}`, `${name}:v1.${index}.0`],
-        sizeBytes: 50_000_000,
-    };
+    const digest = `sha256:${"0123456789abcdef".repeat(4)}`;
+    return { names: [`${name}@${digest}`, `${name}:v1.${index}.0`], sizeBytes: 50_000_000 };
 }
 
 function managedFields(): object {

@@ -1,6 +1,4 @@
-/**
- * The child process of the rollout benchmark. It uses virtual time, because a real rollout of 300 workers takes hours.
- */
+/** A child process that simulates rollouts. It uses virtual time, because a real rollout of 300 workers takes hours. */
 import assert from "node:assert/strict";
 import type { MkeWorkerPoolArgs } from "pulumi-mke";
 import { addSystemPods } from "../../scenes/rollout/harm";
@@ -9,9 +7,9 @@ import { registerProgram } from "../engine/scene-program";
 import { Stack } from "../engine/stack";
 import { useVirtualTime } from "../engine/virtual-time";
 import { isRestart } from "../support/upgrade";
-import { keepNodesPadded, padNode, sendStatusReports } from "./node-size";
+import { keepNodesPadded, padNode, sendStatusReports } from "./realistic-nodes";
 import { serve } from "./bench-process";
-import { providerCpu } from "./provider-cpu";
+import { providerCpuMilliseconds } from "./provider-cpu";
 
 const CONTROLLERS = ["c1", "c2", "c3"];
 const PODS_PER_NODE = 30;
@@ -19,17 +17,16 @@ const PODS_PER_NODE = 30;
 const REPLICAS = 5;
 /** Pulumi's default `--parallel` on a machine with 16 cores. */
 const PARALLEL = 64;
-const CONFIG = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
+const K0S_CONFIG = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
 
 /** The worker pool's inputs for each kind of rollout. For `replace`, the pool also gets new hosts. */
-const CHANGES = {
+const POOL_INPUTS = {
     restart: { restartTriggers: [1] },
     reboot: { maintenance: { id: "bench", reboot: "always" } },
     replace: { drain: { deleteLocalData: "recreate" } },
 } as const;
 
-export type Change = keyof typeof CHANGES;
-export type Rolling = typeof rolling;
+export type RolloutKind = keyof typeof POOL_INPUTS;
 
 /** The cost per node. The size counts the uncompressed bodies of requests and responses. */
 export type RolloutCost = Readonly<Record<"requests" | "kibibytes" | "cpuMilliseconds", number>>;
@@ -40,64 +37,69 @@ let workers: string[];
 /** The blank machines that replace the workers. */
 let successors: string[];
 
-const rolling = {
+export const methods = {
     /** Creates the cluster, and a stack that adopts its nodes. */
-    async start(count: number): Promise<void> {
+    async start(workerCount: number): Promise<void> {
         sim = await startSimulation({ speed: 1, flapNewNodes: false });
-        workers = Array.from({ length: count }, (_, at) => `w${at + 1}`);
+        workers = Array.from({ length: workerCount }, (_, index) => `w${index + 1}`);
         successors = workers.map((name) => `${name}b`);
-        for (const [at, name] of [...CONTROLLERS, ...workers, ...successors].entries())
-            sim.addHost(name, { address: `10.92.${at >> 7}.${(at & 127) + 1}` });
-        for (const [at, name] of [...CONTROLLERS, ...workers].entries()) {
-            if (at === 0) sim.bootstrapController(name, CONFIG);
-            else if (CONTROLLERS.includes(name)) sim.addJoinedNode(name, "controller+worker", CONFIG);
+        for (const [index, name] of [...CONTROLLERS, ...workers, ...successors].entries())
+            sim.addHost(name, { address: `10.92.${Math.floor(index / 128)}.${(index % 128) + 1}` });
+        for (const name of [...CONTROLLERS, ...workers]) {
+            if (name === "c1") sim.bootstrapController(name, K0S_CONFIG);
+            else if (CONTROLLERS.includes(name)) sim.addJoinedNode(name, "controller+worker", K0S_CONFIG);
             else sim.addJoinedNode(name, "worker");
             padNode(sim, name);
         }
         keepNodesPadded(sim);
         sendStatusReports(sim);
         addSystemPods(sim);
+
         // `Stack` simulates the Pulumi engine. Its provider reaches the simulated hosts through this SSH bastion.
         stack = new Stack("bench", await sim.addBastion(), []);
         const adopt = await prepareUp(workers, {});
         await adopt();
-        for (let at = 0; at < count; at += REPLICAS) deploy(`group-${at}`, at);
+        for (let index = 0; index < workerCount; index += REPLICAS) deployWorkloads(index);
     },
 
-    async roll(change: Change): Promise<RolloutCost> {
-        const up = await prepareUp(change === "replace" ? successors : workers, CHANGES[change]);
-        const before = countDisruptions(change);
+    /** Runs one rollout over all workers, and returns its cost per worker. */
+    async rollOut(kind: RolloutKind): Promise<RolloutCost> {
+        const up = await prepareUp(kind === "replace" ? successors : workers, POOL_INPUTS[kind]);
+        const disruptionsBefore = countDisruptions(kind);
         let [requests, bytes] = [0, 0];
         sim.api.onResponse = (request, body) => {
             requests += 1;
             bytes += request.body.length + body.length;
         };
-        const cpu = await providerCpu(up);
-        const { length } = workers;
-        assert.equal(countDisruptions(change) - before, length, `every worker must ${change} once`);
+        const cpu = await providerCpuMilliseconds(up);
+        const count = workers.length;
+        assert.equal(countDisruptions(kind) - disruptionsBefore, count, `every worker must ${kind} once`);
         sim.assertInvariants();
-        return { requests: requests / length, kibibytes: bytes / 1024 / length, cpuMilliseconds: cpu / length };
+        return { requests: requests / count, kibibytes: bytes / 1024 / count, cpuMilliseconds: cpu / count };
     },
 };
 
 /** Creates the Deployments of a group of workers, and a StatefulSet with one local volume on each worker. */
-function deploy(group: string, firstIndex: number): void {
+function deployWorkloads(firstIndex: number): void {
+    const group = `group-${firstIndex}`;
     const { apps } = sim.cluster;
     const groupOf = (names: readonly string[]): string[] => names.slice(firstIndex, firstIndex + REPLICAS);
     for (const name of [...groupOf(workers), ...groupOf(successors)]) apps.label(name, { group });
     const placement = { namespace: group, on: groupOf(workers), nodeSelector: { group } };
     apps.add({ ...placement, name: `${group}-db`, kind: "StatefulSet", volume: "local", readiness: "probe" });
-    for (let at = 1; at < PODS_PER_NODE; at += 1) apps.add({ ...placement, name: `${group}-app-${at}` });
+    for (let app = 1; app < PODS_PER_NODE; app += 1) apps.add({ ...placement, name: `${group}-app-${app}` });
 }
 
-function countDisruptions(change: Change): number {
-    if (change === "restart") return sim.events.filter(isRestart).length;
-    if (change === "reboot") return sim.hosts.reduce((sum, { bootCount: boots }) => sum + boots, 0);
+/** Counts the restarts, reboots or removals so far, to verify that a rollout has reached every worker. */
+function countDisruptions(kind: RolloutKind): number {
+    if (kind === "restart") return sim.events.filter(isRestart).length;
+    if (kind === "reboot") return sim.hosts.reduce((sum, { bootCount }) => sum + bootCount, 0);
     return workers.filter((name) => sim.cluster.store.get(RESOURCES.nodes, name) === undefined).length;
 }
 
 /** Runs the Pulumi program outside the measurement, and returns a function that performs `pulumi up`. */
 async function prepareUp(names: readonly string[], pool: Partial<MkeWorkerPoolArgs>): Promise<() => Promise<void>> {
+    // `cp` is the control plane. Host names are separated by spaces.
     const hosts = { cp: CONTROLLERS.join(" "), pools: { pool: names.join(" ") } };
     const { program, dependencies } = await registerProgram(sim, stack, { ...hosts, args: { pool } });
     return async () => {
@@ -106,4 +108,4 @@ async function prepareUp(names: readonly string[], pool: Partial<MkeWorkerPoolAr
 }
 
 useVirtualTime();
-serve(rolling);
+serve(methods);
