@@ -1,3 +1,4 @@
+/** The demo's simulated cluster, the Pulumi program that manages it, and the checks after each `pulumi up`. */
 import assert from "node:assert/strict";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { type DrainArgs, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
@@ -47,16 +48,13 @@ export class DemoCluster {
 
     /** The Pulumi program that declares these nodes. Hosts are keyed by position, so a new address replaces a node. */
     program({ controllers, workers }: Nodes, drain: DrainArgs): PulumiFn {
-        const shared = { connection: this.sim.connectionArgs("c1"), drain };
-        const hosts = (names: readonly string[]): Record<string, string> =>
+        const commonArgs = { connection: this.sim.connectionArgs("c1"), drain };
+        const hostsOf = (names: readonly string[]): Record<string, string> =>
             Object.fromEntries(names.map((name, index) => [index + 1, this.sim.getHost(name).address]));
         return async () => {
-            const { cluster } = new MkeControlPlane("controller", {
-                ...shared,
-                role: "controller",
-                hosts: hosts(controllers),
-            });
-            new MkeWorkerPool("worker", { ...shared, cluster, hosts: hosts(workers) });
+            const controlPlaneArgs = { ...commonArgs, role: "controller", hosts: hostsOf(controllers) } as const;
+            const { cluster } = new MkeControlPlane("controller", controlPlaneArgs);
+            new MkeWorkerPool("worker", { ...commonArgs, cluster, hosts: hostsOf(workers) });
         };
     }
 
@@ -67,18 +65,16 @@ export class DemoCluster {
         await sim.waitUntil("all Nodes are Ready", () => nodes().every(({ status }) => isReady(status)));
         sim.assertInvariants();
 
-        const found = {
+        const nodeNames = nodes().map(({ metadata }) => metadata.name);
+        const hostsWithData = sim.hosts.filter(({ files }) => files.isDirectory("/var/lib/k0s"));
+        const actual = {
             "etcd voters": sim.cluster.etcd.voters.map(({ name }) => name).sort(),
-            "Ready Nodes": nodes()
-                .map(({ metadata }) => metadata.name)
-                .sort(),
+            "Ready Nodes": nodeNames.sort(),
             "database pods": database.nodes,
             "database volumes": [...database.claims.disks.values()].sort(),
-            "hosts with k0s data": sim.hosts
-                .filter(({ files }) => files.isDirectory("/var/lib/k0s"))
-                .map(({ name }) => name),
+            "hosts with k0s data": hostsWithData.map(({ name }) => name),
         };
-        assert.deepEqual(found, {
+        assert.deepEqual(actual, {
             "etcd voters": controllers,
             "Ready Nodes": workers,
             "database pods": workers,
@@ -86,6 +82,6 @@ export class DemoCluster {
             "hosts with k0s data": [...controllers, ...workers],
         });
         assert.equal(database.serving, database.replicas, "a database replica is not serving");
-        return Object.entries(found).map(([title, names]) => `${title}: ${names.join(" ")}`);
+        return Object.entries(actual).map(([title, names]) => `${title}: ${names.join(" ")}`);
     }
 }

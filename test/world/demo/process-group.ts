@@ -1,7 +1,7 @@
+/** Runs the demo in its own process group, so that Ctrl-C stops Pulumi and its plugins cleanly. */
 import { spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { once } from "node:events";
+import { temporaryFolder } from "../support/server-process";
 
 /** How long the script may take to exit after Ctrl-C, before it is killed. */
 const GRACE_PERIOD_MS = 30_000;
@@ -13,11 +13,11 @@ const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
  * So this process receives the signal alone and closes the IPC channel, which the script notices through `stopSignal`.
  */
 export async function runInProcessGroup(script: string, onStop: () => void): Promise<number> {
-    const folder = mkdtempSync(join(tmpdir(), "pulumi-mke-demo-"));
+    const folder = temporaryFolder("pulumi-mke-demo");
     const child = spawn(process.execPath, [...process.execArgv, script], {
         detached: true,
         stdio: ["ignore", "inherit", "inherit", "ipc"],
-        env: { ...process.env, TMPDIR: folder },
+        env: { ...process.env, TMPDIR: folder.path },
     });
     const stop = (): void => {
         if (!child.connected) return;
@@ -27,17 +27,15 @@ export async function runInProcessGroup(script: string, onStop: () => void): Pro
     };
     for (const signal of SIGNALS) process.on(signal, stop);
     try {
-        return await new Promise((resolve, reject) => {
-            child.once("error", reject);
-            child.once("exit", (code) => resolve(code ?? 1));
-        });
+        await once(child, "exit");
+        return child.exitCode ?? 1;
     } finally {
         for (const signal of SIGNALS) process.off(signal, stop);
-        rmSync(folder, { recursive: true, force: true });
+        folder.remove();
     }
 }
 
-/** Aborted when the process that called `runInProcessGroup` receives a signal or exits. */
+/** Returns a signal that aborts when the process that called `runInProcessGroup` receives a signal or exits. */
 export function stopSignal(): AbortSignal {
     const stop = new AbortController();
     process.once("disconnect", () => stop.abort());

@@ -1,12 +1,15 @@
+/** Provides the Pulumi CLI for the demo, also on a machine that does not have it yet. */
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { version } from "@pulumi/pulumi/version";
+import { version as sdkVersion } from "@pulumi/pulumi/version";
 import { findPulumi } from "../support/find-pulumi";
 import { root } from "../support/root";
 
-/** What `test/world/tools/build-pulumi.sh` builds. */
+/** The version that `test/world/tools/build-pulumi.sh` builds. */
 const BUILT_VERSION = "3.274.1";
+const BUILD_SCRIPT = join(root, "test/world/tools/build-pulumi.sh");
 const INSTALL_SECONDS = 20;
 
 export const HOW_TO_GET_PULUMI = [
@@ -18,27 +21,26 @@ export const HOW_TO_GET_PULUMI = [
 ].join("\n");
 
 /** Finds the Pulumi CLI, or else installs it, or else builds it. Returns its path, or undefined if all three fail. */
-export async function obtainPulumi(log: (line: string) => void, signal: AbortSignal): Promise<string | undefined> {
-    const found = findPulumi();
-    if (found !== undefined) return found;
-    log(`No Pulumi CLI on PATH or in ~/.pulumi: installing it from get.pulumi.com (at most ${INSTALL_SECONDS} s)`);
-    const limit = AbortSignal.any([signal, AbortSignal.timeout(INSTALL_SECONDS * 1000)]);
-    const installer = join(__dirname, "install.js");
-    if (await succeeds(process.execPath, [installer, installFolder(version)], "ignore", limit)) return findPulumi();
+export async function obtainPulumi(signal: AbortSignal): Promise<string | undefined> {
+    const existing = findPulumi();
+    if (existing !== undefined) return existing;
+
+    console.log(
+        `No Pulumi CLI on PATH or in ~/.pulumi: installing it from get.pulumi.com (at most ${INSTALL_SECONDS} s)`,
+    );
+    const signalOrTimeout = AbortSignal.any([signal, AbortSignal.timeout(INSTALL_SECONDS * 1000)]);
+    const installArgs = [join(__dirname, "install.js"), installFolder(sdkVersion)];
+    if (await succeeds(process.execPath, installArgs, signalOrTimeout)) return findPulumi();
     signal.throwIfAborted();
-    if (!(await succeeds("go", ["version"], "ignore", signal))) return undefined;
+
+    if (!(await succeeds("go", ["version"], signal))) return undefined;
     const folder = join(installFolder(BUILT_VERSION), "bin");
-    log(
+    console.log(
         `Not installed. Building Pulumi ${BUILT_VERSION} with Go into ${folder}: this takes a few minutes the first time`,
     );
-    const built = await succeeds(
-        "bash",
-        [join(root, "test", "world", "tools", "build-pulumi.sh"), folder],
-        "inherit",
-        signal,
-    );
+    const isBuilt = await succeeds("bash", [BUILD_SCRIPT, folder], signal, { showOutput: true });
     signal.throwIfAborted();
-    return built ? findPulumi() : undefined;
+    return isBuilt ? findPulumi() : undefined;
 }
 
 /** The folder in which the Automation API installs a release. `findPulumi` searches it too. */
@@ -47,24 +49,16 @@ function installFolder(release: string): string {
 }
 
 /** Runs a command in its own process group, which is terminated when the signal aborts. */
-function succeeds(
-    command: string,
-    args: string[],
-    output: "ignore" | "inherit",
-    signal: AbortSignal,
-): Promise<boolean> {
-    return new Promise((resolve) => {
-        const env = { ...process.env, PULUMI_VERSION: BUILT_VERSION };
-        const child = spawn(command, args, { stdio: ["ignore", output, output], detached: true, env });
-        const terminate = (): void => {
-            if (child.pid !== undefined) process.kill(-child.pid, "SIGTERM");
-        };
-        signal.addEventListener("abort", terminate, { once: true });
-        const settle = (succeeded: boolean): void => {
-            signal.removeEventListener("abort", terminate);
-            resolve(succeeded);
-        };
-        child.once("error", () => settle(false));
-        child.once("exit", (code) => settle(code === 0));
-    });
+async function succeeds(command: string, args: string[], signal: AbortSignal, { showOutput = false } = {}) {
+    const output = showOutput ? "inherit" : "ignore";
+    const env = { ...process.env, PULUMI_VERSION: BUILT_VERSION };
+    const child = spawn(command, args, { stdio: ["ignore", output, output], detached: true, env });
+    const terminate = (): void => {
+        if (child.pid !== undefined) process.kill(-child.pid, "SIGTERM");
+    };
+    signal.addEventListener("abort", terminate, { once: true });
+    // A command that cannot be started emits an error, and gets a negative exit code.
+    await once(child, "exit").catch(() => undefined);
+    signal.removeEventListener("abort", terminate);
+    return child.exitCode === 0;
 }

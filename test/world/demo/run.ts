@@ -29,10 +29,10 @@ async function replaceAllNodes(cluster: DemoCluster, engine: Engine): Promise<vo
     printStep('3. pulumi up with six new hosts and drain.deleteLocalData: "recreate": replace every node');
     const program = cluster.program(NEW_NODES, { ...STRICT, deleteLocalData: "recreate" });
     const traffic = await measureTraffic(cluster, () => engine.up(program));
-    const { minServing: fewest, replicas } = cluster.database;
+    const { minServing, replicas } = cluster.database;
     printResults([
         ...(await cluster.verify(NEW_NODES)),
-        `database replicas serving: never fewer than ${fewest} of ${replicas}`,
+        `database replicas serving: never fewer than ${minServing} of ${replicas}`,
         `database writes (modelled): ${summarize(traffic.database)}`,
         `Kubernetes API writes (HTTPS, not retried): ${summarize(traffic.api)}`,
     ]);
@@ -54,7 +54,7 @@ function printResults(lines: readonly string[]): void {
 }
 
 async function runSteps(signal: AbortSignal): Promise<void> {
-    const pulumi = await obtainPulumi(console.log, signal);
+    const pulumi = await obtainPulumi(signal);
     if (pulumi === undefined) throw new Error(HOW_TO_GET_PULUMI);
     const cluster = await DemoCluster.start();
     let engine: Engine | undefined;
@@ -69,6 +69,11 @@ async function runSteps(signal: AbortSignal): Promise<void> {
 }
 
 async function main(): Promise<void> {
+    // This file runs twice: npm starts it without an IPC channel, and it restarts itself with a channel.
+    if (!process.connected) {
+        process.exitCode = await runInProcessGroup(__filename, () => console.log("\ndemo: stopping"));
+        return;
+    }
     const signal = stopSignal();
     try {
         await runSteps(signal);
@@ -85,7 +90,4 @@ function reasonOf(error: unknown): string {
     return error.name === "CommandError" ? "pulumi failed, see above" : error.message;
 }
 
-// This file runs twice: npm starts it without an IPC channel, and it restarts itself with one, in a new process group.
-if (process.connected) void main();
-else
-    void runInProcessGroup(__filename, () => console.log("\ndemo: stopping")).then((code) => (process.exitCode = code));
+void main();

@@ -1,3 +1,4 @@
+/** Tests that the demo's snapshots detect the changes that a refused operation must not make. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { RESOURCES, type Simulation, startSimulation } from "../sim";
@@ -13,37 +14,27 @@ describe("the demo's snapshots", () => {
     });
     afterEach(() => sim.close());
 
-    const changesAfter = (change: () => void): readonly string[] => {
+    function differencesAfter(change: () => void): string {
         const before = takeSnapshot(sim);
         change();
-        return differences(before, takeSnapshot(sim));
-    };
+        return differences(before, takeSnapshot(sim)).join("\n");
+    }
 
     it("are equal if only time passes", () => {
-        assert.deepEqual(
-            changesAfter(() => sim.advance(120)),
-            [],
-        );
+        const changes = differencesAfter(() => sim.advance(120));
+        assert.equal(changes, "");
     });
 
-    for (const [what, change, expected] of [
-        [
-            "a file is written",
-            () => sim.getHost("c1").files.write("/etc/k0s/new", "x"),
-            /^added: c1: \/etc\/k0s\/new 644 /,
-        ],
+    const writeFile = () => sim.getHost("c1").files.write("/etc/k0s/new", "x");
+    const cordon = () =>
+        sim.cluster.store.update(RESOURCES.nodes, "c1", (node) => (node.spec = { ...node.spec, unschedulable: true }));
+
+    for (const [event, change, expected] of [
+        ["a file is written", writeFile, /^added: c1: \/etc\/k0s\/new 644 /],
         ["a service stops", () => sim.getHost("c1").stopService(), /^removed: c1: runs k0scontroller$/m],
         ["a pod is created", () => sim.addPod("c1", { name: "shop" }), /^added: Pod: .*shop/],
-        ["a Node is cordoned", () => cordon(sim), /^added: Node: .*"cordoned":true/m],
+        ["a Node is cordoned", cordon, /^added: Node: .*"cordoned":true/m],
     ] as const) {
-        it(`differ after ${what}`, () => {
-            assert.match(changesAfter(change).join("\n"), expected);
-        });
+        it(`differ after ${event}`, () => assert.match(differencesAfter(change), expected));
     }
 });
-
-function cordon(sim: Simulation): void {
-    sim.cluster.store.update(RESOURCES.nodes, "c1", (node) => {
-        node.spec = { ...node.spec, unschedulable: true };
-    });
-}

@@ -1,3 +1,4 @@
+/** Sends requests to the demo's Kubernetes API and database, and counts the requests that fail. */
 import { once } from "node:events";
 import { request } from "node:https";
 import { type AddressInfo, createServer } from "node:net";
@@ -13,13 +14,8 @@ export interface RequestLog {
     readonly failures: string[];
 }
 
-export interface Traffic {
-    readonly api: RequestLog;
-    readonly database: RequestLog;
-}
-
 /** Writes to the Kubernetes API and to the database while `action` runs. No request is retried. */
-export async function measureTraffic(cluster: DemoCluster, action: () => Promise<unknown>): Promise<Traffic> {
+export async function measureTraffic(cluster: DemoCluster, action: () => Promise<unknown>) {
     // Forwards a loopback port to the load balancer in the simulated network.
     const proxy = createServer((socket) => {
         const route = cluster.sim.world.network.route(undefined, LOAD_BALANCER, 6443);
@@ -30,7 +26,7 @@ export async function measureTraffic(cluster: DemoCluster, action: () => Promise
     const { port } = proxy.address() as AddressInfo;
 
     let isRunning = true;
-    async function repeat(send: (index: number) => Promise<void> | void): Promise<RequestLog> {
+    async function sendRepeatedly(send: (index: number) => Promise<void> | void): Promise<RequestLog> {
         const log: RequestLog = { sent: 0, failures: [] };
         while (isRunning) {
             try {
@@ -43,8 +39,8 @@ export async function measureTraffic(cluster: DemoCluster, action: () => Promise
         return log;
     }
     const [api, database] = await Promise.all([
-        repeat((index) => createConfigMap(cluster, port, `request-${index}`)),
-        repeat((index) => writeToDatabase(cluster, index)),
+        sendRepeatedly((index) => createConfigMap(cluster, port, `request-${index}`)),
+        sendRepeatedly((index) => writeToDatabase(cluster, index)),
         action().finally(() => {
             isRunning = false;
             proxy.close();
@@ -53,7 +49,7 @@ export async function measureTraffic(cluster: DemoCluster, action: () => Promise
     return { api, database };
 }
 
-/** An HTTPS request on a new connection, so that the load balancer picks a controller each time. */
+/** Sends an HTTPS request on a new connection, so that the load balancer picks a controller each time. */
 function createConfigMap({ sim }: DemoCluster, port: number, name: string): Promise<void> {
     const { ca, admin } = sim.cluster.pki;
     const url = `https://127.0.0.1:${port}/api/v1/namespaces/default/configmaps`;
@@ -70,8 +66,8 @@ function createConfigMap({ sim }: DemoCluster, port: number, name: string): Prom
 }
 
 /**
- * Simulated pods have no sockets, so this request is modelled. Like a Service, it picks a pod that the API reports as
- * Ready. It succeeds if that pod's container really runs, and a majority of the replicas can acknowledge the write.
+ * Simulated pods have no sockets, so this request is modelled. Like a Service, the model picks a pod that the API
+ * reports as Ready. The write succeeds if that pod's container really runs, and a majority of the replicas is serving.
  */
 function writeToDatabase({ database }: DemoCluster, index: number): void {
     const endpoints = database.pods.filter(({ isHealthy }) => isHealthy);

@@ -28,6 +28,7 @@ describe(".ci/run", () => {
         writeFileSync(join(folder, "build/test-sets.cjs"), 'exports.ciJobs = () => ["tests mocha a.test.js"];');
         writeFileSync(join(folder, "test/world/lab/components.sh"), "");
         for (const name of REQUIRED_TOOLS.split(" ")) stubCommand(name, "exit 0");
+        // Node.js is real, except that compiled scripts are skipped.
         stubCommand("node", `case "$1" in dist/*) ;; *) exec "${process.execPath}" "$@" ;; esac`);
         for (const name of ["npm", "npx", "mocha"])
             stubCommand(name, `echo "${name} $*: CI=$CI"; echo '1 passed, 0 failed'`);
@@ -38,24 +39,21 @@ describe(".ci/run", () => {
         writeFileSync(join(folder, "bin", name), `#!/bin/sh\n${body}\n`, { mode: 0o755 });
     }
 
-    function run(command = "bash .ci/run", input = ""): { readonly status: number | null; readonly lines: string[] } {
+    function run(command = "bash .ci/run", input = "") {
         const env = { PATH: `${join(folder, "bin")}:/usr/bin:/bin`, HOME: folder };
         const { status, stdout } = spawnSync("sh", ["-c", command], { cwd: folder, env, input, encoding: "utf8" });
-        return { status, lines: stdout.trim().split("\n") };
+        return { status, output: stdout.trim() };
     }
 
-    const queue = (...jobs: readonly string[]) => run("node .ci/queue.cjs", jobs.join("\n"));
+    const runQueue = (...jobs: readonly string[]) => run("node .ci/queue.cjs", jobs.join("\n"));
 
     it("runs npm test and the other test files with CI set, and prints their durations", () => {
-        const { status, lines } = run();
+        const { status, output } = run();
         assert.equal(status, 0);
-        for (const line of [
-            /^npm test.*: CI=true$/m,
-            /^mocha a.test.js: CI=true$/m,
-            /^ +\d+ s {2}mocha a.test.js$/m,
-            /\n\d\d passed, 0 failed$/,
-        ])
-            assert.match(lines.join("\n"), line);
+        assert.match(output, /^npm test.*: CI=true$/m);
+        assert.match(output, /^mocha a.test.js: CI=true$/m);
+        assert.match(output, /^ +\d+ s {2}mocha a.test.js$/m);
+        assert.match(output, /\n\d\d passed, 0 failed$/);
     });
 
     for (const script of ["test", "run check", "run demo", "run bench", "run -s soak"]) {
@@ -65,9 +63,9 @@ describe(".ci/run", () => {
         });
     }
 
-    // A job is "KIND COMMAND". `tests` counts the command's summary line, and `one` counts as one test. `measure`
-    // counts only if it fails, and `report` never counts. A job that passes is added to each case.
-    for (const [job, last, status] of [
+    // A job is "KIND COMMAND". The kind `tests` counts the command's summary line, and the kind `one` counts as one
+    // test. `measure` counts only if it fails, and `report` never counts. A job that passes is added to each case.
+    for (const [job, totals, status] of [
         ["tests echo '9 passed, 0 failed, 7 skipped'", "10 passed, 0 failed, 7 skipped", 0],
         ["tests echo '9 passed, 2 failed'; exit 1", "10 passed, 2 failed", 1],
         ["tests echo '9 passed, 0 failed'; exit 1", "10 passed, 1 failed", 1],
@@ -80,20 +78,20 @@ describe(".ci/run", () => {
         ["unknown true", "", 1],
     ] as const) {
         it(`reports the totals and the exit status for the job "${job}"`, () => {
-            const result = queue(job, "one true");
-            assert.deepEqual([result.lines.at(-1), result.status], [last, status]);
+            const result = runQueue(job, "one true");
+            assert.equal(result.output.split("\n").at(-1), totals);
+            assert.equal(result.status, status);
         });
     }
 
-    it("starts the longest jobs first", () => {
-        const { lines } = queue("one echo short", "one echo new", "one echo long");
-        assert.deepEqual(
-            lines.flatMap((line) => /started .*: echo (\w+)/.exec(line)?.[1] ?? []),
-            ["long", "new", "short"],
-        );
+    it("starts the longest jobs first, and assumes a medium duration for a new job", () => {
+        const { output } = runQueue("one echo short", "one echo new", "one echo long");
+        const startOrder = [...output.matchAll(/started .*: echo (\w+)/g)].map(([, name]) => name);
+        assert.deepEqual(startOrder, ["long", "new", "short"]);
     });
 
     it("prints a failed test while its job is running", () => {
+        // The job succeeds only if its own message appears in the queue's output within a minute.
         const job =
             "one echo FAILED early >&2; for _ in {1..600}; do grep -q 'early$' log && exit; sleep 0.1; done; false";
         assert.equal(run("node .ci/queue.cjs >log", job).status, 0);
@@ -101,8 +99,9 @@ describe(".ci/run", () => {
 
     it("starts no job if the build fails", () => {
         stubCommand("npm", '[ "$*" != "run build" ] || exit 3');
-        const { status, lines } = run();
-        assert.deepEqual([status, lines.some((line) => line.includes("npm test"))], [3, false]);
+        const { status, output } = run();
+        assert.equal(status, 3);
+        assert.doesNotMatch(output, /npm test/);
     });
 
     it("fails if the test files cannot be listed", () => {

@@ -3,68 +3,69 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { describe, it } from "mocha";
+import { before, describe, it } from "mocha";
 import { root } from "../support/root";
+
+const requireFromRoot = createRequire(join(root, "package.json"));
 
 interface MochaConfig {
     readonly spec: readonly string[];
+    /** The tag of the long tests. `invert` excludes the tests with that tag instead of selecting them. */
     readonly grep: string;
     readonly invert: boolean;
 }
 
-describe("test sets", () => {
-    it("runs the tests that `npm test` excludes by tag in `npm run test:long`", () => {
-        const [standard, long] = [loadConfig(".mocharc.cjs"), loadConfig("build/long.mocharc.cjs")];
-        assert.deepEqual([standard.invert, long.invert, standard.grep], [true, false, long.grep]);
-        const integration = loadConfig("build/integration.mocharc.cjs");
-        assert.deepEqual([integration.invert, integration.grep], [true, long.grep]);
-        const withLong = [...standard.spec, ...integration.spec].filter((file) =>
-            readFileSync(join(root, file), "utf8").includes(standard.grep),
-        );
+describe("the test sets", () => {
+    let standard: MochaConfig, fast: MochaConfig, integration: MochaConfig, long: MochaConfig;
+
+    before(() => {
+        standard = loadConfig(".mocharc.cjs");
+        fast = loadConfig("build/fast.mocharc.cjs");
+        integration = loadConfig("build/integration.mocharc.cjs");
+        long = loadConfig("build/long.mocharc.cjs");
+    });
+
+    it("run the tests that `npm test` excludes by tag in `npm run test:long`", () => {
+        assert.equal(long.invert, false);
+        for (const { grep, invert } of [standard, integration])
+            assert.deepEqual({ grep, invert }, { grep: long.grep, invert: true });
+        const hasTag = (file: string) => readFileSync(join(root, file), "utf8").includes(long.grep);
+        const taggedFiles = [...standard.spec, ...integration.spec].filter(hasTag);
         // These two files import the titles of their long tests from other modules.
-        const indirect = ["dist/test/scenes/bootstrap/bootstrap.test.js", "dist/test/adapters/host/probe.test.js"];
-        assert.deepEqual(
-            [...withLong, ...indirect].filter((file) => !long.spec.includes(file)),
-            [],
-        );
-        assert.equal(new Set(long.spec).size, long.spec.length);
+        taggedFiles.push("dist/test/scenes/bootstrap/bootstrap.test.js", "dist/test/adapters/host/probe.test.js");
+        for (const file of taggedFiles) assert.ok(long.spec.includes(file), `npm run test:long omits ${file}`);
+        assert.equal(new Set(long.spec).size, long.spec.length, "npm run test:long lists a file twice");
     });
 
-    it("creates a CI job for each file of the integration and long tests", () => {
-        const { ciJobs } = createRequire(__filename)(join(root, "build/test-sets.cjs")) as { ciJobs: () => string[] };
-        const files = ["integration", "long"].flatMap((set) => loadConfig(`build/${set}.mocharc.cjs`).spec);
-        assert.deepEqual(new Set(ciJobs().map((job) => job.split(" ")[2])), new Set(files));
+    it("have a CI job for each file of the integration and long tests", () => {
+        const { ciJobs } = requireFromRoot("./build/test-sets.cjs") as { ciJobs: () => string[] };
+        // A job has the form "tests mocha FILE [FLAGS]".
+        const jobFiles = ciJobs().map((job) => job.split(" ")[2]);
+        assert.deepEqual(new Set(jobFiles), new Set([...integration.spec, ...long.spec]));
     });
 
-    it("assigns each test file to exactly one set, except for the lab and package tests", () => {
-        const spec = [".mocharc.cjs", "build/integration.mocharc.cjs"].flatMap((file) => loadConfig(file).spec);
-        const all = readdirSync(join(root, "test"), { recursive: true, encoding: "utf8" })
+    it("assign each test file to exactly one set, except for the lab and package tests", () => {
+        const allFiles = readdirSync(join(root, "test"), { recursive: true, encoding: "utf8" })
             .filter((name) => name.endsWith(".test.ts") && !/^(world\/lab|scenes\/package)\//.test(name))
             .map((name) => `dist/test/${name.replace(/ts$/, "js")}`);
-        assert.deepEqual(spec.sort(), all.sort());
+        assert.deepEqual([...standard.spec, ...integration.spec].sort(), allFiles.sort());
     });
 
-    it("runs every fast file in `npm test`", () => {
-        const { spec } = loadConfig(".mocharc.cjs");
-        assert.deepEqual(
-            loadConfig("build/fast.mocharc.cjs").spec.filter((file) => !spec.includes(file)),
-            [],
-        );
+    it("run every fast file in `npm test`", () => {
+        for (const file of fast.spec) assert.ok(standard.spec.includes(file), `npm test omits ${file}`);
     });
 
-    it("classifies a file as fast only if it needs no simulation, engine or prerequisite", () => {
-        const { spec, invert } = loadConfig("build/fast.mocharc.cjs");
-        assert.equal(invert, true);
-        for (const [file, isFast] of [
-            ["lock/lock", true],
-            ["decide/plans/quorum", true],
-            ["scenes/matrix/matrix", false],
-            ["scenes/e2e/engine", false],
-            ["adapters/ssh/connection", false],
-            ["provider/dynamic-provider", false],
-        ] as const) {
-            assert.equal(spec.includes(`dist/test/${file}.test.js`), isFast, file);
-        }
+    it("classify a file as fast only if it needs no simulation, engine or prerequisite", () => {
+        const isFast = (name: string) => fast.spec.includes(`dist/test/${name}.test.js`);
+        assert.equal(fast.invert, true);
+        for (const name of ["lock/lock", "decide/plans/quorum"]) assert.ok(isFast(name), `${name} must be fast`);
+        const slowFiles = [
+            "scenes/matrix/matrix",
+            "scenes/e2e/engine",
+            "adapters/ssh/connection",
+            "provider/dynamic-provider",
+        ];
+        assert.deepEqual(slowFiles.filter(isFast), []);
     });
 });
 
@@ -75,8 +76,7 @@ function loadConfig(file: string): MochaConfig {
     try {
         const path = join(root, file);
         Reflect.deleteProperty(require.cache, path);
-        // eslint-disable-next-line @typescript-eslint/no-require-imports
-        return require(path) as MochaConfig;
+        return requireFromRoot(path) as MochaConfig;
     } finally {
         process.argv = argv;
     }
