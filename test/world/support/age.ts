@@ -5,31 +5,28 @@ import { join } from "node:path";
 import { temporaryFolder } from "./server-process";
 import { describeMissing } from "./prerequisites";
 
-/** Decrypts a file with the age CLI. Without the CLI or `script`, uses the age library, and `skipped` says why. */
-export async function decryptWithAge(
-    path: string,
-    passphrase: string,
-): Promise<{ readonly decrypted: Buffer; readonly skipped?: string }> {
+/** Decrypts a file with the age CLI. If a tool is missing, uses the age library and names the tool in `skipped`. */
+export async function decryptWithAge(path: string, passphrase: string) {
     const skipped = describeMissing("age", "script");
-    if (skipped === undefined) return { decrypted: decryptWithTool(path, passphrase) };
+    if (skipped === undefined) return { decrypted: decryptWithCli(path, passphrase), skipped };
     const { Decrypter } = await import("age-encryption");
     const decrypter = new Decrypter();
     decrypter.addPassphrase(passphrase);
     return { decrypted: Buffer.from(await decrypter.decrypt(readFileSync(path))), skipped };
 }
 
-/** age reads the passphrase from a terminal, which `script` provides. */
-function decryptWithTool(path: string, passphrase: string): Buffer {
+/** age reads the passphrase from a terminal, which the `script` command provides. */
+function decryptWithCli(path: string, passphrase: string): Buffer {
     const folder = temporaryFolder("mke-age");
-    const out = join(folder.path, "out");
+    const outputFile = join(folder.path, "out");
     try {
-        const run = spawnSync("script", ["-qec", `age -d -o ${out} ${path}`, "/dev/null"], {
+        const run = spawnSync("script", ["-qec", `age -d -o ${outputFile} ${path}`, "/dev/null"], {
             input: `${passphrase}\n`,
             timeout: 60_000,
             encoding: "utf8",
         });
-        if (!existsSync(out)) throw new Error(`age could not decrypt ${path}: ${run.stdout}${run.stderr}`);
-        return readFileSync(out);
+        if (!existsSync(outputFile)) throw new Error(`age could not decrypt ${path}: ${run.stdout}${run.stderr}`);
+        return readFileSync(outputFile);
     } finally {
         folder.remove();
     }

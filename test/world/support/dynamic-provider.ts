@@ -1,5 +1,4 @@
 /** A gRPC client that calls Pulumi's dynamic-provider process the way the engine does. */
-import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { credentials, type Metadata, type ServiceError } from "@grpc/grpc-js";
@@ -8,64 +7,51 @@ import { ResourceProviderClient } from "@pulumi/pulumi/proto/provider_grpc_pb";
 import * as messages from "@pulumi/pulumi/proto/provider_pb";
 import { Status } from "@pulumi/pulumi/proto/status_pb";
 import { root } from "./root";
+import { ServerProcess } from "./server-process";
 
 export type Properties = Record<string, unknown>;
 
-/** The state that Pulumi stores for a resource whose `create` or `update` failed partway. */
-export interface InitFailure {
-    readonly id: string;
-    readonly properties: Properties;
-    readonly reasons: readonly string[];
-}
-
-/** The error of a failed call, with the partial state if the provider returned any. */
+/** The error of a failed call. `initFailure` is the state that Pulumi stores if `create` or `update` failed partway. */
 export class CallError extends Error {
     constructor(
         message: string,
-        readonly initFailure: InitFailure | undefined,
+        readonly initFailure: ReturnType<typeof initFailureOf>,
     ) {
         super(message);
     }
 }
 
 /** A running dynamic-provider process and the connection to it. */
-export class DynamicProvider {
+export class DynamicProvider extends ServerProcess {
     /** The lines that the process printed after its port number. */
     readonly output: string[] = [];
-
-    private constructor(
-        private readonly child: ChildProcess,
-        private readonly client: ResourceProviderClient,
-    ) {}
+    private client!: ResourceProviderClient;
 
     /**
      * Starts the process in `folder`, the directory from which the serialized provider resolves `require`. The provider
-     * exits when the address `engine` becomes unreachable. By default, it monitors no engine.
+     * exits when `engineAddress` becomes unreachable. By default, the provider monitors no engine.
      */
-    static async start(folder: string = root, engine = "none"): Promise<DynamicProvider> {
+    static async start(folder: string = root, engineAddress = "none"): Promise<DynamicProvider> {
         const script = require.resolve("@pulumi/pulumi/cmd/dynamic-provider");
-        const child = spawn(process.execPath, [script, engine], {
-            cwd: folder,
-            // Tests time their interruptions by the debug lines that mark the start of each stage.
-            env: { ...process.env, PULUMI_MKE_LOG: "debug" },
-            stdio: ["ignore", "pipe", "pipe"],
-        });
-        const lines = createInterface({ input: child.stdout });
-        const [port] = (await once(lines, "line")) as [string];
-        const client = new ResourceProviderClient(`127.0.0.1:${port}`, credentials.createInsecure());
-        const provider = new DynamicProvider(child, client);
-        lines.on("line", (line) => provider.output.push(line));
-        child.stderr.on("data", (data) => provider.output.push(String(data)));
-        const request = new messages.ConfigureRequest();
-        request.setArgs(toStruct({}));
-        await call<messages.ConfigureResponse>((done) => client.configure(request, done));
+        // Tests time their interruptions by the debug lines that mark the start of each stage.
+        const env = { ...process.env, PULUMI_MKE_LOG: "debug" };
+        const provider = new DynamicProvider(process.execPath, [script, engineAddress], { cwd: folder, env });
+        await provider.connect();
         return provider;
     }
 
+    private async connect(): Promise<void> {
+        const lines = createInterface({ input: this.child.stdout });
+        const [port] = (await once(lines, "line")) as [string];
+        this.client = new ResourceProviderClient(`127.0.0.1:${port}`, credentials.createInsecure());
+        lines.on("line", (line) => this.output.push(line));
+        this.child.stderr.on("data", (data) => this.output.push(String(data)));
+        const request = new messages.ConfigureRequest().setArgs(toStruct({}));
+        await call((done) => this.client.configure(request, done));
+    }
+
     async check(olds: Properties, news: Properties): Promise<{ inputs: Properties; failures: [string, string][] }> {
-        const request = new messages.CheckRequest();
-        request.setOlds(toStruct(olds));
-        request.setNews(toStruct(news));
+        const request = new messages.CheckRequest().setOlds(toStruct(olds)).setNews(toStruct(news));
         const response = await call<messages.CheckResponse>((done) => this.client.check(request, done));
         return {
             inputs: fromStruct(response.getInputs()),
@@ -73,92 +59,53 @@ export class DynamicProvider {
         };
     }
 
-    async diff(
-        olds: Properties,
-        news: Properties,
-    ): Promise<{ changes: string; replaces: string[]; deleteFirst: boolean }> {
-        const request = new messages.DiffRequest();
-        request.setId("id");
-        request.setOlds(toStruct(olds));
-        request.setNews(toStruct(news));
+    async diff(olds: Properties, news: Properties) {
+        const request = new messages.DiffRequest().setId("id").setOlds(toStruct(olds)).setNews(toStruct(news));
         const response = await call<messages.DiffResponse>((done) => this.client.diff(request, done));
-        const { DIFF_NONE, DIFF_SOME } = messages.DiffResponse.DiffChanges;
-        const names = new Map<number, string>([
-            [DIFF_NONE, "none"],
-            [DIFF_SOME, "some"],
-        ]);
+        const { DIFF_NONE, DIFF_SOME, DIFF_UNKNOWN } = messages.DiffResponse.DiffChanges;
+        const changeNames = { [DIFF_NONE]: "none", [DIFF_SOME]: "some", [DIFF_UNKNOWN]: "unknown" };
         return {
-            changes: names.get(response.getChanges()) ?? "unknown",
+            changes: changeNames[response.getChanges()],
             replaces: response.getReplacesList(),
             deleteFirst: response.getDeletebeforereplace(),
         };
     }
 
-    async create(inputs: Properties): Promise<{ id: string; properties: Properties }> {
-        const request = new messages.CreateRequest();
-        request.setProperties(toStruct(inputs));
-        const response = await call<messages.CreateResponse>((done) => this.client.create(request, done));
-        return { id: response.getId(), properties: fromStruct(response.getProperties()) };
+    async create(inputs: Properties) {
+        const request = new messages.CreateRequest().setProperties(toStruct(inputs));
+        return resourceOf(await call<messages.CreateResponse>((done) => this.client.create(request, done)));
     }
 
-    async read(id: string, properties: Properties): Promise<{ id: string; properties: Properties }> {
-        const request = new messages.ReadRequest();
-        request.setId(id);
-        request.setProperties(toStruct(properties));
-        const response = await call<messages.ReadResponse>((done) => this.client.read(request, done));
-        return { id: response.getId(), properties: fromStruct(response.getProperties()) };
+    async read(id: string, properties: Properties) {
+        const request = new messages.ReadRequest().setId(id).setProperties(toStruct(properties));
+        return resourceOf(await call<messages.ReadResponse>((done) => this.client.read(request, done)));
     }
 
     async update(id: string, olds: Properties, news: Properties): Promise<Properties> {
-        const request = new messages.UpdateRequest();
-        request.setId(id);
-        request.setOlds(toStruct(olds));
-        request.setNews(toStruct(news));
+        const request = new messages.UpdateRequest().setId(id).setOlds(toStruct(olds)).setNews(toStruct(news));
         const response = await call<messages.UpdateResponse>((done) => this.client.update(request, done));
         return fromStruct(response.getProperties());
     }
 
     async delete(id: string, properties: Properties): Promise<void> {
-        const request = new messages.DeleteRequest();
-        request.setId(id);
-        request.setProperties(toStruct(properties));
+        const request = new messages.DeleteRequest().setId(id).setProperties(toStruct(properties));
         await call((done) => this.client.delete(request, done));
-    }
-
-    /** Waits until the process has exited. */
-    async exited(): Promise<void> {
-        if (this.child.exitCode === null && this.child.signalCode === null) await once(this.child, "close");
-    }
-
-    /** Freezes the process, as if its machine had gone to sleep. */
-    suspend(): void {
-        this.child.kill("SIGSTOP");
-    }
-
-    resume(): void {
-        this.child.kill("SIGCONT");
     }
 
     /** Kills the process with SIGKILL. Calls in progress fail. */
     async kill(): Promise<void> {
-        const exited = once(this.child, "close");
         this.child.kill("SIGKILL");
-        await exited;
+        await this.exited();
     }
 
-    async stop(): Promise<void> {
+    override async stop(): Promise<void> {
         this.client.close();
-        if (this.child.exitCode !== null || this.child.signalCode !== null) return;
-        this.resume();
-        const exited = once(this.child, "close");
-        this.child.kill();
-        await exited;
+        await super.stop();
     }
 }
 
-type Callback<T> = (error: ServiceError | null, response: T) => void;
-
-function call<T>(send: (done: Callback<T>) => unknown): Promise<T> {
+/** Turns a gRPC call with a callback into a promise. */
+function call<T>(send: (done: (error: ServiceError | null, response: T) => void) => unknown): Promise<T> {
     return new Promise((resolve, reject) => {
         send((error, response) => {
             if (error === null) resolve(response);
@@ -167,12 +114,16 @@ function call<T>(send: (done: Callback<T>) => unknown): Promise<T> {
     });
 }
 
-function initFailureOf(metadata: Metadata): InitFailure | undefined {
+function initFailureOf(metadata: Metadata) {
     const [bytes] = metadata.get("grpc-status-details-bin");
     const [detail] = bytes instanceof Buffer ? Status.deserializeBinary(bytes).getDetailsList() : [];
     if (detail === undefined) return undefined;
     const failure = messages.ErrorResourceInitFailed.deserializeBinary(detail.getValue_asU8());
-    return { id: failure.getId(), properties: fromStruct(failure.getProperties()), reasons: failure.getReasonsList() };
+    return { ...resourceOf(failure), reasons: failure.getReasonsList() };
+}
+
+function resourceOf(message: Pick<messages.CreateResponse, "getId" | "getProperties">) {
+    return { id: message.getId(), properties: fromStruct(message.getProperties()) };
 }
 
 function toStruct(properties: Properties): Struct {

@@ -13,10 +13,11 @@ export const canListProcesses = existsSync("/proc/self/environ");
 
 /** Returns the processes whose environment contains `variable`, given as `NAME=value`. */
 export function processesWithVariable(variable: string): EngineProcess[] {
-    return (canListProcesses ? processIds() : []).flatMap((pid) => {
-        if (!readProcEntries(pid, "environ").includes(variable)) return [];
-        const command = readProcEntries(pid, "cmdline");
-        return command.length === 0 ? [] : [{ pid: Number(pid), kind: kindOf(command) }];
+    if (!canListProcesses) return [];
+    return processIds().flatMap((pid) => {
+        if (!readProcFile(pid, "environ").split("\0").includes(variable)) return [];
+        const commandLine = readProcFile(pid, "cmdline");
+        return commandLine === "" ? [] : [{ pid: Number(pid), kind: kindOf(commandLine) }];
     });
 }
 
@@ -42,11 +43,8 @@ export function readProcFile(pid: string, file: "cmdline" | "environ"): string {
     }
 }
 
-function readProcEntries(pid: string, file: "cmdline" | "environ"): string[] {
-    return readProcFile(pid, file).split("\0").slice(0, -1);
-}
-
-function kindOf(command: readonly string[]): EngineProcess["kind"] {
-    if (basename(command[0] ?? "") === "pulumi") return "cli";
-    return command.some((part) => part.includes("/cmd/dynamic-provider")) ? "provider" : "other";
+function kindOf(commandLine: string): EngineProcess["kind"] {
+    const [executable = ""] = commandLine.split("\0");
+    if (basename(executable) === "pulumi") return "cli";
+    return commandLine.includes("/cmd/dynamic-provider") ? "provider" : "other";
 }

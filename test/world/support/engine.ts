@@ -5,20 +5,19 @@ import { mkdir, mkdtemp, readdir, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
-import type {
-    Deployment,
-    DestroyOptions,
-    EngineEvent,
-    OutputMap,
-    PulumiFn,
-    RefreshOptions,
-    Stack,
-    UpOptions,
-} from "@pulumi/pulumi/automation";
+import type { Deployment, EngineEvent, OutputMap, PulumiFn, Stack, UpOptions } from "@pulumi/pulumi/automation";
 import { LocalWorkspace, PulumiCommand } from "@pulumi/pulumi/automation";
 import * as runtime from "@pulumi/pulumi/runtime";
+import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import { currentTransport } from "../sim/servers/in-memory";
-import { backendEnvironment, backendUrl, lastChanges, PROJECT, readStateFile } from "./engine-backend";
+import {
+    backendEnvironment,
+    backendUrl,
+    type ChangeCounts,
+    lastChanges,
+    PROJECT,
+    readStateFile,
+} from "./engine-backend";
 import { killProcess, type EngineProcess, processesWithVariable } from "./engine-processes";
 import { hostProviders } from "./fast-start/hosted-providers";
 import { keyService } from "./key-service";
@@ -40,7 +39,7 @@ export interface EngineOptions {
     readonly preload?: readonly string[];
     /**
      * Starts the CLI and the provider with less CPU time (see fast-start/ and key-service.ts). Benchmarks, the demo and
-     * tests on real k0s leave it off, to run Pulumi as users do.
+     * tests on real k0s leave this option off, to run Pulumi as users do.
      */
     readonly fastStart?: boolean;
 }
@@ -50,6 +49,13 @@ export interface EngineOptions {
  * Simulated clusters have their own CAs.
  */
 export const FAST_START_ENV = { GOGC: "400", NODE_EXTRA_CA_CERTS: "" } as const;
+
+const HIGHEST_VERBOSITY = { debug: true, logVerbosity: 11, logFlow: true, logToStdErr: true };
+const GRPC_LOG = "grpc.log";
+
+export interface UpSummary {
+    readonly changes: ChangeCounts;
+}
 
 /** A Pulumi stack with its own file backend, which `close` deletes. */
 export class Engine {
@@ -66,11 +72,11 @@ export class Engine {
         private readonly options: EngineOptions,
     ) {}
 
+    /** Creates the stack. `pulumi` is the path of the CLI. */
     static async start(pulumi: string, options: EngineOptions = {}): Promise<Engine> {
         const folder = await mkdtemp(join(tmpdir(), "pulumi-mke-"));
         try {
-            const stack = await createStack(pulumi, folder, options);
-            return new Engine(pulumi, stack, folder, options);
+            return new Engine(pulumi, await createStack(pulumi, folder, options), folder, options);
         } catch (error) {
             await rm(folder, { recursive: true, force: true });
             throw error;
@@ -98,17 +104,14 @@ export class Engine {
 
     /** Returns the stack outputs. */
     outputs(): Promise<OutputMap> {
-        const { workspace, name } = this.stack;
-        return workspace.stackOutputs(name);
+        return this.stack.workspace.stackOutputs(this.stack.name);
     }
 
-    async preview(program: PulumiFn): Promise<Record<string, number | undefined>> {
+    async preview(program: PulumiFn): Promise<ChangeCounts> {
         return (await this.withProgram(program, () => this.stack.preview(this.runOptions()))).changeSummary;
     }
 
-    async refresh(
-        options: Pick<RefreshOptions, "clearPendingCreates"> = {},
-    ): Promise<Record<string, number | undefined>> {
+    async refresh(options: { clearPendingCreates?: boolean } = {}): Promise<ChangeCounts> {
         await this.stack.refresh({ ...this.runOptions(), ...options });
         return lastChanges(this.folder, this.stack.name);
     }
@@ -118,7 +121,7 @@ export class Engine {
         await this.withProgram(program, () => this.stack.destroy({ ...this.runOptions(), runProgram: true }));
     }
 
-    async destroy(options: Pick<DestroyOptions, "parallel" | "target"> = {}): Promise<void> {
+    async destroy(options: Pick<UpOptions, "parallel" | "target"> = {}): Promise<void> {
         await this.stack.destroy({ ...this.runOptions(), ...options });
     }
 
@@ -132,7 +135,7 @@ export class Engine {
         for (const { pid } of this.processes().filter(({ kind }) => kind === "cli")) process.kill(pid, "SIGINT");
     }
 
-    /** Returns the running CLI of this stack, and the processes that it or an earlier CLI started. */
+    /** Returns the running CLI of this stack, and the processes that this CLI or an earlier CLI started. */
     processes(): EngineProcess[] {
         return processesWithVariable(`PULUMI_BACKEND_URL=${backendUrl(this.folder)}`);
     }
@@ -153,14 +156,13 @@ export class Engine {
 
     /** Runs a CLI command that needs no program, such as `state taint URN`, and returns its output. */
     async command(...args: readonly string[]): Promise<string> {
-        const { workspace } = this.stack;
-        return (await promisify(execFile)(this.pulumi, args, { cwd: workspace.workDir, env: this.environment() }))
-            .stdout;
+        const { stdout } = await promisify(execFile)(this.pulumi, args, this.shellOptions());
+        return stdout;
     }
 
     /** Runs shell commands in the program's directory, with the stack selected. */
     shell(commands: string): Promise<{ readonly status: number; readonly stdout: string }> {
-        const options = { cwd: this.stack.workspace.workDir, env: this.environment(), maxBuffer: 2 ** 26 };
+        const options = { ...this.shellOptions(), maxBuffer: 64 * 1024 * 1024 };
         return new Promise((resolve) => {
             const child = execFile("sh", ["-c", commands], options, (_error, stdout) =>
                 resolve({ status: child.exitCode ?? -1, stdout }),
@@ -169,12 +171,12 @@ export class Engine {
         });
     }
 
-    /** Returns the environment of a shell in which this stack is selected. */
-    private environment(): NodeJS.ProcessEnv {
-        const { workspace, name } = this.stack;
-        const stackEnv = workspace.envVars;
-        const PATH = `${dirname(this.pulumi)}${delimiter}${stackEnv["PATH"] ?? ""}`;
-        return { ...process.env, ...stackEnv, PATH, PULUMI_HOME: workspace.pulumiHome, PULUMI_STACK: name };
+    /** Returns the directory and environment of a shell in which this stack is selected. */
+    private shellOptions(): { cwd: string; env: NodeJS.ProcessEnv } {
+        const { envVars, pulumiHome, workDir } = this.stack.workspace;
+        const PATH = `${dirname(this.pulumi)}${delimiter}${envVars["PATH"] ?? ""}`;
+        const env = { ...process.env, ...envVars, PATH, PULUMI_HOME: pulumiHome, PULUMI_STACK: this.stack.name };
+        return { cwd: workDir, env };
     }
 
     /** Runs `pulumi stack import`, which replaces the current state. */
@@ -184,7 +186,7 @@ export class Engine {
 
     /** Returns the gRPC messages between the engine and its plugins. Requires the `verbose` option. */
     grpcLog(): Promise<string> {
-        return readFile(grpcLogIn(this.folder), "utf8");
+        return readFile(join(this.folder, GRPC_LOG), "utf8");
     }
 
     /** Returns the contents of the backend's files, for tests that search them for leaked secrets. */
@@ -208,7 +210,8 @@ export class Engine {
     /** Returns the sorted names of the stored resources whose type ends with `type`, such as `mke:WorkerNode`. */
     async names(type: string): Promise<string[]> {
         const urns = (await this.resources()).map(({ urn }) => urn.split("::"));
-        return urns.flatMap(([, , found = "", name = ""]) => (found.endsWith(type) ? [name] : [])).sort();
+        // A URN has the form "urn:pulumi:STACK::PROJECT::TYPE::NAME".
+        return urns.flatMap(([, , fullType = "", name = ""]) => (fullType.endsWith(type) ? [name] : [])).sort();
     }
 
     async close(): Promise<void> {
@@ -218,12 +221,12 @@ export class Engine {
         await rm(this.folder, { recursive: true, force: true, maxRetries: 10 });
     }
 
-    private async resource(name: string): Promise<StateResource | undefined> {
+    private async resource(name: string) {
         return (await this.resources()).find((resource) => resource.urn.endsWith(`::${name}`));
     }
 
-    private async resources(): Promise<readonly StateResource[]> {
-        const { deployment } = (await this.state()) as { deployment: { resources?: StateResource[] } };
+    private async resources(): Promise<{ urn: string; outputs?: Record<string, unknown> }[]> {
+        const deployment = (await this.state()).deployment as { resources?: { urn: string }[] };
         return deployment.resources ?? [];
     }
 
@@ -238,18 +241,17 @@ export class Engine {
             return program();
         };
         const result = await action();
-        assert(hasRun, "the program was never run: the SDK lost its engine and reported no resources");
+        assert(hasRun, "the Pulumi program did not run: the SDK could not reach the engine and reported no resources");
         return result;
     }
 
-    private runOptions(): RunOptions {
+    private runOptions() {
         const { onEvent, signal, verbose = false } = this.options;
         signal?.throwIfAborted();
         return {
-            onOutput: (text) => this.recordOutput(text),
+            onOutput: (text: string) => this.recordOutput(text),
             ...(verbose && { ...HIGHEST_VERBOSITY, onError: (text: string) => this.verboseLog.push(text) }),
-            ...(onEvent !== undefined && { onEvent }),
-            ...(signal !== undefined && { signal }),
+            ...omitUndefined({ onEvent, signal }),
         };
     }
 
@@ -259,52 +261,31 @@ export class Engine {
     }
 }
 
-export interface UpSummary {
-    readonly changes: Record<string, number | undefined>;
-}
-
-const HIGHEST_VERBOSITY = { debug: true, logVerbosity: 11, logFlow: true, logToStdErr: true } as const;
-
-interface RunOptions extends Pick<EngineOptions, "onEvent" | "signal">, Partial<typeof HIGHEST_VERBOSITY> {
-    readonly onOutput: (text: string) => void;
-    readonly onError?: (text: string) => void;
-}
-
-interface StateResource {
-    readonly urn: string;
-    readonly outputs?: Record<string, unknown>;
-}
-
-async function createStack(
-    pulumi: string,
-    folder: string,
-    { name = "test", verbose = false, preload = [], fastStart = false }: EngineOptions,
-): Promise<Stack> {
-    const required = fastStart ? [join(__dirname, "fast-start/preload.js"), ...preload] : preload;
-    const keys = fastStart ? await keyService() : undefined;
+async function createStack(pulumi: string, folder: string, options: EngineOptions): Promise<Stack> {
+    const { name = "test", verbose = false, preload = [], fastStart = false } = options;
+    const vault = fastStart ? await keyService() : undefined;
+    const envVars: Record<string, string> = { ...vault?.envVars, ...backendEnvironment(folder) };
+    if (fastStart) Object.assign(envVars, FAST_START_ENV);
+    const preloadedFiles = fastStart ? [join(__dirname, "fast-start/preload.js"), ...preload] : preload;
+    if (preloadedFiles.length > 0)
+        envVars["NODE_OPTIONS"] = preloadedFiles.map((file) => `--require=${file}`).join(" ");
+    if (verbose) envVars["PULUMI_DEBUG_GRPC"] = join(folder, GRPC_LOG);
+    // A simulation without sockets is reachable only from this process, so the provider must run here.
+    if (currentTransport() === "memory" && preload.length === 0) Object.assign(envVars, await hostProviders());
     const workDir = join(folder, "work");
     await mkdir(workDir);
     const stack = await LocalWorkspace.createStack(
         { stackName: name, projectName: PROJECT, program: () => Promise.resolve() },
         {
             workDir,
+            envVars,
             pulumiCommand: await pulumiCommandAt(pulumi),
             pulumiHome: join(folder, "home"),
-            ...(keys && { secretsProvider: keys.secretsProvider }),
-            envVars: {
-                ...keys?.envVars,
-                ...backendEnvironment(folder),
-                ...(verbose && { PULUMI_DEBUG_GRPC: grpcLogIn(folder) }),
-                ...(fastStart && FAST_START_ENV),
-                ...(required.length > 0 && { NODE_OPTIONS: required.map((file) => `--require=${file}`).join(" ") }),
-                // A simulation without sockets is reachable only from this process, so the provider must run here.
-                ...(currentTransport() === "memory" && preload.length === 0 && (await hostProviders())),
-            },
+            ...(vault && { secretsProvider: vault.secretsProvider }),
         },
     );
     // After each run, the Automation API starts the CLI three more times to fetch the outputs and the run's summary.
-    // That costs a second of CPU time, and few tests need them.
-    // tests need them.
+    // That costs a second of CPU time, and few tests need the results.
     stack.outputs = () => Promise.resolve({});
     stack.info = () => Promise.resolve(undefined);
     return stack;
@@ -316,23 +297,17 @@ async function createStack(
  */
 function disableSharedGrpcPool(): void {
     const { grpcClientOptions } = runtime as { grpcClientOptions?: Record<string, unknown> };
-    assert(grpcClientOptions, "this SDK keeps the options of its gRPC clients elsewhere");
+    assert(grpcClientOptions, "the Pulumi SDK no longer exports grpcClientOptions");
     grpcClientOptions["grpc.use_local_subchannel_pool"] = 1;
 }
 
 const commands = new Map<string, Promise<PulumiCommand>>();
 
-/**
- * The Automation API needs a folder that contains `bin/pulumi`, or uses PATH. Cached, because each lookup runs the CLI.
- */
+/** The Automation API needs the folder above `bin/pulumi`, or else uses PATH. Each uncached lookup runs the CLI. */
 function pulumiCommandAt(pulumi: string): Promise<PulumiCommand> {
     const folder = dirname(pulumi);
     const root = basename(folder) === "bin" ? { root: dirname(folder) } : {};
     const command = commands.get(pulumi) ?? PulumiCommand.get({ ...root, skipVersionCheck: true });
     commands.set(pulumi, command);
     return command;
-}
-
-function grpcLogIn(folder: string): string {
-    return join(folder, "grpc.log");
 }

@@ -1,5 +1,4 @@
 /** Starts real etcd clusters on the loopback interface. */
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openEtcd } from "../../../provider/adapters/etcd/client";
 import type { EtcdWithMaintenance } from "../../../provider/adapters/etcd";
@@ -11,8 +10,6 @@ const START_TIMEOUT_MS = 30_000;
 /** An outgoing connection of another process can take a free port before etcd binds it, so the start is retried. */
 const ATTEMPTS = 3;
 
-const etcdBinary = findBinary("etcd");
-
 export interface EtcdServer {
     readonly name: string;
     readonly clientPort: number;
@@ -23,23 +20,33 @@ export interface EtcdServer {
 /** An etcd cluster with TLS certificates like those that k0s issues. */
 export class EtcdCluster {
     readonly members: EtcdServer[] = [];
+    /** The paths of the certificates and keys. */
+    readonly files;
     private readonly folder = temporaryFolder("etcd");
 
     private constructor(
         readonly ca: TestCa,
         readonly client: KeyPair,
-        private readonly server: KeyPair,
-        private readonly flags: readonly string[],
-    ) {}
+        server: KeyPair,
+    ) {
+        this.files = {
+            ca: this.folder.write("ca.crt", ca.cert),
+            clientCert: this.folder.write("client.crt", client.cert),
+            clientKey: this.folder.write("client.key", client.key),
+            serverCert: this.folder.write("server.crt", server.cert),
+            serverKey: this.folder.write("server.key", server.key),
+        };
+    }
 
+    /** Starts one member for each name. `flags` are additional arguments for etcd. */
     static async start(names: readonly string[], flags: readonly string[] = []): Promise<EtcdCluster> {
         const ca = await TestCa.create("etcd-ca");
         const altNames = ["localhost", "127.0.0.1"];
         const [client, server] = [await ca.issue("CN=client", altNames), await ca.issue("CN=server", altNames)];
         for (let attempt = 1; ; attempt += 1) {
-            const cluster = new EtcdCluster(ca, client, server, flags);
+            const cluster = new EtcdCluster(ca, client, server);
             try {
-                await cluster.run(names);
+                await cluster.startMembers(names, flags);
                 return cluster;
             } catch (error) {
                 await cluster.stop();
@@ -48,7 +55,7 @@ export class EtcdCluster {
         }
     }
 
-    private async run(names: readonly string[]): Promise<void> {
+    private async startMembers(names: readonly string[], flags: readonly string[]): Promise<void> {
         const ports = await freePorts(names.length * 2);
         const planned = names.map((name, index) => ({
             name,
@@ -56,19 +63,12 @@ export class EtcdCluster {
             peerPort: ports[2 * index + 1] ?? 0,
         }));
         const initialCluster = planned.map(({ name, peerPort }) => `${name}=https://127.0.0.1:${peerPort}`).join(",");
-        // Write the files before any member starts, so that no member reads a partly written file.
-        this.writeFiles();
-        for (const member of planned) this.startMember(member, initialCluster);
+        for (const member of planned) this.startMember(member, [`--initial-cluster=${initialCluster}`, ...flags]);
         for (const member of this.members) {
             const etcd = await this.connect(member);
             const isReady = (): Promise<boolean> => etcd.members().then(({ members }) => members.length > 0);
             await member.process.waitUntil(isReady, START_TIMEOUT_MS).finally(() => etcd.close());
         }
-    }
-
-    /** The paths of the CA certificate and the client's certificate and key. */
-    get files(): { readonly ca: string; readonly cert: string; readonly key: string } {
-        return { ca: this.file("ca.crt"), cert: this.file("client.crt"), key: this.file("client.key") };
     }
 
     /** Connects the provider's etcd client to the member, without the SSH tunnel. */
@@ -87,40 +87,23 @@ export class EtcdCluster {
         this.folder.remove();
     }
 
-    private startMember({ name, clientPort, peerPort }: Omit<EtcdServer, "process">, initialCluster: string): void {
+    private startMember({ name, clientPort, peerPort }: Omit<EtcdServer, "process">, flags: readonly string[]): void {
         const clientUrl = `https://127.0.0.1:${clientPort}`;
         const peerUrl = `https://127.0.0.1:${peerPort}`;
-        const [cert, key, ca] = [this.file("server.crt"), this.file("server.key"), this.file("ca.crt")];
-        const process = new ServerProcess(etcdBinary ?? "etcd", [
+        const { serverCert: cert, serverKey: key, ca } = this.files;
+        const process = new ServerProcess(findBinary("etcd") ?? "etcd", [
             `--name=${name}`,
-            `--data-dir=${this.file(name)}`,
+            `--data-dir=${join(this.folder.path, name)}`,
             `--listen-client-urls=${clientUrl}`,
             `--advertise-client-urls=${clientUrl}`,
             `--listen-peer-urls=${peerUrl}`,
             `--initial-advertise-peer-urls=${peerUrl}`,
-            `--initial-cluster=${initialCluster}`,
             ...["--client-cert-auth", `--cert-file=${cert}`, `--key-file=${key}`, `--trusted-ca-file=${ca}`],
             ...["--peer-client-cert-auth", `--peer-cert-file=${cert}`, `--peer-key-file=${key}`],
             `--peer-trusted-ca-file=${ca}`,
             "--unsafe-no-fsync",
-            ...this.flags,
+            ...flags,
         ]);
         this.members.push({ name, clientPort, peerPort, process });
-    }
-
-    private writeFiles(): void {
-        const contents = {
-            "ca.crt": this.ca.cert,
-            "server.crt": this.server.cert,
-            "server.key": this.server.key,
-            "client.crt": this.client.cert,
-            "client.key": this.client.key,
-        };
-        for (const [name, content] of Object.entries(contents))
-            writeFileSync(this.file(name), content, { mode: 0o600 });
-    }
-
-    private file(name: string): string {
-        return join(this.folder.path, name);
     }
 }

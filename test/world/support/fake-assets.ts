@@ -7,12 +7,11 @@ import type { Files } from "./fake-host";
 
 const SYSTEM_DIRECTORIES = ["/etc", "/var", "/var/lib", "/var/log", "/usr", "/usr/local", "/usr/local/bin"];
 
-/**
- * The state of a fake host, apart from file contents. A file without an entry in `owners` is root's, with mode 0644.
- */
+/** The state of a fake host, apart from file contents. A file that is not in `owners` belongs to root, mode 0644. */
 export interface AssetState {
     readonly owners: Map<string, Partial<Pick<FileFacts, "kind" | "mode" | "user" | "group">>>;
     readonly accounts: Set<string>;
+    /** The SELinux file context rules. */
     readonly rules: SelinuxRule[];
     readonly units: Map<string, "up" | "down">;
 }
@@ -28,23 +27,23 @@ export function fakeAssets(
     state: AssetState,
     overrides: Partial<HostAssets> = {},
 ): HostAssets {
+    const filesUnder = (directory: string) => [...files.keys()].filter((path) => path.startsWith(`${directory}/`));
+    const kindOf = (path: string): FileFacts["kind"] => {
+        if (files.has(path)) return "file";
+        return SYSTEM_DIRECTORIES.includes(path) || filesUnder(path).length > 0 ? "directory" : "absent";
+    };
     const statFile = (path: string): FileFacts => {
-        const content = files.get(path);
-        const isDirectory =
-            SYSTEM_DIRECTORIES.includes(path) || [...files.keys()].some((other) => other.startsWith(`${path}/`));
-        const kind = content !== undefined ? "file" : isDirectory ? "directory" : "absent";
-        const found = { kind, ...state.owners.get(path) } as const;
-        if (found.kind === "absent") return { path, kind: "absent", mode: 0, user: "", group: "", sha256: undefined };
-        const defaultOwner = { mode: found.kind === "directory" ? 0o755 : 0o644, user: "root", group: "root" };
-        const sum = createHash("sha256").update(content ?? "");
-        return { path, ...defaultOwner, ...found, sha256: found.kind === "file" ? sum.digest("hex") : undefined };
+        const { kind = kindOf(path), ...owner } = state.owners.get(path) ?? {};
+        if (kind === "absent") return { path, kind, mode: 0, user: "", group: "", sha256: undefined };
+        const defaultOwner = { mode: kind === "directory" ? 0o755 : 0o644, user: "root", group: "root" };
+        const hash = createHash("sha256").update(files.get(path) ?? "");
+        return { path, kind, ...defaultOwner, ...owner, sha256: kind === "file" ? hash.digest("hex") : undefined };
     };
     const defaults: HostAssets = {
         statFiles: async (paths) => paths.map(statFile),
+        // The real method also lists at most two levels.
         listFiles: async (directory) =>
-            [...files.keys()].filter(
-                (path) => path.startsWith(`${directory}/`) && path.slice(directory.length + 1).split("/").length <= 2,
-            ),
+            filesUnder(directory).filter((path) => path.slice(directory.length + 1).split("/").length <= 2),
         listImages: async (_k0s, paths) => ({ names: [], importedBundles: paths.filter((path) => files.has(path)) }),
         makeDirectories: async (directories) =>
             directories.forEach(({ path, mode }) => state.owners.set(path, { kind: "directory", mode })),
@@ -73,16 +72,12 @@ export function fakeAssets(
     };
     return recordCalls(`${name} material`, calls, defaults, overrides, {
         statFiles: (paths) => paths.join(" "),
-        listFiles: (directory) => directory,
         listImages: (_k0s, paths) => paths.join(" "),
         makeDirectories: (directories) => directories.map(({ path, mode }) => `${path} ${mode.toString(8)}`).join(" "),
         setOwnerAndMode: (paths) =>
             paths.map(({ path, mode, user, group }) => `${path} ${mode.toString(8)} ${user}:${group}`).join(" "),
         findUnknownAccounts: ({ users, groups }) => [...users, ...groups].join(" "),
         remove: (removed, directories) => [...removed, ...directories].join(" "),
-        selinuxRules: () => "",
         labelSelinux: ({ add = [], delete: removed = [] }) => `+${add.length} -${removed.length}`,
-        findUnitFiles: (program) => program,
-        controlUnit: (action, unit) => `${action} ${unit}`,
     });
 }

@@ -1,4 +1,5 @@
 /** Records the method calls that fakes receive. */
+import { Deadline } from "../../../provider/basics/deadline";
 
 /** The calls to all fakes of one test, in order. Example: `c3 service start controller`. */
 export type Calls = string[];
@@ -10,7 +11,7 @@ export type Formatters<T> = {
     readonly [K in keyof T]?: T[K] extends Method ? (...args: Parameters<T[K]>) => string : never;
 };
 
-/** Wraps each method of `defaults` so that it appends a line to `calls`, then runs its override or else the default. */
+/** Wraps each method of `defaults`. A wrapper appends a line to `calls`, then runs the override or else the default. */
 export function recordCalls<T extends object>(
     name: string,
     calls: Calls,
@@ -18,20 +19,24 @@ export function recordCalls<T extends object>(
     overrides: Partial<T>,
     formatters: Formatters<T> = {},
 ): T {
-    const wrapped = Object.entries(defaults).map(([method, value]): [string, unknown] => {
-        if (typeof value !== "function") return [method, value];
-        return [
-            method,
-            (...args: never[]): unknown => {
-                const format = formatters[method as keyof T] as ((...args: never[]) => string) | undefined;
-                const text = format === undefined ? args.map(formatArgument).join(" ") : format(...args);
-                calls.push(`${name} ${method} ${text}`.trim());
-                const implementation = (overrides[method as keyof T] ?? value) as Method;
-                return implementation(...args);
-            },
-        ];
-    });
-    return Object.fromEntries(wrapped) as T;
+    const fake = { ...defaults };
+    for (const method of Object.keys(defaults) as (keyof T & string)[]) {
+        if (typeof defaults[method] !== "function") continue;
+        const format = formatters[method] as ((...args: never[]) => string) | undefined;
+        const wrapper: Method = (...args) => {
+            calls.push(`${name} ${method} ${(format ?? formatArguments)(...args)}`.trim());
+            const implementation = (overrides[method] ?? defaults[method]) as Method;
+            return implementation(...args);
+        };
+        Object.assign(fake, { [method]: wrapper });
+    }
+    return fake;
+}
+
+/** The default formatter. It omits deadlines, which differ between runs. */
+function formatArguments(...args: unknown[]): string {
+    const stableArguments = args.filter((value) => !(value instanceof Deadline));
+    return stableArguments.map(formatArgument).join(" ");
 }
 
 function formatArgument(value: unknown): string {
@@ -40,7 +45,6 @@ function formatArgument(value: unknown): string {
     return JSON.stringify(value);
 }
 
-/** Returns the calls that start with one of the prefixes. */
 export function callsStartingWith(calls: Calls, ...prefixes: readonly string[]): string[] {
     return calls.filter((call) => prefixes.some((prefix) => call.startsWith(prefix)));
 }

@@ -2,7 +2,7 @@
 import type { Etcd, EtcdMembers, StoredEtcdValue } from "../../../provider/adapters/etcd";
 import { type Calls, recordCalls } from "./fake-calls";
 
-/** The state of the fake cluster. A test may change it at any time. */
+/** The state of the fake cluster. A test may change the state at any time. */
 export interface EtcdState {
     readonly clusterId: bigint;
     /** The ID of the member that the client is connected to. */
@@ -26,11 +26,11 @@ export function fakeEtcd(name: string, calls: Calls, state: EtcdState, overrides
             state.members = before.filter((member) => member.id !== id);
             return state.members.length < before.length ? "removed" : "not-found";
         },
-        moveLeader: async (to) => void (state.leaderId = to),
+        moveLeader: async (id) => void (state.leaderId = id),
         getValue: async (key) => values.get(key),
-        compareAndSwap: async (key, content, before) => {
-            if (values.get(key)?.revision !== before?.revision) return false;
-            values.set(key, { content, revision: String(Number(before?.revision ?? 0) + 1) });
+        compareAndSwap: async (key, content, expected) => {
+            if (values.get(key)?.revision !== expected?.revision) return false;
+            values.set(key, { content, revision: String(Number(expected?.revision ?? 0) + 1) });
             return true;
         },
         close: () => undefined,

@@ -16,18 +16,17 @@ export const HELPER_VERSION = "v1.36.3+k0s.2";
 /** File contents by path. */
 export type Files = Map<string, string>;
 
+interface FakeHostOptions {
+    readonly facts?: HostFacts;
+    readonly files?: Files;
+    readonly assetState?: AssetState;
+    readonly overrides?: Partial<Host> | undefined;
+}
+
 /** Creates a fake host. Its files are a map, its service is always running, and every port is open. */
-export function fakeHost(
-    name: string,
-    calls: Calls,
-    options: {
-        readonly facts?: HostFacts;
-        readonly files?: Files;
-        readonly assetState?: AssetState;
-        readonly overrides?: Partial<Host>;
-    } = {},
-): Host {
+export function fakeHost(name: string, calls: Calls, options: FakeHostOptions = {}): Host {
     const { facts = blankHost(name), files = new Map<string, string>(), overrides = {} } = options;
+    // The content of a fake k0s binary is its version.
     const installBinary = async (path: string): Promise<void> => void files.set(path, HELPER_VERSION);
     const noop = async (): Promise<void> => undefined;
     const defaults: Host = {
@@ -74,7 +73,7 @@ export function fakeHost(
             sha256: "ab",
             missingFiles: [],
         }),
-        restore: async () => undefined,
+        restore: noop,
         fence: async () => undefined,
         checkReset: async () => ({}),
         reset: async () => ({ exitCode: 0, output: "" }),
@@ -84,26 +83,18 @@ export function fakeHost(
         listeners: async () => [{ port: 10250, inode: "1" }],
         resolve: async () => new Map(),
     };
+    // Each formatter selects the arguments that appear in `calls`.
     const host: Host = recordCalls(name, calls, defaults, overrides, {
         probe: () => "",
-        readFile: (path) => path,
         writeFile: (path, _content, mode) => `${path} ${mode.toString(8)}`,
-        exists: (path) => path,
         writeMarker: ({ role, operation }) => `${role} ${operation?.kind ?? "settled"}`,
-        removeMarker: () => "",
-        openFile: (path) => path,
         putFile: ({ path, mode, user, group, isNew }) =>
             `${path} ${mode.toString(8)} ${user}:${group}${isNew ? " new" : ""}`,
         putExecutable: (path, _content, { size, sha256 }) => `${path} ${size} ${sha256}`,
         downloadExecutable: (url, path, sha256) => `${url} ${path} ${sha256}`,
-        k0sVersion: (path) => path,
-        sha256: (path) => path,
         createJoinToken: ({ role }) => role,
         invalidateJoinToken: (_k0sPath, _dataDir, id) => id,
         installService: (_k0sPath, role, flags) => [role, ...flags].join(" "),
-        runCommand: (command) => command,
-        service: (action, role) => `${action} ${role}`,
-        serviceState: (role) => role,
         journal: (role) => role,
         backUp: ({ name, keep, files }) => [name, keep, ...files].join(" "),
         restore: ({ archive }) => archive,
@@ -113,7 +104,6 @@ export function fakeHost(
         cleanUp: ({ dataDir }, k0sPath) => `${dataDir} ${k0sPath}`,
         removeFiles: (paths) => paths.join(" "),
         probePort: (host, port) => `${host}:${port}`,
-        listeners: () => "",
         resolve: (names) => names.join(" "),
     });
     // `bindToMachine` runs no command on the host, so it is not recorded.

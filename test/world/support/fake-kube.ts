@@ -4,7 +4,7 @@ import { NODE_LEASE_NAMESPACE } from "../../../provider/cluster/cluster-view";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject } from "../../../provider/model/cluster";
 import { CLUSTER_ID, NOW } from "../../decide/build";
 import { type Calls, recordCalls } from "./fake-calls";
-import { fakeMke, type MkeObjects } from "./fake-mke";
+import { fakeMke } from "./fake-mke";
 
 /** The objects of the fake API server. A test may change the objects at any time. */
 export interface KubeObjects {
@@ -15,15 +15,11 @@ export interface KubeObjects {
     /** The annotations of the `kube-system` namespace. */
     annotations?: Readonly<Record<string, string>>;
     readonly lease?: LeaseObject;
-    readonly mke?: MkeObjects;
 }
 
-/**
- * Creates a client that records its calls. Evicted pods are deleted immediately. `overrides` replaces individual
- * methods.
- */
+/** Creates a client that records its calls. Evicted pods disappear at once. `overrides` replaces individual methods. */
 export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<Kube> = {}): Kube {
-    const without = <T extends { readonly uid: string }>(list: readonly T[], uid: string): T[] =>
+    const withoutUid = <T extends { readonly uid: string }>(list: readonly T[], uid: string): T[] =>
         list.filter((object) => object.uid !== uid);
     const changeNode = (name: string, change: (node: NodeObject) => Partial<NodeObject>): void => {
         objects.nodes = objects.nodes.map((node) => (node.name === name ? { ...node, ...change(node) } : node));
@@ -39,14 +35,14 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
         clusterId: async () => CLUSTER_ID,
         clusterAnnotations: async () => objects.annotations ?? {},
         annotateCluster: async (annotations) => {
-            objects.annotations = { ...objects.annotations, ...annotations } as never;
+            objects.annotations = { ...objects.annotations, ...annotations } as Record<string, string>;
         },
         isReady: async () => true,
         requireReadableSecret: async () => undefined,
         now: () => NOW,
         nodes: async () => objects.nodes,
         node: async (name) => objects.nodes.find((node) => node.name === name),
-        deleteNode: async (_name, uid) => void (objects.nodes = without(objects.nodes, uid)),
+        deleteNode: async (_name, uid) => void (objects.nodes = withoutUid(objects.nodes, uid)),
         setUnschedulable: async (name, unschedulable, annotations) =>
             changeNode(name, (node) => ({ unschedulable, annotations: annotated(node, annotations) })),
         annotateNode: async (name, annotations) =>
@@ -57,26 +53,22 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
             return true;
         },
         podsOn: async () => objects.pods,
-        deletePod: async ({ uid }) => void (objects.pods = without(objects.pods, uid)),
+        deletePod: async ({ uid }) => void (objects.pods = withoutUid(objects.pods, uid)),
         evict: async ({ uid }) => {
-            objects.pods = without(objects.pods, uid);
+            objects.pods = withoutUid(objects.pods, uid);
             return "accepted";
         },
         etcdMembers: async () => objects.etcdMembers,
         patchEtcdMember: async (_name, uid, { leave, annotations }) => {
-            const change = (object: EtcdMemberObject): EtcdMemberObject =>
-                object.uid === uid
-                    ? {
-                          ...object,
-                          leave: leave ?? object.leave,
-                          annotations: { ...object.annotations, ...annotations } as never,
-                      }
-                    : object;
-            objects.etcdMembers = objects.etcdMembers.map(change);
+            objects.etcdMembers = objects.etcdMembers.map((member) => {
+                if (member.uid !== uid) return member;
+                const merged = { ...member.annotations, ...annotations } as EtcdMemberObject["annotations"];
+                return { ...member, leave: leave ?? member.leave, annotations: merged };
+            });
         },
-        deleteEtcdMember: async (_name, uid) => void (objects.etcdMembers = without(objects.etcdMembers, uid)),
+        deleteEtcdMember: async (_name, uid) => void (objects.etcdMembers = withoutUid(objects.etcdMembers, uid)),
         controlNodes: async () => objects.controlNodes,
-        deleteControlNode: async (_name, uid) => void (objects.controlNodes = without(objects.controlNodes, uid)),
+        deleteControlNode: async (_name, uid) => void (objects.controlNodes = withoutUid(objects.controlNodes, uid)),
         disruptionBudgets: async () => [],
         storage: {
             attachmentsOn: async () => [],
@@ -101,8 +93,8 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
         },
         dynamicConfig: async () => undefined,
         hasMke: async () => false,
-        mke: fakeMke(calls, objects.mke ?? {}),
-        certificates: { issue: () => Promise.reject(new Error("this fake signs nothing")) },
+        mke: fakeMke(calls, {}),
+        certificates: { issue: () => Promise.reject(new Error("certificates.issue is not faked")) },
         lease: async (namespace) =>
             namespace === NODE_LEASE_NAMESPACE && objects.lease ? renewed(objects.lease) : objects.lease,
         leases: async () => [],
@@ -122,6 +114,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
     return { ...kube, now: () => (overrides.now === undefined ? NOW : overrides.now()) };
 }
 
+/** Applies the annotations as a merge patch, in which `null` deletes a key. */
 function annotated(node: NodeObject, annotations: Annotations): NodeObject["annotations"] {
     const all = Object.entries({ ...node.annotations, ...annotations });
     return Object.fromEntries(all.filter((entry): entry is [string, string] => entry[1] !== null));

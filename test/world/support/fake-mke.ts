@@ -42,35 +42,28 @@ export function fakeMke(calls: Calls, objects: MkeObjects, overrides: Partial<Mk
         dockerConfig: async (name) => objects.dockerConfigs?.[name],
     };
     return recordCalls("mke", calls, defaults, overrides, {
-        patchConfig: (resourceVersion, operations) => `${resourceVersion} ${operations.map(formatPatch).join(", ")}`,
+        patchConfig: (version, operations) =>
+            `${version} ${operations.map(({ op, path }) => `${op} ${path}`).join(", ")}`,
         restart: ({ namespace, name }) => `${namespace}/${name}`,
     });
 }
 
-function applyPatch(
-    hosts: readonly unknown[] | undefined,
-    { op, path, value }: PatchOperation,
-): readonly unknown[] | undefined {
+/** Applies a JSON Patch operation to `spec.hosts`: to the whole list, to one host, or to one field of a host. */
+function applyPatch(hosts: MkeConfigObject["hosts"], { op, path, value }: PatchOperation): MkeConfigObject["hosts"] {
     if (path === "/spec/hosts") return value as readonly unknown[];
-    const [, at, field = ""] = /^\/spec\/hosts\/(\d+)\/(\w+)$/.exec(path) ?? [];
-    if (at !== undefined)
-        return hosts?.map((host, index) => (index === Number(at) ? withField(host, field, value) : host));
-    if (op === "add") return [...(hosts ?? []), value];
-    const index = Number(path.split("/").at(-1));
-    return hosts?.filter((_, at) => at !== index);
+    const [position, field] = path.replace("/spec/hosts/", "").split("/");
+    const patchedIndex = Number(position);
+    if (field !== undefined)
+        return hosts?.map((host, index) => (index === patchedIndex ? withField(host, field, value) : host));
+    return op === "add" ? [...(hosts ?? []), value] : hosts?.filter((_, index) => index !== patchedIndex);
 }
 
-/** Sets the field, or removes it if `value` is undefined. */
+/** Sets the field, or removes the field if `value` is undefined. */
 function withField(host: unknown, field: string, value: unknown): object {
-    const others = Object.entries(host as object).filter(([name]) => name !== field);
-    return Object.fromEntries([...others, ...(value === undefined ? [] : [[field, value]])]) as object;
+    const { [field]: _previous, ...otherFields } = host as Record<string, unknown>;
+    return value === undefined ? otherFields : { ...otherFields, [field]: value };
 }
 
-function formatPatch({ op, path }: PatchOperation): string {
-    return `${op} ${path}`;
-}
-
-/** Builds an MkeConfig. */
 export function mkeConfig(overrides: Partial<MkeConfigObject> = {}): MkeConfigObject {
     return {
         resourceVersion: "10",

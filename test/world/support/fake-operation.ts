@@ -4,6 +4,7 @@
  * provider reaches the Kubernetes API and etcd.
  */
 import { textLog } from "../../../provider/basics/log";
+import type { LogLevel } from "../../../provider/basics/log-levels";
 import type { Etcd } from "../../../provider/adapters/etcd";
 import * as etcdClient from "../../../provider/adapters/etcd/client";
 import type { Host } from "../../../provider/adapters/host";
@@ -15,16 +16,15 @@ import type { HostFacts } from "../../../provider/model/host";
 import type { NodeInputs } from "../../../provider/model/inputs";
 import type { HeldLock } from "../../../provider/lock";
 import { type HostOperation, newProgress } from "../../../provider/stages/operation";
-import { address, blankHost, cluster, TOKEN } from "../../decide/build";
+import { address, blankHost, cluster, memberId as memberIdOf, TOKEN } from "../../decide/build";
 import { type Calls, recordCalls } from "./fake-calls";
 import { type EtcdState, fakeEtcd, memberListEntry } from "./fake-etcd";
-import { fakeHost, type Files } from "./fake-host";
-import { emptyAssetState, type AssetState } from "./fake-assets";
+import { fakeHost } from "./fake-host";
+import { emptyAssetState } from "./fake-assets";
 import { fakeKube, type KubeObjects } from "./fake-kube";
 import { checkedInputs } from "./node-builders";
-import type { LogEntry } from "./outcome";
 
-/** The Lease that serves as the lock for control plane changes. The operation holds it. */
+/** The Lease that serves as the lock for control plane changes. The operation holds this lock. */
 const LEASE: LeaseObject = {
     namespace: "kube-system",
     name: "pulumi-mke-control-plane",
@@ -39,35 +39,13 @@ const LEASE: LeaseObject = {
 };
 
 /** One operation on one node, with the state of every fake that the operation uses. */
-export interface OperationFixture {
-    readonly operation: HostOperation;
-    /** The calls to the fakes, in order. */
-    readonly calls: Calls;
-    /** The logged lines. */
-    readonly lines: string[];
-    readonly logEntries: LogEntry[];
-    /** The current state of the cluster's API server and etcd. */
-    readonly kube: KubeObjects;
-    readonly etcd: EtcdState;
-    /** The files on the target host. */
-    readonly files: Files;
-    /** The files on the helper controller. */
-    readonly helperFiles: Files;
-    /** The file owners, accounts, SELinux rules and systemd units on the target host and on the helper controller. */
-    readonly assetState: AssetState;
-    readonly helperAssetState: AssetState;
-    /** Simulates that another client has acquired the lock. */
-    loseLock(): void;
-}
+export type OperationFixture = ReturnType<typeof buildOperation>;
 
 export interface OperationFixtureOptions {
     /** The node's name. A name that starts with "w" selects a worker. Default: c3. */
     readonly name?: string;
     readonly inputs?: Partial<NodeInputs>;
-    /**
-     * The cluster facts of the operation, which are also the initial state of the fake servers. Default: c1, c2 and c3,
-     * all healthy.
-     */
+    /** The operation's view of the cluster, and the initial state of the fake servers. Default: healthy c1 to c3. */
     readonly cluster?: ClusterFacts;
     readonly hostFacts?: HostFacts;
     /** The cluster's k0s configuration. */
@@ -79,21 +57,20 @@ export interface OperationFixtureOptions {
     readonly kube?: Partial<Kube>;
     readonly etcd?: Partial<Etcd>;
     readonly lock?: Partial<HeldLock>;
+    /** True if the node was changed before the operation began, for example by an interrupted run. */
     readonly wasAlreadyChanged?: boolean;
     /** Overrides for the API servers of the other controllers. */
     readonly others?: Partial<Kube> | ((address: string) => Partial<Kube>);
 }
 
-export function buildOperation(options: OperationFixtureOptions = {}): OperationFixture {
-    const { name = "c3", cluster: clusterFacts = cluster(), hostFacts = blankHost(name) } = options;
+export function buildOperation(options: OperationFixtureOptions = {}) {
+    const { name = "c3", cluster: clusterFacts = cluster(), hostFacts = blankHost(name), others } = options;
     const kind = name.startsWith("w") ? "worker" : "controller";
     const calls: Calls = [];
     const lines: string[] = [];
-    const logEntries: LogEntry[] = [];
-    const files: Files = new Map();
-    const helperFiles: Files = new Map();
-    const assetState = emptyAssetState();
-    const helperAssetState = emptyAssetState();
+    const logEntries: { text: string; from: LogLevel | undefined }[] = [];
+    const target = { files: new Map<string, string>(), assetState: emptyAssetState() };
+    const helper = { files: new Map<string, string>(), assetState: emptyAssetState() };
     const kube: KubeObjects = {
         nodes: [...clusterFacts.nodes],
         etcdMembers: [...clusterFacts.etcdMembers],
@@ -108,10 +85,10 @@ export function buildOperation(options: OperationFixtureOptions = {}): Operation
         leaderId: clusterFacts.leaderId,
         members: clusterFacts.members.map((member) => memberListEntry(member)),
     };
-    let lost = false;
-    const held: HeldLock = {
+    let isLockLost = false;
+    const lock: HeldLock = {
         assertHeld: async () => {
-            if (lost) throw new LockError({ stage: "holding the lock", what: "it is held by somebody else now" });
+            if (isLockLost) throw new LockError({ stage: "holding the lock", what: "it is held by somebody else now" });
         },
         setLeaseDuration: async () => undefined,
         record: async () => undefined,
@@ -129,24 +106,19 @@ export function buildOperation(options: OperationFixtureOptions = {}): Operation
             logEntries.push({ text, from });
         }),
         cluster: {
-            helperController: fakeHost("c1", calls, {
-                files: helperFiles,
-                assetState: helperAssetState,
-                ...(options.helper && { overrides: options.helper }),
-            }),
+            helperController: fakeHost("c1", calls, { ...helper, overrides: options.helper }),
             helperControllerFacts: clusterFacts.helperController,
             kube: fakeKube(calls, kube, options.kube),
             etcd: fakeEtcd("etcd", calls, etcd, options.etcd),
             config: options.config ?? {},
             apiPort: options.apiPort ?? 6443,
-            kubeAt: (at) =>
-                fakeKube([], kube, typeof options.others === "function" ? options.others(at) : options.others),
+            kubeAt: (host) => fakeKube([], kube, typeof others === "function" ? others(host) : others),
             etcdAt: async () => fakeEtcd("etcd", calls, etcd, options.etcd),
             invalidateCache: () => undefined,
             close: () => undefined,
         },
         clusterFacts,
-        heldLock: recordCalls("lock", calls, held, options.lock ?? {}, { record: ({ kind: what }) => what }),
+        heldLock: recordCalls("lock", calls, lock, options.lock ?? {}, { record: (record) => record.kind }),
         nodeName: name,
         peerAddress: address(name),
         token: TOKEN,
@@ -156,54 +128,30 @@ export function buildOperation(options: OperationFixtureOptions = {}): Operation
         withDrainSlot: (action) => action({ assertHeld: async () => undefined }),
         withPoolSlot: (action) => action(),
         departures: () => ({ inFlightNodeNames: [], declaredNodes: [], removeUnreachableHosts: [] }),
-        target: fakeHost(name, calls, {
-            facts: hostFacts,
-            files,
-            assetState,
-            ...(options.target && { overrides: options.target }),
-        }),
+        target: fakeHost(name, calls, { ...target, facts: hostFacts, overrides: options.target }),
         hostFacts,
     };
     return {
         operation,
         calls,
+        /** The logged lines. */
         lines,
+        /** The logged lines, each with the least verbose log level that prints it (`from`). */
         logEntries,
+        /** The current state of the cluster's API server. */
         kube,
         etcd,
-        files,
-        helperFiles,
-        assetState,
-        helperAssetState,
-        loseLock: () => void (lost = true),
+        /** The state of the target host. The fields that start with "helper" are the state of the helper controller. */
+        files: target.files,
+        assetState: target.assetState,
+        helperFiles: helper.files,
+        helperAssetState: helper.assetState,
+        /** Simulates that another client has acquired the lock. */
+        loseLock: (): void => void (isLockLost = true),
     };
 }
 
-/** Fakes the etcd member and the API server on the target host. Returns a function that restores the real clients. */
-export function ownServers({ operation, calls, etcd, kube }: OperationFixture, own: OwnServers = {}): () => void {
-    const state: EtcdState = {
-        clusterId: own.clusterId ?? etcd.clusterId,
-        memberId: own.memberId ?? 0xf03n,
-        leaderId: etcd.leaderId,
-        members: [],
-    };
-    const moveLeader = own.moveLeader ?? (async (to: bigint): Promise<void> => void (etcd.leaderId = to));
-    replaceExport(etcdClient, "connectEtcd", async (host: Host) =>
-        fakeEtcd(`etcd of ${nameOf(host)}`, calls, state, { moveLeader, ...own.etcd }),
-    );
-    replaceExport(kubeClient, "connectKube", async () => fakeKube([], kube, own.kube));
-    const nameOf = ({ address: at }: Host): string => (at === operation.target.address ? operation.nodeName : at);
-    return restoreServers;
-}
-
-const realClients = { connectEtcd: etcdClient.connectEtcd, connectKube: kubeClient.connectKube };
-
-/** Restores the real clients. Runs after every test in every file, so that no fake leaks into the next test. */
-export function restoreServers(): void {
-    replaceExport(etcdClient, "connectEtcd", realClients.connectEtcd);
-    replaceExport(kubeClient, "connectKube", realClients.connectKube);
-}
-
+/** Overrides for the etcd member and the API server that run on the target host. */
 export interface OwnServers {
     readonly clusterId?: bigint;
     readonly memberId?: bigint;
@@ -212,12 +160,32 @@ export interface OwnServers {
     readonly kube?: Partial<Kube>;
 }
 
-/** Replaces a module's export, which is a writable property. The stages connect to the target through such exports. */
-function replaceExport(module: object, name: string, value: unknown): void {
-    Object.assign(module, { [name]: value });
+/**
+ * Fakes the etcd member and the API server on the target host, by replacing the module exports through which stages
+ * connect. Returns a function that restores the real clients.
+ */
+export function ownServers({ operation, calls, etcd, kube }: OperationFixture, overrides: OwnServers = {}): () => void {
+    const { clusterId = etcd.clusterId, memberId = memberIdOf("c3") } = overrides;
+    const state: EtcdState = { clusterId, memberId, leaderId: etcd.leaderId, members: [] };
+    const moveLeader = overrides.moveLeader ?? (async (id: bigint): Promise<void> => void (etcd.leaderId = id));
+    const connectEtcd = async (host: Host) => {
+        const name = host.address === operation.target.address ? operation.nodeName : host.address;
+        return fakeEtcd(`etcd of ${name}`, calls, state, { moveLeader, ...overrides.etcd });
+    };
+    Object.assign(etcdClient, { connectEtcd });
+    Object.assign(kubeClient, { connectKube: async () => fakeKube([], kube, overrides.kube) });
+    return restoreServers;
 }
 
-/** Returns the names of the stages that were started, in order. */
+const realClients = { connectEtcd: etcdClient.connectEtcd, connectKube: kubeClient.connectKube };
+
+/** Restores the real clients. Runs after every test in every file, so that no fake leaks into the next test. */
+export function restoreServers(): void {
+    Object.assign(etcdClient, { connectEtcd: realClients.connectEtcd });
+    Object.assign(kubeClient, { connectKube: realClients.connectKube });
+}
+
+/** Returns the names of the stages that were started, in order. A stage logs "NAME …" when it starts. */
 export function stagesOf({ lines }: OperationFixture): string[] {
-    return lines.filter((line) => line.endsWith(" …")).map((line) => line.slice(0, -2));
+    return lines.filter((line) => line.endsWith(" …")).map((line) => line.replace(/ …$/, ""));
 }

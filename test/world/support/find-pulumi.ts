@@ -6,13 +6,9 @@ import { isExecutable } from "./server-process";
 
 /** Searches PATH, then `~/.pulumi`. */
 export function findPulumi(): string | undefined {
-    return candidates().find(isExecutable);
-}
-
-function candidates(): string[] {
     const home = process.env["PULUMI_HOME"] ?? join(homedir(), ".pulumi");
     const onPath = (process.env["PATH"] ?? "").split(delimiter).map((directory) => join(directory, "pulumi"));
-    return [...onPath, join(home, "bin", "pulumi"), ...installedVersions(home)];
+    return [...onPath, join(home, "bin", "pulumi"), ...installedVersions(home)].find(isExecutable);
 }
 
 /** Returns the paths that the Automation API's installer uses, newest version first. */

@@ -22,23 +22,19 @@ const SPECIAL_STRINGS = [
     ...["__proto__", "constructor", "absent", "no", "\n---\n", "\n===== pulumi-mke end 0\n"],
 ];
 
-/**
- * Generates copies of the text with up to three edits. Each edit deletes or truncates, and inserts a special string.
- */
-export function corruptedText(text: string): fc.Arbitrary<string> {
-    const damage = fc.record({
-        at: fc.nat(text.length),
-        deleted: fc.oneof(fc.nat(3), fc.nat(60), fc.constant(text.length)),
+/** Generates copies of the text with up to three edits. An edit replaces a range of the text with a special string. */
+export function corruptedText(original: string): fc.Arbitrary<string> {
+    const edit = fc.record({
+        start: fc.nat(original.length),
+        length: fc.oneof(fc.nat(3), fc.nat(60), fc.constant(original.length)),
         inserted: fc.constantFrom(...SPECIAL_STRINGS),
     });
-    return fc
-        .array(damage, { minLength: 1, maxLength: 3 })
-        .map((edits) =>
-            edits.reduce(
-                (rest, { at, deleted, inserted }) => rest.slice(0, at) + inserted + rest.slice(at + deleted),
-                text,
-            ),
-        );
+    return fc.array(edit, { minLength: 1, maxLength: 3 }).map((edits) => {
+        let text = original;
+        for (const { start, length, inserted } of edits)
+            text = text.slice(0, start) + inserted + text.slice(start + length);
+        return text;
+    });
 }
 
 const SPECIAL_VALUES: readonly unknown[] = [
@@ -48,33 +44,33 @@ const SPECIAL_VALUES: readonly unknown[] = [
 ];
 const SPECIAL_KEYS = ["__proto__", "toString", "x"];
 
-/**
- * Generates copies of the document with values replaced, removed or added. `extraValues` extends the replacement
- * values.
- */
-export function mutatedDocument(document: unknown, extraValues: readonly unknown[] = []): fc.Arbitrary<unknown> {
-    const change = fc.record({
+/** Generates copies of the document with values replaced, removed or added. `extraValues` are more replacements. */
+export function mutatedDocument(original: unknown, extraValues: readonly unknown[] = []): fc.Arbitrary<unknown> {
+    const edit = fc.record({
         path: fc.array(fc.nat(100), { maxLength: 7 }),
         replacement: fc.constantFrom(undefined, ...SPECIAL_VALUES, ...extraValues),
     });
-    return fc
-        .array(change, { minLength: 1, maxLength: 2 })
-        .map((edits) =>
-            edits.reduce<unknown>((value, { path, replacement }) => replaceAt(value, path, replacement), document),
-        )
-        .map((value) => value ?? null);
+    return fc.array(edit, { minLength: 1, maxLength: 2 }).map((edits) => {
+        let document = original;
+        for (const { path, replacement } of edits) document = replaceAt(document, path, replacement);
+        return document ?? null;
+    });
 }
 
-/** Replaces one nested value. The second argument selects an entry at each level, outermost first. */
-function replaceAt(value: unknown, [step, ...path]: readonly number[], replacement: unknown): unknown {
-    if (step === undefined || typeof value !== "object" || value === null) return replacement;
+/**
+ * Replaces one nested value, or removes the value if `replacement` is undefined. Each number in `path` selects an
+ * existing or a new key at one level, outermost first.
+ */
+function replaceAt(value: unknown, path: readonly number[], replacement: unknown): unknown {
+    const [selector, ...innerPath] = path;
+    if (selector === undefined || typeof value !== "object" || value === null) return replacement;
     const isList = Array.isArray(value);
-    const names = [...Object.keys(value), ...(isList ? [String(value.length)] : SPECIAL_KEYS)];
-    const name = names[step % names.length] ?? "";
-    const inner: unknown = Object.hasOwn(value, name) ? (value as Record<string, unknown>)[name] : undefined;
-    const others = Object.entries(value).filter(([key]) => key !== name);
-    const changed = replaceAt(inner, path, replacement);
-    const entries = changed === undefined ? others : [...others, [name, changed] as const];
-    if (!isList) return Object.fromEntries(entries);
-    return entries.sort(([key], [other]) => Number(key) - Number(other)).map(([, item]): unknown => item);
+    const keys = [...Object.keys(value), ...(isList ? [String(value.length)] : SPECIAL_KEYS)];
+    const key = keys[selector % keys.length] ?? "";
+    const entries = new Map<string, unknown>(Object.entries(value));
+    const child = replaceAt(entries.get(key), innerPath, replacement);
+    // A changed key moves to the end of an object, but keeps its position in a list.
+    if (child === undefined || !isList) entries.delete(key);
+    if (child !== undefined) entries.set(key, child);
+    return isList ? [...entries.values()] : Object.fromEntries(entries);
 }

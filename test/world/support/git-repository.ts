@@ -5,7 +5,7 @@ import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { root } from "./root";
 
-/** Commits the working tree to a new repository in `folder` and returns its URL, so that tests install the code under test. */
+/** Commits the working tree to a new repository in `folder`, including uncommitted changes, and returns its URL. */
 export async function publishWorkingTree(folder: string): Promise<string> {
     const repository = join(folder, "pulumi-mke.git");
     const git = (...args: string[]): Promise<unknown> => promisify(execFile)("git", args, { cwd: root });

@@ -14,38 +14,34 @@ import { checkedInputs, checkAndCreate } from "../sim/node-inputs";
 import { setLogLevel } from "./log-level";
 import { READ_ONLY_SCRIPTS } from "./read-only-scripts";
 import { controller, newRun, worker } from "./provider";
+import type { StoredResource } from "./replacement";
 
 /** Simulated seconds until new Nodes are stable, k0s has caught up with etcd, and dead Nodes are NotReady. */
 const SETTLE_SECONDS = 90;
-/**
- * The last byte of each machine's address. Each cluster has its own subnet and seed, so clusters can run concurrently.
- */
-const ADDRESSES: Readonly<Record<string, number>> = { c1: 11, c2: 12, c3: 13, w1: 31 };
+/** The last byte of each machine's address. Each cluster has its own subnet, so clusters can run concurrently. */
+const ADDRESS_SUFFIXES = { c1: 11, c2: 12, c3: 13, w1: 31 };
 let clusterCount = 0;
 
 /** A simulated cluster with the machines c1, c2, c3 and w1, and methods that call the provider as Pulumi does. */
 export class TestCluster {
-    /** The provider's memory of one Pulumi command. Set after a kill; until then, a test's clusters share one run. */
+    /** The provider's memory of one Pulumi command. Until a kill sets this field, a test's clusters share one run. */
     private run: Run | undefined;
 
     private constructor(readonly sim: Simulation) {}
 
     /**
-     * Bootstraps c1 and joins the machines in `settled`; the other machines stay blank. `speed` is in simulated seconds
+     * Bootstraps c1 and joins the machines in `joined`; the other machines stay blank. `speed` is in simulated seconds
      * per real second. `clockSkew` is how many seconds the machines' clocks are ahead of this process. `k0s` is the
      * version on all machines.
      */
-    static async start(settled: readonly string[], speed = 40, clockSkew = 0, k0s?: string): Promise<TestCluster> {
-        const number = (clusterCount += 1);
-        const sim = await startSimulation({ speed, flapNewNodes: false, seed: number, clockSkew });
-        for (const [name, last] of Object.entries(ADDRESSES)) {
-            sim.addHost(name, {
-                address: `10.${78 + Math.floor(number / 250)}.${number % 250}.${last}`,
-                ...(k0s && { k0s }),
-            });
-        }
+    static async start(joined: readonly string[], speed = 40, clockSkew = 0, k0s?: string): Promise<TestCluster> {
+        const seed = (clusterCount += 1);
+        const subnet = `10.${78 + Math.floor(seed / 250)}.${seed % 250}`;
+        const sim = await startSimulation({ speed, flapNewNodes: false, seed, clockSkew });
+        for (const [name, suffix] of Object.entries(ADDRESS_SUFFIXES))
+            sim.addHost(name, { address: `${subnet}.${suffix}`, ...(k0s && { k0s }) });
         sim.bootstrapController("c1");
-        for (const name of settled) sim.addJoinedNode(name, name.startsWith("w") ? "worker" : "controller+worker");
+        for (const name of joined) sim.addJoinedNode(name, name.startsWith("w") ? "worker" : "controller+worker");
         return new TestCluster(sim);
     }
 
@@ -54,7 +50,7 @@ export class TestCluster {
     }
 
     /** Deletes a node in a new run, because after a failed operation a run refuses to remove healthy nodes. */
-    static remove(name: string, { id, outs }: { id: string; outs: RawObject }): Promise<void> {
+    static remove(name: string, { id, outs }: StoredResource): Promise<void> {
         return createNodeProvider(roleOf(name), new Run()).delete(id, outs);
     }
 
@@ -68,11 +64,10 @@ export class TestCluster {
     }
 
     inputs(name: string, overrides: RawObject = {}): RawObject {
-        const helpers = ["c1", "c2", "c3"].filter((item) => item !== name);
+        const otherControllers = ["c1", "c2", "c3"].filter((controllerName) => controllerName !== name);
         return {
-            host: this.sim.getHost(name).address,
-            connection: this.sim.connectionArgs(name),
-            cluster: { controllers: helpers.map((item) => this.controllerEntry(item)) },
+            ...this.hostInputs(name),
+            cluster: { controllers: otherControllers.map((controllerName) => this.hostInputs(controllerName)) },
             owner: `organization/project/stack/${name}`,
             preflight: { os: false, minDiskMiB: false },
             ...(name.startsWith("w") ? {} : { allowStrandedWorkers: true }),
@@ -84,13 +79,13 @@ export class TestCluster {
         return checkedInputs(this.currentProvider(name), this.inputs(name, overrides));
     }
 
-    async create(name: string, overrides: RawObject = {}): Promise<{ id: string; outs: RawObject }> {
+    async create(name: string, overrides: RawObject = {}): Promise<StoredResource> {
         return checkAndCreate(this.currentProvider(name), this.inputs(name, overrides));
     }
 
-    async refresh(name: string, { id, outs }: { id: string; outs: RawObject }): Promise<RawObject> {
+    async refresh(name: string, { id, outs }: StoredResource): Promise<RawObject> {
         const { props } = await this.currentProvider(name).read(id, outs);
-        if (props === undefined) throw new Error(`${name} is gone`);
+        if (props === undefined) throw new Error(`the refresh reported that ${name} no longer exists`);
         return props;
     }
 
@@ -98,7 +93,7 @@ export class TestCluster {
         return (await this.currentProvider(name).update(id, outs, await this.checkedInputs(name, overrides))).outs;
     }
 
-    /** Closes the simulation. Closing the last one also resets the SSH pool and the shared run. */
+    /** Closes the simulation. Closing the last simulation also resets the SSH pool and the shared run. */
     async close(): Promise<void> {
         this.sim.onEvent(undefined);
         await this.sim.close();
@@ -107,15 +102,13 @@ export class TestCluster {
         newRun();
     }
 
-    /**
-     * Waits at the simulation's speed until the cluster has settled, so that the provider's cached reads expire too.
-     */
+    /** Waits until the cluster has settled. Real time passes, so the provider's cached reads expire too. */
     async settle(): Promise<void> {
         const end = this.sim.now + SETTLE_SECONDS;
-        await this.sim.waitUntil("the cluster is at rest", () => this.sim.now > end, SETTLE_SECONDS * 2);
+        await this.sim.waitUntil("the cluster has settled", () => this.sim.now > end, SETTLE_SECONDS * 2);
     }
 
-    /** Skips ahead until the cluster has settled. Use it only after the last call to the provider. */
+    /** Skips ahead until the cluster has settled. Use this method only after the last call to the provider. */
     settleInstantly(): Promise<void> {
         return this.sim.runFor(SETTLE_SECONDS);
     }
@@ -124,11 +117,9 @@ export class TestCluster {
     snapshot(): object {
         const { sim } = this;
         const { store } = sim.cluster;
-        const found = {
-            members: sim
-                .members()
-                .map(({ name, peerAddress, learner }) => `${name} at ${peerAddress}, ${learner}`)
-                .sort(),
+        const members = sim.members().map(({ name, peerAddress, learner }) => `${name} at ${peerAddress}, ${learner}`);
+        const state = {
+            members: members.sort(),
             etcdMembers: store.list(RESOURCES.etcdMembers).map(({ metadata, spec, status }) => ({
                 name: metadata.name,
                 spec,
@@ -146,11 +137,11 @@ export class TestCluster {
             leases: namesOf(store.list(RESOURCES.leases)),
             hosts: Object.fromEntries(sim.hosts.map((host) => [host.name, hostSnapshot(host)])),
         };
-        const text = JSON.stringify(found).replaceAll(SUBNET, "10.77.0.");
+        const text = JSON.stringify(state).replaceAll(SUBNET, "10.77.0.");
         return JSON.parse(text.replaceAll(/(?<=memberId\\":\\")[0-9a-f]+/g, "ID")) as object;
     }
 
-    private controllerEntry(name: string): RawObject {
+    private hostInputs(name: string): RawObject {
         return { host: this.sim.getHost(name).address, connection: this.sim.connectionArgs(name) };
     }
 }
@@ -167,26 +158,25 @@ function hostSnapshot(host: SimHost): object {
     const { files, units } = host;
     // The marker file records the resource that owns the host, any unfinished operation, and the installed files.
     const marker = files.text("/etc/pulumi-mke/node.json");
-    const { operation, put } = JSON.parse(marker ?? "{}") as Partial<HostMarker>;
+    const { operation, put: installed } = JSON.parse(marker ?? "{}") as Partial<HostMarker>;
     const { name, active, enabled, args = [], command } = units.installed ?? {};
     const token = files.text("/etc/k0s/k0stoken");
     const { daemon } = units;
     return {
         unit: name === undefined ? "none" : `${name} ${active ?? ""} ${enabled === true ? "enabled" : "disabled"}`,
-        args,
-        // `args` come from the unit file, `command` is what systemd has loaded, and `runs` is what k0s is running with.
-        command,
-        runs: daemon instanceof K0sDaemon ? [daemon.config.args, daemon.config.raw] : "nothing",
+        unitFileArgs: args,
+        loadedCommand: command,
+        runningWith: daemon instanceof K0sDaemon ? [daemon.config.args, daemon.config.raw] : "nothing",
         config: files.text("/etc/k0s/k0s.yaml"),
         environment: files.text("/etc/pulumi-mke/k0s.env"),
-        files: filesIn(host, "/").filter(
-            (path) => !VOLATILE_DIRECTORIES.some((directory) => path.startsWith(directory)),
-        ),
-        marked: marker === undefined ? "no" : operation === undefined ? "yes" : `with ${JSON.stringify(operation)}`,
-        // The files that a removal will delete.
-        put: [...(put?.files ?? [])].sort(),
-        // Nodes that the test's set-up joined still have their join token.
-        token: token === undefined ? "absent" : token.startsWith("#") ? "blank" : "token",
+        files: filesIn(host, "/").filter((path) => !VOLATILE_DIRECTORIES.test(path)),
+        hasMarker: marker !== undefined,
+        // The operation is a string, because `snapshot` normalises the member ID in that form.
+        unfinishedOperation: JSON.stringify(operation),
+        installedFiles: [...(installed?.files ?? [])].sort(),
+        // The provider overwrites a used join token with a comment. Nodes that the test's set-up joined keep the token.
+        hasTokenFile: token !== undefined,
+        isTokenBlanked: token?.startsWith("#"),
     };
 }
 
@@ -198,10 +188,11 @@ function filesIn(host: SimHost, directory: string): string[] {
 }
 
 /** Directories whose contents depend on when and how often an operation ran, such as rotated backups. */
-const VOLATILE_DIRECTORIES = ["/run/", "/var/lib/pulumi-mke/backups/"];
+const VOLATILE_DIRECTORIES = /^\/(run|var\/lib\/pulumi-mke\/backups)\//;
 
-/** A point at which an operation can be killed: the `nth` occurrence of the change `what`. */
+/** A point at which an operation can be killed. Occurrences of the same change are counted from 1. */
 export interface KillPoint {
+    /** The description of a change, such as "program c2 service start" or "etcd-write c1 MemberRemove ID". */
     readonly what: string;
     readonly nth: number;
 }
@@ -210,7 +201,7 @@ export interface KillPoint {
 export class ChangeRecorder {
     readonly killPoints: KillPoint[] = [];
     hasKilled = false;
-    private readonly counts = new Map<string, number>();
+    /** The last written content of each Lease, by name. */
     private readonly leases = new Map<string, string>();
 
     constructor(
@@ -223,14 +214,13 @@ export class ChangeRecorder {
 
     private record(event: SimEvent): void {
         if (!isChange(event) || this.isRenewal(event)) return;
-        const what = describeEvent(event);
-        const nth = (this.counts.get(what) ?? 0) + 1;
-        this.counts.set(what, nth);
-        this.killPoints.push({ what, nth });
-        if (what !== this.killAt?.what || nth !== this.killAt.nth) return;
+        const change = describeEvent(event);
+        const occurrence = this.killPoints.filter((point) => point.what === change).length + 1;
+        this.killPoints.push({ what: change, nth: occurrence });
+        if (change !== this.killAt?.what || occurrence !== this.killAt.nth) return;
         this.hasKilled = true;
         this.sim.onEvent(undefined);
-        // All of the provider's connections pass through the bastion, so blocking it looks like a kill to the cluster.
+        // All of the provider's connections pass through the bastion, so to the cluster a blocked bastion is a kill.
         // The current change takes effect, but the provider does not receive the response.
         this.sim.setBastionBlocked(true);
         // Use the simulated clock, because much simulated time can pass in one tick on a busy machine.
@@ -254,7 +244,7 @@ const SUBNET = /\b10\.\d+\.\d+\.(?=\d)/g;
 
 const CHANGES: readonly SimEvent["kind"][] = ["stream", "api-write", "etcd-write", "etcd", "object", "node"];
 
-/** A "program" event is a provider script that ran on a host. `what` is then the script's name. */
+/** A "program" event is a provider script that ran on a host. `detail` is then the script's name. */
 function isChange({ kind, detail }: SimEvent): boolean {
     return CHANGES.includes(kind) || (kind === "program" && !READ_ONLY_SCRIPTS.has(detail));
 }
@@ -275,10 +265,10 @@ function describeEvent({ kind, host, detail, values }: SimEvent): string {
  */
 export async function runUntilKilled(cluster: TestCluster, action: () => Promise<unknown>): Promise<unknown> {
     try {
-        return await action().then(
-            () => undefined,
-            (error: unknown) => error,
-        );
+        await action();
+        return undefined;
+    } catch (error) {
+        return error;
     } finally {
         cluster.sim.onEvent(undefined);
         cluster.sim.setBastionBlocked(false);
@@ -300,9 +290,10 @@ export async function mapConcurrently<T, R>(
     action: (item: T) => Promise<R>,
 ): Promise<R[]> {
     const results: R[] = [];
-    let next = 0;
+    // All loops share one iterator, so each item is processed once.
+    const queue = items.entries();
     const runQueue = async (): Promise<void> => {
-        for (let index = next++; index < items.length; index = next++) results[index] = await action(items[index] as T);
+        for (const [index, item] of queue) results[index] = await action(item);
     };
     await Promise.all(Array.from({ length: limit }, runQueue));
     return results;
@@ -311,12 +302,11 @@ export async function mapConcurrently<T, R>(
 /** Returns the names of the stages that an action runs, in order, including skipped stages. */
 export async function captureStages(action: () => Promise<unknown>): Promise<string[]> {
     const lines = await captureLog(action);
+    // A stage ends with the line "NODE: STAGE … OUTCOME after 1.2 s".
     return lines.flatMap((line) => /^[^:]+: (?<stage>.+?) … .* after [\d.]+ s$/.exec(line)?.groups?.["stage"] ?? []);
 }
 
-/**
- * Runs an action at debug level and returns its log lines. It captures stdout, so nothing else may run concurrently.
- */
+/** Runs an action at debug level and returns its log lines. Replaces stdout, so nothing else may run concurrently. */
 export async function captureLog(action: () => Promise<unknown>): Promise<string[]> {
     const written: string[] = [];
     const { stdout } = process;

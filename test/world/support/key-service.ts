@@ -1,26 +1,20 @@
 /**
  * Stands in for Vault's transit engine as a stack's secrets provider, because deriving a key from a passphrase costs
- * every CLI command a second of CPU time. Pulumi sends it only the stack's data key, which it returns unencrypted.
- * Pulumi still encrypts each secret with that key.
+ * every CLI command a second of CPU time. Pulumi sends only the stack's data key, which this service returns
+ * unencrypted. Pulumi still encrypts each secret with that key.
  */
-import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
+import { listenOnLoopback } from "./server-process";
 
-export interface KeyService {
-    readonly secretsProvider: string;
-    readonly envVars: Readonly<Record<string, string>>;
-}
-
-let started: Promise<KeyService> | undefined;
+let started: ReturnType<typeof start> | undefined;
 
 /** Returns the service of this process, starting it on first use. The server does not keep the process alive. */
-export function keyService(): Promise<KeyService> {
+export function keyService() {
     return (started ??= start());
 }
 
-async function start(): Promise<KeyService> {
+async function start() {
     const server = createServer((request, response) => {
         json(request).then(
             (body) => {
@@ -30,8 +24,7 @@ async function start(): Promise<KeyService> {
             () => response.destroy(),
         );
     });
-    await once(server.listen(0, "127.0.0.1").unref(), "listening");
-    const { port } = server.address() as AddressInfo;
+    const port = await listenOnLoopback(server.unref());
     return {
         secretsProvider: "hashivault://test",
         envVars: { VAULT_SERVER_URL: `http://127.0.0.1:${port}`, VAULT_SERVER_TOKEN: "test" },

@@ -1,7 +1,5 @@
 /** Runs a real kube-apiserver on the loopback interface for tests. */
 import { generateKeyPairSync } from "node:crypto";
-import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { stringify } from "yaml";
 import type { Kube } from "../../../provider/adapters/kube";
 import { openKube } from "../../../provider/adapters/kube/client";
@@ -13,12 +11,11 @@ import { TestCa } from "./pki";
 import { findBinary, freePort, ServerProcess, temporaryFolder } from "./server-process";
 import { fixture } from "./fixtures";
 
-const START_TIMEOUT = 90_000;
-const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const START_TIMEOUT_MS = 90_000;
+const CRD_PATH = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
 /** The binaries that `KubeServer` needs. */
 export const KUBE_SERVER_PARTS = ["etcd", "kube-apiserver"] as const;
-const apiServerBinary = findBinary("kube-apiserver");
 
 /** A real kube-apiserver on a real etcd, with the CRDs of k0s, and an admin's credentials. */
 export class KubeServer {
@@ -37,7 +34,9 @@ export class KubeServer {
         const admin = await ca.issue("O=system:masters, CN=kubernetes-admin");
         const server = new KubeServer(etcd, port, { ca: ca.cert, ...admin });
         try {
-            await server.run(ca);
+            server.flags = await server.buildFlags(ca);
+            await server.startProcess();
+            await server.installCrds();
             return server;
         } catch (error) {
             await server.stop();
@@ -47,21 +46,17 @@ export class KubeServer {
 
     /** The kubeconfig that k0s writes to `pki/admin.conf`. */
     get adminConf(): string {
-        const encode = (text: string): string => Buffer.from(text).toString("base64");
+        const base64 = (text: string) => Buffer.from(text).toString("base64");
         const { ca, cert, key } = this.credentials;
+        const cluster = { server: `https://localhost:${this.port}`, "certificate-authority-data": base64(ca) };
         return stringify({
             apiVersion: "v1",
             kind: "Config",
-            clusters: [
-                {
-                    name: "local",
-                    cluster: { server: `https://localhost:${this.port}`, "certificate-authority-data": encode(ca) },
-                },
-            ],
+            clusters: [{ name: "local", cluster }],
             contexts: [{ name: "Default", context: { cluster: "local", user: "user" } }],
             "current-context": "Default",
             users: [
-                { name: "user", user: { "client-certificate-data": encode(cert), "client-key-data": encode(key) } },
+                { name: "user", user: { "client-certificate-data": base64(cert), "client-key-data": base64(key) } },
             ],
         });
     }
@@ -100,68 +95,49 @@ export class KubeServer {
         return { host: "127.0.0.1", port: this.port };
     }
 
-    private async startProcess(): Promise<ServerProcess> {
-        const process = new ServerProcess(apiServerBinary ?? "kube-apiserver", this.flags);
-        this.process = process;
+    private async startProcess(): Promise<void> {
+        this.process = new ServerProcess(findBinary("kube-apiserver") ?? "kube-apiserver", this.flags);
         const kube = this.kube(2000);
-        const ready = async (): Promise<boolean> => (await kube.isReady("/readyz")) && (await kube.clusterId()) !== "";
-        await process.waitUntil(ready, START_TIMEOUT).finally(() => kube.close());
-        return process;
+        const isReady = async () => (await kube.isReady("/readyz")) && (await kube.clusterId()) !== "";
+        await this.process.waitUntil(isReady, START_TIMEOUT_MS).finally(() => kube.close());
     }
 
-    private async run(ca: TestCa): Promise<void> {
-        this.flags = await this.args(ca);
-        const process = await this.startProcess();
-        for (const name of ["crd-etcdmembers.json", "crd-controlnodes.json"]) {
-            await this.request("POST", CRDS, fixture(name));
-        }
-        await process.waitUntil(() => this.servesCrds(), START_TIMEOUT);
+    private async installCrds(): Promise<void> {
+        await this.request("POST", CRD_PATH, fixture("crd-etcdmembers.json"));
+        await this.request("POST", CRD_PATH, fixture("crd-controlnodes.json"));
+        await this.process?.waitUntil(async () => {
+            await this.request("GET", "/apis/etcd.k0sproject.io/v1beta1/etcdmembers");
+            await this.request("GET", "/apis/autopilot.k0sproject.io/v1beta2/controlnodes");
+            return true;
+        }, START_TIMEOUT_MS);
     }
 
-    private async servesCrds(): Promise<boolean> {
-        await this.request("GET", "/apis/etcd.k0sproject.io/v1beta1/etcdmembers");
-        await this.request("GET", "/apis/autopilot.k0sproject.io/v1beta2/controlnodes");
-        return true;
-    }
-
-    private async args(ca: TestCa): Promise<string[]> {
+    private async buildFlags(ca: TestCa): Promise<string[]> {
+        const { etcd, folder } = this;
         const serving = await ca.issue("CN=kubernetes", ["localhost", "127.0.0.1", "kubernetes"]);
-        const etcd = this.etcd.files;
-        return [
-            `--etcd-servers=https://127.0.0.1:${this.etcd.members[0]?.clientPort}`,
-            `--etcd-cafile=${etcd.ca}`,
-            `--etcd-certfile=${etcd.cert}`,
-            `--etcd-keyfile=${etcd.key}`,
-            "--bind-address=127.0.0.1",
-            "--advertise-address=127.0.0.1",
-            `--secure-port=${this.port}`,
-            `--client-ca-file=${this.write("ca.crt", ca.cert)}`,
-            `--tls-cert-file=${this.write("server.crt", serving.cert)}`,
-            `--tls-private-key-file=${this.write("server.key", serving.key)}`,
-            "--authorization-mode=RBAC",
-            "--service-cluster-ip-range=10.96.0.0/16",
-            "--service-account-issuer=https://kubernetes.default.svc",
-            ...this.serviceAccountArgs(),
-            "--disable-admission-plugins=ServiceAccount",
-            `--cert-dir=${this.folder.path}`,
-        ];
-    }
-
-    private serviceAccountArgs(): string[] {
-        const { privateKey, publicKey } = generateKeyPairSync("ec", {
+        const serviceAccountKeys = generateKeyPairSync("ec", {
             namedCurve: "P-256",
             privateKeyEncoding: { type: "pkcs8", format: "pem" },
             publicKeyEncoding: { type: "spki", format: "pem" },
         });
         return [
-            `--service-account-key-file=${this.write("sa.pub", publicKey)}`,
-            `--service-account-signing-key-file=${this.write("sa.key", privateKey)}`,
+            `--etcd-servers=https://127.0.0.1:${etcd.members[0]?.clientPort}`,
+            `--etcd-cafile=${etcd.files.ca}`,
+            `--etcd-certfile=${etcd.files.clientCert}`,
+            `--etcd-keyfile=${etcd.files.clientKey}`,
+            "--bind-address=127.0.0.1",
+            "--advertise-address=127.0.0.1",
+            `--secure-port=${this.port}`,
+            `--client-ca-file=${folder.write("ca.crt", ca.cert)}`,
+            `--tls-cert-file=${folder.write("server.crt", serving.cert)}`,
+            `--tls-private-key-file=${folder.write("server.key", serving.key)}`,
+            "--authorization-mode=RBAC",
+            "--service-cluster-ip-range=10.96.0.0/16",
+            "--service-account-issuer=https://kubernetes.default.svc",
+            `--service-account-key-file=${folder.write("sa.pub", serviceAccountKeys.publicKey)}`,
+            `--service-account-signing-key-file=${folder.write("sa.key", serviceAccountKeys.privateKey)}`,
+            "--disable-admission-plugins=ServiceAccount",
+            `--cert-dir=${folder.path}`,
         ];
-    }
-
-    private write(name: string, content: string): string {
-        const path = join(this.folder.path, name);
-        writeFileSync(path, content, { mode: 0o600 });
-        return path;
     }
 }

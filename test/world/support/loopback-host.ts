@@ -22,9 +22,10 @@ export function loopbackHost({ address = "127.0.0.1", files = {}, facts, route }
         keepOpen: () => () => undefined,
         bindToMachine: (): Host => host,
         probe: (): Promise<HostFacts> =>
-            facts === undefined ? Promise.reject(new Error("no facts given")) : Promise.resolve(facts),
-        readFile: (path: string): Promise<Buffer | undefined> =>
-            Promise.resolve(files[path] === undefined ? undefined : Buffer.from(files[path])),
+            facts === undefined
+                ? Promise.reject(new Error("this loopback host was created without facts"))
+                : Promise.resolve(facts),
+        readFile: async (path: string) => (files[path] === undefined ? undefined : Buffer.from(files[path])),
         // The function is async so that an exception in `route` becomes a failed connection.
         connect: async (host: string, port: number): Promise<Duplex> => {
             const socket = connect(route?.(host, port) ?? { host, port });
@@ -34,8 +35,9 @@ export function loopbackHost({ address = "127.0.0.1", files = {}, facts, route }
     };
     const host: Host = new Proxy(implemented as unknown as Host, {
         get: (target, name) => {
+            // `await` reads `then` from every value.
             if (name in target || name === "then") return Reflect.get(target, name) as unknown;
-            throw new Error(`the loopback host has no ${String(name)}`);
+            throw new Error(`the loopback host does not implement ${String(name)}`);
         },
     });
     return host;

@@ -12,23 +12,12 @@ export const MKE_CONFIG_PATH = "/apis/mke.mirantis.com/v1alpha1/namespaces/mke/m
 
 function definition(group: string, version: string, kind: string, scope: "Namespaced" | "Cluster") {
     const plural = `${kind.toLowerCase()}s`;
+    const schema = { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } };
+    const versions = [{ name: version, served: true, storage: true, subresources: { status: {} }, schema }];
     return {
         apiVersion: "apiextensions.k8s.io/v1",
         kind: "CustomResourceDefinition",
         metadata: { name: `${plural}.${group}` },
-        spec: {
-            group,
-            scope,
-            names: { plural, kind },
-            versions: [
-                {
-                    name: version,
-                    served: true,
-                    storage: true,
-                    subresources: { status: {} },
-                    schema: { openAPIV3Schema: { type: "object", "x-kubernetes-preserve-unknown-fields": true } },
-                },
-            ],
-        },
+        spec: { group, scope, names: { plural, kind }, versions },
     };
 }

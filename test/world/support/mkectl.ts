@@ -6,8 +6,8 @@
 export const KUBELET_ROOT = "/var/lib/kubelet";
 export const PROFILES = { controller: "mke-default-manager", worker: "mke-default-worker" } as const;
 /**
- * The API server's audit log directory. Current MKE versions use /var/log/k0s/audit. This path is the harder case: it
- * is inside k0s's data directory, so a reset of the host must take care to preserve it.
+ * The API server's audit log directory. Current MKE versions use /var/log/k0s/audit. Tests use a path inside k0s's
+ * data directory, which is the harder case because a reset of the host must preserve the logs.
  */
 export const AUDIT_DIR = "/var/lib/k0s/audit";
 export const ENCRYPTION_CONFIG = "/var/lib/k0s/encryption.cfg";
@@ -21,9 +21,7 @@ export const API_ARGS = {
     profiling: "false",
 } as const;
 
-/**
- * Returns the flags of `k0s install`. `disabled` lists components to disable in addition to those that mkectl disables.
- */
+/** Returns the flags of `k0s install`. The k0s components in `disabled` are added to those that mkectl disables. */
 export function mkectlFlags(kind: keyof typeof PROFILES, version: string, disabled: readonly string[] = []): string[] {
     const common = [`--kubelet-root-dir=${KUBELET_ROOT}`, "--data-dir=/var/lib/k0s", `--profile=${PROFILES[kind]}`];
     if (kind === "worker") return common;

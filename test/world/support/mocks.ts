@@ -1,5 +1,7 @@
 /** Helpers for testing the SDK with Pulumi's mock runtime. */
 import * as pulumi from "@pulumi/pulumi";
+import type { RegisterResourceRequest } from "@pulumi/pulumi/proto/resource_pb";
+import { objectOrEmpty } from "../../../provider/model/raw-object";
 
 export interface RegisteredResource {
     readonly type: string;
@@ -28,18 +30,13 @@ export function startMocks(preview = false): RegisteredResource[] {
 export interface RegisteredOptions {
     /** The sorted names of the resource's dependencies, including those implied by its inputs. */
     readonly waitsFor: readonly string[];
+    /** The `deleteBeforeReplace` option. */
     readonly deletedFirst: boolean;
 }
 
-/** The part of the RegisterResource request that is read here. The SDK does not export its type. */
-interface Registration {
-    getName(): string;
-    getDependenciesList(): string[];
-    getDeletebeforereplace(): boolean;
-}
-
+/** The mock resource monitor. The SDK does not export its type. */
 interface Monitor {
-    registerResource(request: Registration, ...rest: unknown[]): unknown;
+    registerResource(request: RegisterResourceRequest, ...rest: unknown[]): unknown;
 }
 
 /** Records the options of each resource that is registered from now on, by name. Call `startMocks` first. */
@@ -64,9 +61,5 @@ export function resolveOutput<T>(output: pulumi.Output<T>): Promise<T> {
 
 /** Returns whether a registered value is marked as a secret. */
 export function isMarkedSecret(value: unknown): boolean {
-    return (
-        typeof value === "object" &&
-        value !== null &&
-        (value as Record<string, unknown>)[specialSigKey] === specialSecretSig
-    );
+    return objectOrEmpty(value)[specialSigKey] === specialSecretSig;
 }

@@ -17,8 +17,9 @@ export function requireNamespaces(this: Context): void {
     skipWithout(this, "mount namespaces");
 }
 
+const SYSTEM_TOOLS = { before: "", after: "" };
 /** Shell commands that swap the system's tools before each host script, and restore them afterwards. */
-let tools = { before: "", after: "" };
+let tools = SYSTEM_TOOLS;
 
 /** Declares the tests twice: with this machine's tools, and with only busybox, as on Alpine. */
 export function describeWithBothToolsets(title: string, tests: () => void): void {
@@ -31,12 +32,12 @@ export function describeWithBothToolsets(title: string, tests: () => void): void
             skipWithout(this, "mount namespaces", "busybox");
             tools = BUSYBOX_ONLY;
         });
-        after(() => void (tools = { before: "", after: "" }));
+        after(() => void (tools = SYSTEM_TOOLS));
         tests();
     });
 }
 
-/** The result of one script. */
+/** The result of one step. Only host scripts report an exit code and stderr. */
 export interface StepResult {
     readonly exitCode: number | undefined;
     readonly stdout: string;
@@ -50,26 +51,18 @@ const STDERR_SEPARATOR = "\n===== stderr\n";
 
 /**
  * Runs the shell commands `prepare`, the host script, and the shell commands `inspect`. Returns the script's result,
- * and the output lines of `inspect` as `seen`.
+ * and the lines that `inspect` printed.
  */
-export function runInNamespace(
-    name: ScriptName,
-    values: ScriptVariables,
-    prepare: string,
-    inspect: string,
-): StepResult & { readonly seen: string[] } {
-    const [, result, inspected] = runStepsInNamespace([prepare, [name, values], inspect]) as [
-        StepResult,
-        StepResult,
-        StepResult,
-    ];
-    return { ...result, seen: inspected.stdout.split("\n").filter((line) => line !== "") };
+export function runInNamespace(name: ScriptName, values: ScriptVariables, prepare: string, inspect: string) {
+    const [, result, inspection] = runStepsInNamespace([prepare, [name, values], inspect]);
+    assert.ok(result && inspection, "the shell in the namespace exited before the last step");
+    return { ...result, seen: inspection.stdout.split("\n").filter((line) => line !== "") };
 }
 
 /** Runs shell commands and host scripts in order in one namespace, and returns the result of each step. */
 export function runStepsInNamespace(steps: readonly (string | readonly [ScriptName, ScriptVariables])[]): StepResult[] {
     const script = steps.map((step) => {
-        if (typeof step === "string") return `${step}\nprintf '${escapeNewlines(STEP_SEPARATOR)}'`;
+        if (typeof step === "string") return `${step}\nprintf '${STEP_SEPARATOR}'`;
         const [name, values] = step;
         const encoded = encodeScript(name, values, buildScriptBody(name));
         return `${tools.before}
@@ -77,10 +70,10 @@ sh -s 2>/run/stderr <<'END OF PROGRAM'
 ${encoded}
 END OF PROGRAM
 ${tools.after}
-printf '${escapeNewlines(STDERR_SEPARATOR)}'; cat /run/stderr; printf '${escapeNewlines(STEP_SEPARATOR)}'`;
+printf '${STDERR_SEPARATOR}'; cat /run/stderr; printf '${STEP_SEPARATOR}'`;
     });
     // The PID namespace keeps scripts from killing other processes, and ensures that no process outlives the test.
-    const run = spawnSync("unshare", ["-m", "-p", "-f", "--kill-child", "--mount-proc", "sh", "-s"], {
+    const run = spawnSync("unshare", ["--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-s"], {
         input: [ISOLATE_MOUNTS, ...script].join("\n"),
         encoding: "utf8",
         timeout: TIMEOUT_MS,
@@ -93,10 +86,5 @@ printf '${escapeNewlines(STDERR_SEPARATOR)}'; cat /run/stderr; printf '${escapeN
 function parseStepOutput(text: string): StepResult {
     const [rawStdout = "", stderr = ""] = text.split(STDERR_SEPARATOR);
     const result = decodeResult(Buffer.from(rawStdout));
-    const output = result?.stdout.toString() ?? rawStdout;
-    return { exitCode: result?.exitCode, stdout: output, stderr };
-}
-
-function escapeNewlines(text: string): string {
-    return text.replaceAll("\n", "\\n");
+    return { exitCode: result?.exitCode, stdout: result?.stdout.toString() ?? rawStdout, stderr };
 }

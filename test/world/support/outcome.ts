@@ -1,13 +1,12 @@
 /** Runs one step ("stage") of an operation, and reads its outcome from the log line "STAGE … OUTCOME after 1.2 s". */
 import assert from "node:assert/strict";
-import type { LogLevel } from "../../../provider/basics/log-levels";
 import type { HostOperation } from "../../../provider/stages/operation";
 import { type Outcome, withWarning } from "../../../provider/stages/stage";
 import type { OperationFixture } from "./fake-operation";
 
 const WARNING_PREFIX = "warning: ";
 
-/** Asserts that the outcome is a warning, and returns it as a plain text log prints it. */
+/** Asserts that the outcome is a warning, and returns the text as it appears in the log. */
 export function warningOf(outcome: Outcome): string {
     const text = typeof outcome === "object" ? outcome.text : "";
     assert.deepEqual(outcome, withWarning(text));
@@ -22,28 +21,20 @@ export async function stageOutcome(
 ): Promise<Outcome> {
     await run(seconds === undefined ? operation : withTimeouts(operation, seconds));
     const { text = "", from: logLevel = "normal" } = logEntries.at(-1) ?? {};
-    const message = / … (?<words>.*) after \d+\.\d s$/s.exec(text)?.groups?.["words"];
+    const message = / … (?<outcome>.*) after \d+\.\d s$/s.exec(text)?.groups?.["outcome"];
     assert.ok(message !== undefined, `the last line is not a stage's outcome: ${text}`);
     if (message.startsWith(WARNING_PREFIX)) return withWarning(message.slice(WARNING_PREFIX.length));
-    return logLevel !== "quiet" && !message.startsWith("skipped: ") ? message : { text: message, logLevel };
+    // Stages return these two kinds of outcome together with a log level, and other outcomes as plain text.
+    const hasLogLevel = logLevel === "quiet" || message.startsWith("skipped: ");
+    return hasLogLevel ? { text: message, logLevel } : message;
 }
 
 /** Returns a copy of the operation in which every configurable timeout is `seconds`. */
 export function withTimeouts(operation: HostOperation, seconds: number): HostOperation {
     const { timeouts, drain } = operation.inputs;
     const limits = Object.fromEntries(Object.keys(timeouts).map((name) => [name, seconds]));
-    const inputs = {
-        ...operation.inputs,
-        timeouts: { ...timeouts, ...limits },
-        drain: { ...drain, timeout: seconds },
-    };
-    return { ...operation, inputs };
-}
-
-/** A log line, and the lowest log level at which it is printed. Undefined means the default level. */
-export interface LogEntry {
-    readonly text: string;
-    readonly from: LogLevel | undefined;
+    const overrides = { timeouts: { ...timeouts, ...limits }, drain: { ...drain, timeout: seconds } };
+    return { ...operation, inputs: { ...operation.inputs, ...overrides } };
 }
 
 /** Returns the log lines that mark neither the start nor the end of a stage. */

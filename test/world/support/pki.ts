@@ -4,18 +4,17 @@ import { webcrypto } from "node:crypto";
 import * as x509 from "@peculiar/x509";
 
 const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" };
-const HOUR = 3_600_000;
-const YEAR = 365 * 24 * HOUR;
+const HOUR_MS = 3_600_000;
+const YEAR_MS = 365 * 24 * HOUR_MS;
+const { clientAuth, serverAuth } = x509.ExtendedKeyUsage;
 
+/** A certificate and its private key, in PEM format. */
 export interface KeyPair {
     readonly cert: string;
     readonly key: string;
 }
 
-interface Validity {
-    readonly notBefore: Date;
-    readonly notAfter: Date;
-}
+type Validity = Partial<ReturnType<typeof defaultValidity>>;
 
 /** An in-memory certificate authority. */
 export class TestCa {
@@ -50,49 +49,47 @@ export class TestCa {
         return this.authority.toString("pem");
     }
 
-    /**
-     * Issues a certificate for both server and client use, as k0s does. Example subject: `O=system:masters, CN=admin`.
-     */
-    async issue(subject: string, names: readonly string[] = [], dates: Partial<Validity> = {}): Promise<KeyPair> {
-        const keys = await newKeys();
-        this.serial += 1;
-        const cert = await x509.X509CertificateGenerator.create({
+    /** Issues a certificate for server and client use, as k0s does. Example subject: `O=system:masters, CN=admin`. */
+    async issue(subject: string, altNames: readonly string[] = [], validity: Validity = {}): Promise<KeyPair> {
+        const { publicKey, privateKey } = await newKeys();
+        const extensions: x509.Extension[] = [new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth])];
+        if (altNames.length > 0)
+            extensions.push(new x509.SubjectAlternativeNameExtension(altNames.map(alternativeName)));
+        const cert = await this.createCertificate({
             ...defaultValidity(),
-            ...dates,
-            serialNumber: this.serial.toString(16).padStart(4, "0"),
+            ...validity,
             subject,
-            issuer: this.authority.subject,
-            publicKey: keys.publicKey,
-            signingKey: this.keys.privateKey,
-            signingAlgorithm: ALGORITHM,
-            extensions: [
-                new x509.ExtendedKeyUsageExtension([
-                    x509.ExtendedKeyUsage.serverAuth,
-                    x509.ExtendedKeyUsage.clientAuth,
-                ]),
-                ...(names.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(names.map(alternativeName))]),
-            ],
+            publicKey,
+            extensions,
         });
-        return { cert: cert.toString("pem"), key: await privatePem(keys) };
+        const keyBytes = await webcrypto.subtle.exportKey("pkcs8", privateKey);
+        return { cert, key: x509.PemConverter.encode(keyBytes, "PRIVATE KEY") };
     }
 
     /** Signs a PEM certificate request for client use, as kube-controller-manager does. */
-    async sign(request: string, seconds: number): Promise<string> {
+    async sign(request: string, lifetimeSeconds: number): Promise<string> {
         const csr = new x509.Pkcs10CertificateRequest(request);
-        if (!(await csr.verify())) throw new Error("the request is not signed with its own key");
+        if (!(await csr.verify())) throw new Error("the certificate request is not signed with its own key");
+        const cert = await this.createCertificate({
+            notBefore: new Date(),
+            notAfter: new Date(Date.now() + lifetimeSeconds * 1000),
+            subject: csr.subjectName.toJSON(),
+            publicKey: csr.publicKey,
+            extensions: [new x509.ExtendedKeyUsageExtension([clientAuth])],
+        });
+        return `${cert}\n`;
+    }
+
+    private async createCertificate(fields: Omit<x509.X509CertificateCreateWithKeyParams, "signingKey">) {
         this.serial += 1;
         const cert = await x509.X509CertificateGenerator.create({
-            notBefore: new Date(),
-            notAfter: new Date(Date.now() + seconds * 1000),
+            ...fields,
             serialNumber: this.serial.toString(16).padStart(4, "0"),
-            subject: csr.subjectName.toJSON(),
             issuer: this.authority.subject,
-            publicKey: csr.publicKey,
             signingKey: this.keys.privateKey,
             signingAlgorithm: ALGORITHM,
-            extensions: [new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.clientAuth])],
         });
-        return `${cert.toString("pem")}\n`;
+        return cert.toString("pem");
     }
 }
 
@@ -104,11 +101,6 @@ function newKeys(): Promise<webcrypto.CryptoKeyPair> {
     return webcrypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);
 }
 
-async function privatePem({ privateKey }: webcrypto.CryptoKeyPair): Promise<string> {
-    const der = await webcrypto.subtle.exportKey("pkcs8", privateKey);
-    return x509.PemConverter.encode(der, "PRIVATE KEY");
-}
-
-function defaultValidity(): Validity {
-    return { notBefore: new Date(Date.now() - HOUR), notAfter: new Date(Date.now() + YEAR) };
+function defaultValidity() {
+    return { notBefore: new Date(Date.now() - HOUR_MS), notAfter: new Date(Date.now() + YEAR_MS) };
 }

@@ -22,9 +22,9 @@ describe("test prerequisites", () => {
     it("lists the missing prerequisites in one line, and ignores optional ones", () => {
         const withNothingMissing = missingInCi(() => true);
         assert.equal(withNothingMissing, undefined);
-        const line = missingInCi((part) => part !== "etcd" && part !== "jq");
+        const line = missingInCi((name) => name !== "etcd" && name !== "jq");
         assert.match(line ?? "", /^CI is set, and tests cannot run without: jq \(apt-get install jq\), etcd \(.*\)$/);
-        const withOptionalMissing = missingInCi((part) => part !== "registry" && part !== "pulumi-language-nodejs");
+        const withOptionalMissing = missingInCi((name) => name !== "registry" && name !== "pulumi-language-nodejs");
         assert.equal(withOptionalMissing, undefined);
     });
 

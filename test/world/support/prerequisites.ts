@@ -12,89 +12,89 @@ import { isOpenSshAtLeast, NEWEST_SSHD, SSHD } from "./sshd-version";
 
 /** LAB_BIN is a folder that tests search for binaries before PATH. */
 const COMPONENTS_HINT = "run test/world/lab/components.sh, and set LAB_BIN to its folder";
+const PULUMI_HINT = "https://www.pulumi.com/docs/install";
 
-const hasBinary = (name: string) => (): boolean => findBinary(name) !== undefined;
-const hasExecutable = (path: string) => (): boolean => isExecutable(path);
-const isRoot = (): boolean => process.getuid?.() === 0;
+interface Detector {
+    readonly detect: () => boolean;
+    /** Explains how to install the prerequisite. */
+    readonly hint: string;
+}
 
-/** For each prerequisite, a function that detects it and a hint on how to install it. */
+const binary = (name: string, hint = `apt-get install ${name}`): Detector => ({
+    detect: () => findBinary(name) !== undefined,
+    hint,
+});
+const executable = (path: string, hint: string): Detector => ({ detect: () => isExecutable(path), hint });
+const openSsh = (major: number, minor: number): Detector => ({
+    detect: () => isOpenSshAtLeast(NEWEST_SSHD, major, minor),
+    hint: `OpenSSH ${major}.${minor} or newer, installed or by test/world/lab/components.sh with its folder in LAB_BIN`,
+});
+
 const PREREQUISITES = {
-    root: [isRoot, "run the tests as root"],
-    "mount namespaces": [hasMountNamespaces, "run the tests as root"],
-    FUSE: [() => spawnSync("sh", ["-c", ": </dev/fuse"]).status === 0, "modprobe fuse"],
-    sshd: [hasExecutable(SSHD), "apt-get install openssh-server"],
-    PerSourcePenalties: [
-        () => isOpenSshAtLeast(NEWEST_SSHD, 9, 8),
-        "OpenSSH 9.8 or newer, installed or by test/world/lab/components.sh with its folder in LAB_BIN",
-    ],
-    "sshd with ML-KEM": [
-        () => isOpenSshAtLeast(NEWEST_SSHD, 9, 9),
-        "OpenSSH 9.9 or newer, installed or by test/world/lab/components.sh with its folder in LAB_BIN",
-    ],
-    IPv6: [() => hasIPv6Loopback(), "give the loopback interface the address ::1"],
-    "ssh-agent": [hasExecutable("/usr/bin/ssh-agent"), "apt-get install openssh-client"],
-    puttygen: [hasBinary("puttygen"), "apt-get install putty-tools"],
-    sudo: [hasExecutable("/usr/bin/sudo"), "apt-get install sudo"],
-    useradd: [hasExecutable("/usr/sbin/useradd"), "apt-get install passwd"],
-    openssl: [hasBinary("openssl"), "apt-get install openssl"],
-    curl: [hasBinary("curl"), "apt-get install curl"],
-    wget: [hasBinary("wget"), "apt-get install wget"],
-    script: [hasBinary("script"), "apt-get install bsdutils"],
-    age: [hasBinary("age"), "apt-get install age"],
-    chromium: [hasBinary("chromium"), "apt-get install chromium"],
-    jq: [hasBinary("jq"), "apt-get install jq"],
-    flock: [hasBinary("flock"), "apt-get install util-linux"],
-    bash: [hasBinary("bash"), "apt-get install bash"],
-    dash: [hasBinary("dash"), "apt-get install dash"],
-    busybox: [hasBinary("busybox"), "apt-get install busybox"],
-    openrc: [hasBinary("openrc/sbin/openrc-run"), COMPONENTS_HINT],
-    fish: [hasBinary("fish"), "apt-get install fish"],
-    tcsh: [hasBinary("tcsh"), "apt-get install tcsh"],
-    etcd: [hasBinary("etcd"), COMPONENTS_HINT],
-    etcdctl: [hasBinary("etcdctl"), COMPONENTS_HINT],
-    "kube-apiserver": [hasBinary("kube-apiserver"), COMPONENTS_HINT],
-    pulumi: [() => findPulumi() !== undefined, "https://www.pulumi.com/docs/install"],
-    "pulumi-language-nodejs": [() => hasLanguageHost("nodejs"), "https://www.pulumi.com/docs/install"],
-    "pulumi-language-python": [() => hasLanguageHost("python"), "https://www.pulumi.com/docs/install"],
-    registry: [hasBinary("registry"), "put Docker's registry binary in LAB_BIN"],
-} as const satisfies Readonly<Record<string, readonly [isAvailable: () => boolean, hint: string]>>;
+    root: { detect: () => process.getuid?.() === 0, hint: "run the tests as root" },
+    "mount namespaces": { detect: hasMountNamespaces, hint: "run the tests as root" },
+    FUSE: { detect: () => spawnSync("sh", ["-c", ": </dev/fuse"]).status === 0, hint: "modprobe fuse" },
+    sshd: executable(SSHD, "apt-get install openssh-server"),
+    PerSourcePenalties: openSsh(9, 8),
+    "sshd with ML-KEM": openSsh(9, 9),
+    IPv6: { detect: hasIPv6Loopback, hint: "give the loopback interface the address ::1" },
+    "ssh-agent": executable("/usr/bin/ssh-agent", "apt-get install openssh-client"),
+    puttygen: binary("puttygen", "apt-get install putty-tools"),
+    sudo: executable("/usr/bin/sudo", "apt-get install sudo"),
+    useradd: executable("/usr/sbin/useradd", "apt-get install passwd"),
+    openssl: binary("openssl"),
+    curl: binary("curl"),
+    wget: binary("wget"),
+    script: binary("script", "apt-get install bsdutils"),
+    age: binary("age"),
+    chromium: binary("chromium"),
+    jq: binary("jq"),
+    flock: binary("flock", "apt-get install util-linux"),
+    bash: binary("bash"),
+    dash: binary("dash"),
+    busybox: binary("busybox"),
+    openrc: binary("openrc/sbin/openrc-run", COMPONENTS_HINT),
+    fish: binary("fish"),
+    tcsh: binary("tcsh"),
+    etcd: binary("etcd", COMPONENTS_HINT),
+    etcdctl: binary("etcdctl", COMPONENTS_HINT),
+    "kube-apiserver": binary("kube-apiserver", COMPONENTS_HINT),
+    pulumi: { detect: () => findPulumi() !== undefined, hint: PULUMI_HINT },
+    "pulumi-language-nodejs": { detect: () => hasLanguageHost("nodejs"), hint: PULUMI_HINT },
+    "pulumi-language-python": { detect: () => hasLanguageHost("python"), hint: PULUMI_HINT },
+    registry: binary("registry", "put Docker's registry binary in LAB_BIN"),
+} satisfies Record<string, Detector>;
 
 export type Prerequisite = keyof typeof PREREQUISITES;
 
-/** The prerequisites that may be missing even in CI, each with the reason. */
-const OPTIONAL: ReadonlyMap<string, string> = new Map(
-    Object.entries((JSON.parse(readFileSync(join(root, "test/may-be-skipped.json"), "utf8")) as Skippable).parts),
-);
-
-interface Skippable {
-    readonly parts: Readonly<Record<string, string>>;
-}
+/** `parts` lists the prerequisites that may be missing even in CI. */
+const optional = JSON.parse(readFileSync(join(root, "test/may-be-skipped.json"), "utf8")) as { parts: object };
+const isRequiredInCi = (name: Prerequisite): boolean => !(name in optional.parts);
 
 /** Describes the missing prerequisites, or returns undefined if all are available. */
-export function describeMissing(...parts: readonly Prerequisite[]): string | undefined {
-    const missing = parts.filter((name) => !isAvailable(name)).map((name) => `${name} (${PREREQUISITES[name][1]})`);
-    return missing.length === 0 ? undefined : `missing here: ${missing.join(", ")}`;
+export function describeMissing(...names: readonly Prerequisite[]): string | undefined {
+    const missing = names.filter((name) => !isAvailable(name));
+    return missing.length === 0 ? undefined : `missing here: ${withHints(missing)}`;
 }
 
-/**
- * Skips the test or suite if a prerequisite is missing. In CI it throws instead, unless the prerequisite is optional.
- */
-export function skipWithout(context: Context, ...parts: readonly Prerequisite[]): void {
-    const reason = describeMissing(...parts);
+/** Skips the test or suite if a prerequisite is missing. In CI, throws instead unless the prerequisite is optional. */
+export function skipWithout(context: Context, ...names: readonly Prerequisite[]): void {
+    const reason = describeMissing(...names);
     if (reason === undefined) return;
-    const needed = parts.filter((name) => !OPTIONAL.has(name));
-    if (isCi() && describeMissing(...needed) !== undefined) throw new Error(reason);
+    if (isCi() && !names.filter(isRequiredInCi).every(isAvailable)) throw new Error(reason);
     console.log(`    skipped: ${reason}`);
     context.skip();
 }
 
 /** Describes the missing prerequisites that CI requires, or returns undefined if there are none. */
 export function missingInCi(isPresent: (name: Prerequisite) => boolean = isAvailable): string | undefined {
-    const parts = (Object.keys(PREREQUISITES) as Prerequisite[]).filter(
-        (name) => !OPTIONAL.has(name) && !isPresent(name),
-    );
-    if (parts.length === 0) return undefined;
-    return `CI is set, and tests cannot run without: ${parts.map((name) => `${name} (${PREREQUISITES[name][1]})`).join(", ")}`;
+    const required = (Object.keys(PREREQUISITES) as Prerequisite[]).filter(isRequiredInCi);
+    const missing = required.filter((name) => !isPresent(name));
+    return missing.length === 0 ? undefined : `CI is set, and tests cannot run without: ${withHints(missing)}`;
+}
+
+function withHints(names: readonly Prerequisite[]): string {
+    return names.map((name) => `${name} (${PREREQUISITES[name].hint})`).join(", ");
 }
 
 export function isCi(): boolean {
@@ -105,7 +105,7 @@ export function isCi(): boolean {
 const availability = new Map<Prerequisite, boolean>();
 
 function isAvailable(name: Prerequisite): boolean {
-    const available = availability.get(name) ?? PREREQUISITES[name][0]();
+    const available = availability.get(name) ?? PREREQUISITES[name].detect();
     availability.set(name, available);
     return available;
 }

@@ -1,12 +1,12 @@
-/** Builds the output of `probe.sh` for unit tests. */
+/** Builds the output of `probe.sh`, the script that collects facts about a host, for unit tests. */
 export const base64 = (text: string): string => Buffer.from(text).toString("base64");
 
-/**
- * Returns the output for a host without k0s. Each entry of `changes` replaces or adds a key, or omits the key if
- * undefined.
- */
-export function answer(changes: Readonly<Record<string, string | readonly string[] | undefined>> = {}): string {
-    const lines: Record<string, string | readonly string[] | undefined> = {
+/** The script prints lines of a key, a tab and a value. A list stands for several lines, and undefined for none. */
+type ProbeValues = Readonly<Record<string, string | readonly string[] | undefined>>;
+
+/** Returns the output for a host without k0s, with the given keys replaced or added. */
+export function answer(changes: ProbeValues = {}): string {
+    const lines: ProbeValues = {
         format: "1",
         "machine-id": "0123456789abcdef0123456789abcdef",
         "host-name": "C2",

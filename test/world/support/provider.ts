@@ -3,30 +3,26 @@
  * memory of one Pulumi command.
  */
 import type { NodeProvider } from "../../../provider";
+import type { NodeKind } from "../../../provider/model/inputs";
 import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
 
-let run: Run;
-let controllers: NodeProvider;
-let workers: NodeProvider;
+let run = new Run();
 
 /** Starts a new run, as if the provider process had been restarted. */
 export function newRun(): Run {
-    run = new Run();
-    [controllers, workers] = [createNodeProvider("controller", run), createNodeProvider("worker", run)];
-    return run;
+    return (run = new Run());
 }
-
-newRun();
 
 export function currentRun(): Run {
     return run;
 }
 
-export const controller: NodeProvider = delegateTo(() => controllers);
-export const worker: NodeProvider = delegateTo(() => workers);
+export const controller = providerOfCurrentRun("controller");
+export const worker = providerOfCurrentRun("worker");
 
-function delegateTo(provider: () => NodeProvider): NodeProvider {
+function providerOfCurrentRun(kind: NodeKind): NodeProvider {
+    const provider = () => createNodeProvider(kind, run);
     return {
         check: (olds, news) => provider().check(olds, news),
         diff: (id, olds, news) => provider().diff(id, olds, news),

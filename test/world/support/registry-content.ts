@@ -18,7 +18,8 @@ export interface PushedManifest extends Blob {
 
 const MANIFEST = "application/vnd.oci.image.manifest.v1+json";
 const INDEX = "application/vnd.oci.image.index.v1+json";
-const EMPTY = blob(Buffer.from("{}"));
+const EMPTY = jsonBlob({});
+const TAR_BLOCK = 512;
 
 export interface Layer {
     readonly content: Buffer;
@@ -28,19 +29,20 @@ export interface Layer {
 
 /** Builds an artifact like those that `oras push` creates. */
 export function artifact(...layers: readonly Layer[]): PushedManifest {
-    const entries = layers.map(({ content, mediaType = "application/octet-stream", title }) => ({
-        blob: blob(content),
-        mediaType,
-        ...(title !== undefined && { annotations: { "org.opencontainers.image.title": title } }),
-    }));
     const content = {
         schemaVersion: 2,
         mediaType: MANIFEST,
         artifactType: "application/vnd.example.k0s",
         config: { mediaType: "application/vnd.oci.empty.v1+json", ...descriptor(EMPTY) },
-        layers: entries.map(({ blob: stored, ...rest }) => ({ ...rest, ...descriptor(stored) })),
+        layers: layers.map(layerDescriptor),
     };
-    return buildManifest(MANIFEST, content, [EMPTY, ...entries.map((layer) => layer.blob)], []);
+    const blobs = [EMPTY, ...layers.map((layer) => blob(layer.content))];
+    return { ...jsonBlob(content), mediaType: MANIFEST, blobs, manifests: [] };
+}
+
+function layerDescriptor({ content, mediaType = "application/octet-stream", title }: Layer): object {
+    const annotations = title === undefined ? undefined : { "org.opencontainers.image.title": title };
+    return { mediaType, annotations, ...descriptor(blob(content)) };
 }
 
 /** Builds an image index with one Linux manifest per architecture. */
@@ -50,26 +52,22 @@ export function index(platforms: Readonly<Record<string, PushedManifest>>): Push
         ...descriptor(manifest),
         platform: { os: "linux", architecture },
     }));
-    return buildManifest(INDEX, { schemaVersion: 2, mediaType: INDEX, manifests }, [], Object.values(platforms));
+    const content = { schemaVersion: 2, mediaType: INDEX, manifests };
+    return { ...jsonBlob(content), mediaType: INDEX, blobs: [], manifests: Object.values(platforms) };
 }
 
-/** Builds a gzipped tar archive of the files. */
+/** Builds a gzipped tar archive. Each file is padded to whole blocks, and two empty blocks end the archive. */
 export function tarball(files: Readonly<Record<string, Buffer>>): Buffer {
     const parts = Object.entries(files).flatMap(([path, content]) => {
-        const header = Buffer.alloc(512);
+        const header = Buffer.alloc(TAR_BLOCK);
         new Header({ path, size: content.length, mode: 0o755, type: "File", mtime: new Date(0) }).encode(header, 0);
-        return [header, content, Buffer.alloc((512 - (content.length % 512)) % 512)];
+        return [header, content, Buffer.alloc((TAR_BLOCK - (content.length % TAR_BLOCK)) % TAR_BLOCK)];
     });
-    return gzipSync(Buffer.concat([...parts, Buffer.alloc(1024)]));
+    return gzipSync(Buffer.concat([...parts, Buffer.alloc(2 * TAR_BLOCK)]));
 }
 
-function buildManifest(
-    mediaType: string,
-    content: object,
-    blobs: readonly Blob[],
-    manifests: readonly PushedManifest[],
-): PushedManifest {
-    return { ...blob(Buffer.from(JSON.stringify(content))), mediaType, blobs, manifests };
+function jsonBlob(value: object): Blob {
+    return blob(Buffer.from(JSON.stringify(value)));
 }
 
 export function blob(content: Buffer): Blob {

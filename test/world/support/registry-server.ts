@@ -1,17 +1,17 @@
 /** OCI registries for tests: an in-process fake, and Docker's real registry. */
-import type { IncomingMessage, ServerResponse } from "node:http";
-import { createServer, request as startRequest, type Server } from "node:https";
-import type { AddressInfo } from "node:net";
 import { createPrivateKey, sign, X509Certificate } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
+import { createServer, request as startRequest, type RequestOptions } from "node:https";
 import { join } from "node:path";
+import { finished } from "node:stream/promises";
 import { stringify } from "yaml";
 import { type KeyPair, TestCa } from "./pki";
-import { findBinary, freePort, ServerProcess, temporaryFolder } from "./server-process";
+import { findBinary, freePort, listenOnLoopback, ServerProcess, temporaryFolder } from "./server-process";
 import type { PushedManifest } from "./registry-content";
 
 export const REPOSITORY = "mke/k0s";
 export const CREDENTIALS = { username: "reader", password: "pass:with-colon" } as const;
+const BASIC_AUTHORIZATION = `Basic ${Buffer.from(`${CREDENTIALS.username}:${CREDENTIALS.password}`).toString("base64")}`;
 /** The bcrypt hash of the password. */
 const HTPASSWD = "$2b$05$abcdefghijklmnopqrstuu.Dr4y/2CN3KiBWHqs3FcTCBIMqAG95i";
 const SERVICE = "test-registry";
@@ -31,39 +31,36 @@ export interface TestRegistry {
     close(): Promise<void>;
 }
 
-const registryBinary = findBinary("registry");
-
 /** Starts a fake that implements the pull API. Like cloud registries, it redirects blob requests to another server. */
 export async function fakeRegistry(auth: RegistryAuth): Promise<TestRegistry> {
     const ca = await TestCa.create("registry-ca");
-    const leaf = await ca.issue("CN=registry", ["127.0.0.1"]);
+    const keyPair = await ca.issue("CN=registry", ["127.0.0.1"]);
     const content = new Map<string, { readonly type: string; readonly body: Buffer }>();
     const requests: string[] = [];
-    const storage = await serve(leaf, (request, response) => {
+    const storage = await serve(keyPair, (request, response) => {
         requests.push(`storage ${authScheme(request)}`);
         const found = content.get(request.url ?? "");
         response.writeHead(found === undefined ? 404 : 200).end(found?.body);
     });
-    const tokens = auth === "token" ? await tokenServer(leaf, () => "the-token") : undefined;
-    const registry = await serve(leaf, (request, response) => {
+    const tokenService = auth === "token" ? await tokenServer(keyPair, () => "the-token") : undefined;
+    const registry = await serve(keyPair, (request, response) => {
         const path = request.url ?? "";
         requests.push(`${path} ${authScheme(request)}`);
-        const expected = { none: undefined, basic: basicAuth(CREDENTIALS), token: "Bearer the-token" }[auth];
+        const expected = { none: undefined, basic: BASIC_AUTHORIZATION, token: "Bearer the-token" }[auth];
         if (expected !== undefined && request.headers.authorization !== expected) {
-            response.setHeader("www-authenticate", challenge(auth, tokens?.realm));
-            return sendJson(response, 401, { errors: [{ code: "UNAUTHORIZED", message: "authentication required" }] });
+            response.setHeader("www-authenticate", challenge(auth, tokenService?.realm));
+            return sendError(response, 401, "UNAUTHORIZED", "authentication required");
         }
         const found = content.get(path);
-        if (found === undefined)
-            return sendJson(response, 404, { errors: [{ code: "MANIFEST_UNKNOWN", message: "manifest unknown" }] });
+        if (found === undefined) return sendError(response, 404, "MANIFEST_UNKNOWN", "manifest unknown");
         if (path.includes("/blobs/")) response.writeHead(307, { location: `https://${storage.name}${path}` }).end();
         else response.writeHead(200, { "content-type": found.type }).end(found.body);
     });
     const store = (kind: string, reference: string, type: string, body: Buffer): void =>
         void content.set(`/v2/${REPOSITORY}/${kind}/${reference}`, { type, body });
     const push = (tag: string, { digest, mediaType, content: body, blobs, manifests }: PushedManifest): void => {
-        for (const item of manifests) push(item.digest, item);
-        for (const item of blobs) store("blobs", item.digest, "application/octet-stream", item.content);
+        for (const child of manifests) push(child.digest, child);
+        for (const blob of blobs) store("blobs", blob.digest, "application/octet-stream", blob.content);
         for (const reference of [tag, digest]) store("manifests", reference, mediaType, body);
     };
     return {
@@ -72,7 +69,7 @@ export async function fakeRegistry(auth: RegistryAuth): Promise<TestRegistry> {
         requests,
         push: async (tag, manifest) => push(tag, manifest),
         close: async () => {
-            for (const item of [registry, storage, tokens]) await item?.close();
+            for (const server of [registry, storage, tokenService]) await server?.close();
         },
     };
 }
@@ -80,44 +77,31 @@ export async function fakeRegistry(auth: RegistryAuth): Promise<TestRegistry> {
 /** Starts Docker's `registry` binary. */
 export async function realRegistry(auth: RegistryAuth): Promise<TestRegistry> {
     const ca = await TestCa.create("registry-ca");
-    const leaf = await ca.issue("CN=registry", ["127.0.0.1"]);
+    const keyPair = await ca.issue("CN=registry", ["127.0.0.1"]);
     const signer = await ca.issue("CN=token-signer");
     const folder = temporaryFolder("registry");
-    const write = (name: string, text: string): string => {
-        writeFileSync(join(folder.path, name), text, { mode: 0o600 });
-        return join(folder.path, name);
-    };
-    const port = await freePort();
-    const tokens = auth === "token" ? await tokenServer(leaf, (scope) => signedToken(signer, scope)) : undefined;
-    const config = {
+    const name = `127.0.0.1:${await freePort()}`;
+    const tokenService =
+        auth === "token" ? await tokenServer(keyPair, (scope) => signedToken(signer, scope)) : undefined;
+    const tls = { certificate: folder.write("tls.crt", keyPair.cert), key: folder.write("tls.key", keyPair.key) };
+    const htpasswd = { realm: "test", path: folder.write("htpasswd", `${CREDENTIALS.username}:${HTPASSWD}\n`) };
+    const rootcertbundle = folder.write("signers.crt", ca.cert);
+    const token = { realm: tokenService?.realm, service: SERVICE, issuer: SERVICE, rootcertbundle };
+    const config = stringify({
         version: 0.1,
         log: { level: "error" },
         storage: { filesystem: { rootdirectory: join(folder.path, "data") } },
-        http: {
-            addr: `127.0.0.1:${port}`,
-            secret: "test",
-            tls: { certificate: write("tls.crt", leaf.cert), key: write("tls.key", leaf.key) },
-        },
-        ...(auth === "basic" && {
-            auth: { htpasswd: { realm: "test", path: write("htpasswd", `${CREDENTIALS.username}:${HTPASSWD}\n`) } },
-        }),
-        ...(tokens && {
-            auth: {
-                token: {
-                    realm: tokens.realm,
-                    service: SERVICE,
-                    issuer: SERVICE,
-                    rootcertbundle: write("signers.crt", ca.cert),
-                },
-            },
-        }),
-    };
-    const configFile = write("config.yml", stringify(config));
-    const server = new ServerProcess(registryBinary ?? "registry", ["serve", configFile]);
-    const name = `127.0.0.1:${port}`;
+        http: { addr: name, secret: "test", tls },
+        auth: { none: undefined, basic: { htpasswd }, token: { token } }[auth],
+    });
+    const server = new ServerProcess(findBinary("registry") ?? "registry", [
+        "serve",
+        folder.write("config.yml", config),
+    ]);
     const urlOf = (path: string): URL => new URL(path, `https://${name}`);
     const pushToken = signedToken(signer, `repository:${REPOSITORY}:pull,push`);
-    const authorization = { none: undefined, basic: basicAuth(CREDENTIALS), token: `Bearer ${pushToken}` }[auth];
+    const authorization = { none: undefined, basic: BASIC_AUTHORIZATION, token: `Bearer ${pushToken}` }[auth];
+    /** Sends a request that must succeed, and returns the Location header of the response. */
     const send = async (method: string, url: string, type: string, body?: Buffer): Promise<string> => {
         const headers = { "content-type": type, ...(authorization !== undefined && { authorization }) };
         const { status, location } = await httpsRequest(urlOf(url), { method, headers, ca: ca.cert }, body);
@@ -125,23 +109,21 @@ export async function realRegistry(auth: RegistryAuth): Promise<TestRegistry> {
         return location;
     };
     const push = async (tag: string, { mediaType, content, blobs, manifests }: PushedManifest): Promise<void> => {
-        for (const item of manifests) await push(item.digest, item);
-        for (const item of blobs) {
+        for (const child of manifests) await push(child.digest, child);
+        for (const blob of blobs) {
             const upload = urlOf(await send("POST", `/v2/${REPOSITORY}/blobs/uploads/`, "text/plain"));
-            upload.searchParams.set("digest", item.digest);
-            await send("PUT", upload.href, "application/octet-stream", item.content);
+            upload.searchParams.set("digest", blob.digest);
+            await send("PUT", upload.href, "application/octet-stream", blob.content);
         }
         await send("PUT", `/v2/${REPOSITORY}/manifests/${tag}`, mediaType, content);
     };
     const close = async (): Promise<void> => {
         await server.stop();
-        await tokens?.close();
+        await tokenService?.close();
         folder.remove();
     };
     try {
-        const isReady = (): Promise<boolean> =>
-            httpsRequest(urlOf("/v2/"), { method: "GET", headers: {}, ca: ca.cert }).then(() => true);
-        await server.waitUntil(isReady, START_TIMEOUT_MS);
+        await server.waitUntil(() => httpsRequest(urlOf("/v2/"), { ca: ca.cert }).then(() => true), START_TIMEOUT_MS);
     } catch (error) {
         await close();
         throw error;
@@ -149,42 +131,29 @@ export async function realRegistry(auth: RegistryAuth): Promise<TestRegistry> {
     return { name, ca: ca.cert, requests: [], push, close };
 }
 
-interface HttpsServer {
-    readonly name: string;
-    close(): Promise<void>;
-}
-
-async function serve(
-    { cert, key }: KeyPair,
-    handle: (request: IncomingMessage, response: ServerResponse) => void,
-): Promise<HttpsServer> {
-    const server: Server = createServer({ cert, key }, handle);
-    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", () => resolve()));
+async function serve({ cert, key }: KeyPair, handle: RequestListener) {
+    const server = createServer({ cert, key }, handle);
     return {
-        name: `127.0.0.1:${(server.address() as AddressInfo).port}`,
+        name: `127.0.0.1:${await listenOnLoopback(server)}`,
         close: () => {
             server.closeAllConnections();
-            return new Promise((resolve) => server.close(() => resolve()));
+            return new Promise<void>((resolve) => server.close(() => resolve()));
         },
     };
 }
 
 /** Starts a token server that accepts only `CREDENTIALS`. */
-async function tokenServer(
-    leaf: KeyPair,
-    issue: (scope: string) => string,
-): Promise<HttpsServer & { readonly realm: string }> {
-    const server = await serve(leaf, (request, response) => {
+async function tokenServer(keyPair: KeyPair, issue: (scope: string) => string) {
+    const server = await serve(keyPair, (request, response) => {
         const query = new URL(request.url ?? "/", "https://localhost").searchParams;
-        const isAuthorized =
-            request.headers.authorization === basicAuth(CREDENTIALS) && query.get("service") === SERVICE;
+        const isAuthorized = request.headers.authorization === BASIC_AUTHORIZATION && query.get("service") === SERVICE;
         if (isAuthorized) sendJson(response, 200, { token: issue(query.get("scope") ?? "") });
-        else sendJson(response, 401, { errors: [{ code: "UNAUTHORIZED", message: "incorrect username or password" }] });
+        else sendError(response, 401, "UNAUTHORIZED", "incorrect username or password");
     });
     return { ...server, realm: `https://${server.name}/token` };
 }
 
-/** Signs a token as the distribution project specifies: with ES256, and with the signer's certificate in the header. */
+/** Signs a JWT as Docker's registry requires: with ES256, and with the signer's certificate in the header. */
 function signedToken({ cert, key }: KeyPair, scope: string): string {
     const [type = "", name = "", actions = ""] = scope.split(":");
     const now = Math.floor(Date.now() / 1000);
@@ -202,10 +171,6 @@ function challenge(auth: RegistryAuth, realm = ""): string {
     return `Bearer realm="${realm}",service="${SERVICE}",scope="repository:${REPOSITORY}:pull"`;
 }
 
-function basicAuth({ username, password }: { readonly username: string; readonly password: string }): string {
-    return `Basic ${Buffer.from(`${username}:${password}`).toString("base64")}`;
-}
-
 function authScheme({ headers: { authorization } }: IncomingMessage): string {
     return authorization?.split(" ")[0] ?? "anonymous";
 }
@@ -214,19 +179,15 @@ function sendJson(response: ServerResponse, status: number, content: object): vo
     response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(content));
 }
 
-function httpsRequest(
-    url: URL,
-    { ca, method, headers }: { readonly ca: string; readonly method: string; readonly headers: Record<string, string> },
-    body?: Buffer,
-): Promise<{ readonly status: number; readonly location: string }> {
-    return new Promise((resolve, reject) => {
-        startRequest(url, { ca, method, headers, agent: false }, (response) => {
-            response.resume();
-            response.once("end", () =>
-                resolve({ status: response.statusCode ?? 0, location: response.headers.location ?? "" }),
-            );
-        })
-            .once("error", reject)
-            .end(body);
+function sendError(response: ServerResponse, status: number, code: string, message: string): void {
+    sendJson(response, status, { errors: [{ code, message }] });
+}
+
+async function httpsRequest(url: URL, options: RequestOptions, body?: Buffer) {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+        const request = startRequest(url, { ...options, agent: false }, resolve);
+        request.once("error", reject).end(body);
     });
+    await finished(response.resume());
+    return { status: response.statusCode ?? 0, location: response.headers.location ?? "" };
 }

@@ -5,14 +5,14 @@ import { Run } from "../../../provider/run/run";
 
 export interface StoredResource {
     readonly id: string;
-    readonly outs: RawObject;
+    outs: RawObject;
 }
 
 /** Makes the calls of a create-before-delete replacement in a new run, in the same order as the engine. */
-export async function replaceNode(old: StoredResource, program: RawObject): Promise<StoredResource> {
+export async function replaceNode(old: StoredResource, newInputs: RawObject): Promise<StoredResource> {
     const provider = createNodeProvider(old.outs["role"] === "worker" ? "worker" : "controller", new Run());
-    await provider.diff(old.id, old.outs, (await provider.check(old.outs, program)).inputs);
-    const successor = await provider.create((await provider.check({}, program)).inputs);
+    await provider.diff(old.id, old.outs, (await provider.check(old.outs, newInputs)).inputs);
+    const successor = await provider.create((await provider.check({}, newInputs)).inputs);
     await provider.delete(old.id, old.outs);
     return successor;
 }

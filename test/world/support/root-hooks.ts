@@ -10,8 +10,8 @@ import { isCi, missingInCi } from "./prerequisites";
 import { root } from "./root";
 
 /**
- * These files repeat operations on many simulated clusters, so they reach them in memory, which is faster. All other
- * files use the "wire" transport: real SSH, TLS and gRPC, and real provider processes.
+ * Path prefixes of the test files that repeat operations on many simulated clusters, and so use the faster in-memory
+ * transport. All other files use the "wire" transport: real SSH, TLS and gRPC, and real provider processes.
  */
 const IN_MEMORY = [
     /^scenes\/e2e\/(adopti|advice|aliases|combined-|components|controllers-in-state|dead-machines|declared-cluster|drift)/,
@@ -37,8 +37,9 @@ function resetProcessState(): void {
 }
 
 function selectTransport(this: Context): void {
-    const names = this.test?.parent?.suites.map(({ file = "" }) => relative(join(root, "dist/test"), file)) ?? [];
-    const isInMemory = names.length > 0 && names.every((name) => IN_MEMORY.some((pattern) => pattern.test(name)));
+    const suites = this.test?.parent?.suites ?? [];
+    const files = suites.map(({ file = "" }) => relative(join(root, "dist/test"), file));
+    const isInMemory = files.length > 0 && files.every((file) => IN_MEMORY.some((pattern) => pattern.test(file)));
     useTransport(isInMemory ? "memory" : "wire");
 }
 

@@ -24,16 +24,17 @@ export class SecretScanner {
     }
 }
 
-/** Returns the secret, or each of its lines, verbatim, JSON-escaped, URL-encoded, in hexadecimal and in base64. */
+/** Returns the secret, or each of its lines: verbatim, JSON-escaped once and twice, URL-encoded, hex and base64. */
 function encodingsOf(secret: string): Set<string> {
     const isDistinctive = (line: string): boolean => !line.startsWith("-----") && !line.startsWith(OPENSSH_KEY_PREFIX);
     const lines = secret.split("\n").filter((line) => line.length >= MIN_LINE_LENGTH && isDistinctive(line));
+    const jsonEscape = (text: string): string => JSON.stringify(text).slice(1, -1);
     const pieces = lines.length > 1 ? lines : [secret];
     return new Set(
         pieces.flatMap((piece) => [
             piece,
-            JSON.stringify(piece).slice(1, -1),
-            JSON.stringify(JSON.stringify(piece).slice(1, -1)).slice(1, -1),
+            jsonEscape(piece),
+            jsonEscape(jsonEscape(piece)),
             encodeURIComponent(piece),
             Buffer.from(piece).toString("hex"),
             ...[0, 1, 2].map((offset) => innerBase64(piece, offset)),
@@ -50,7 +51,7 @@ function innerBase64(piece: string, offset: number): string {
 /** Polls the command lines and environments of all readable processes for secrets. */
 export class ProcessScanner {
     private readonly found = new Set<string>();
-    private readonly seen = new Set<string>();
+    private readonly commandLines = new Set<string>();
     private readonly timer: NodeJS.Timeout;
 
     constructor(
@@ -63,7 +64,7 @@ export class ProcessScanner {
     /** Stops polling. Returns the number of distinct command lines, and each leak as `<secret> in <file>`. */
     stop(): { readonly commandLines: number; readonly found: readonly string[] } {
         clearInterval(this.timer);
-        return { commandLines: this.seen.size, found: [...this.found] };
+        return { commandLines: this.commandLines.size, found: [...this.found] };
     }
 
     private poll(): void {
@@ -71,8 +72,8 @@ export class ProcessScanner {
             const line = readProcFile(pid, "cmdline");
             this.scan("cmdline", line);
             // An environment rarely changes, so read it only once per process and command line.
-            if (!this.seen.has(`${pid} ${line}`)) this.scan("environ", readProcFile(pid, "environ"));
-            this.seen.add(`${pid} ${line}`);
+            if (!this.commandLines.has(`${pid} ${line}`)) this.scan("environ", readProcFile(pid, "environ"));
+            this.commandLines.add(`${pid} ${line}`);
         }
     }
 

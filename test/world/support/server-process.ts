@@ -1,7 +1,8 @@
 /** Helpers for tests that run real servers: binaries, child processes, temporary folders and free ports. */
-import { type ChildProcess, spawn } from "node:child_process";
-import { accessSync, constants, mkdtempSync, rmSync } from "node:fs";
-import { createServer } from "node:net";
+import { spawn, type SpawnOptions } from "node:child_process";
+import { once } from "node:events";
+import { accessSync, constants, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 
@@ -17,7 +18,6 @@ export function findBinary(name: string): string | undefined {
         .find(isExecutable);
 }
 
-/** True for a file that this user may run. */
 export function isExecutable(path: string): boolean {
     try {
         accessSync(path, constants.X_OK);
@@ -29,25 +29,23 @@ export function isExecutable(path: string): boolean {
 
 /** A server process that a test started. */
 export class ServerProcess {
-    private output = "";
-    private readonly child: ChildProcess;
-    private readonly exited: Promise<void>;
+    protected readonly child;
+    /** Resolves when the process has exited. */
+    private readonly closed: Promise<void>;
+    private recentOutput = "";
 
     constructor(
         private readonly path: string,
         args: readonly string[],
+        options: Pick<SpawnOptions, "cwd" | "env"> = {},
     ) {
-        this.child = spawn(path, args, { stdio: ["ignore", "pipe", "pipe"] });
-        const keep = (chunk: Buffer): void => {
-            this.output = (this.output + chunk.toString()).slice(-MAX_OUTPUT_LENGTH);
-        };
-        this.child.stdout?.on("data", keep);
-        this.child.stderr?.on("data", keep);
-        this.exited = new Promise((resolve) => this.child.once("close", () => resolve()));
-    }
-
-    get pid(): number {
-        return this.child.pid ?? 0;
+        this.child = spawn(path, args, { ...options, stdio: ["ignore", "pipe", "pipe"] });
+        for (const stream of [this.child.stdout, this.child.stderr])
+            stream.on(
+                "data",
+                (chunk) => (this.recentOutput = `${this.recentOutput}${chunk}`.slice(-MAX_OUTPUT_LENGTH)),
+            );
+        this.closed = new Promise((resolve) => this.child.once("close", () => resolve()));
     }
 
     /** Polls `ready` until it returns true. Throws with the process's output if it exits or the timeout expires. */
@@ -55,22 +53,28 @@ export class ServerProcess {
         const deadline = performance.now() + timeoutMs;
         while (!(await ready().catch(() => false))) {
             if (this.child.exitCode !== null || performance.now() > deadline) {
-                throw new Error(`${this.path} did not become ready:\n${this.output}`);
+                throw new Error(`${this.path} did not become ready:\n${this.recentOutput}`);
             }
             await new Promise((resolve) => setTimeout(resolve, 100));
         }
     }
 
+    exited(): Promise<void> {
+        return this.closed;
+    }
+
+    /** Sends SIGTERM, followed by SIGKILL if the process does not exit in time. */
     async stop(): Promise<void> {
         if (this.child.exitCode !== null || this.child.signalCode !== null) return;
         // A suspended process does not handle SIGTERM.
-        this.child.kill("SIGCONT");
+        this.resume();
         this.child.kill("SIGTERM");
         const timer = setTimeout(() => this.child.kill("SIGKILL"), STOP_TIMEOUT_MS);
-        await this.exited;
+        await this.closed;
         clearTimeout(timer);
     }
 
+    /** Freezes the process, as if its machine had gone to sleep. */
     suspend(): void {
         this.child.kill("SIGSTOP");
     }
@@ -80,14 +84,23 @@ export class ServerProcess {
     }
 }
 
-export interface TemporaryFolder {
-    readonly path: string;
-    remove(): void;
+export function temporaryFolder(prefix: string) {
+    const path = mkdtempSync(join(tmpdir(), `${prefix}-`));
+    return {
+        path,
+        /** Writes a file that only its owner can read, and returns the file's path. */
+        write: (name: string, content: string): string => {
+            writeFileSync(join(path, name), content, { mode: 0o600 });
+            return join(path, name);
+        },
+        remove: () => rmSync(path, { recursive: true, force: true }),
+    };
 }
 
-export function temporaryFolder(name: string): TemporaryFolder {
-    const path = mkdtempSync(join(tmpdir(), `${name}-`));
-    return { path, remove: () => rmSync(path, { recursive: true, force: true }) };
+/** Starts the server on a loopback port that the kernel chooses, and returns the port. */
+export async function listenOnLoopback(server: Server): Promise<number> {
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    return (server.address() as AddressInfo).port;
 }
 
 /**
@@ -104,7 +117,7 @@ let portsTried = 0;
 export async function freePorts(count: number): Promise<number[]> {
     const ports: number[] = [];
     for (let tries = 0; ports.length < count; tries += 1) {
-        if (tries === PORTS_PER_PROCESS) throw new Error(`no ${count} ports are free`);
+        if (tries === PORTS_PER_PROCESS) throw new Error(`fewer than ${count} test ports are free`);
         portsTried += 1;
         const port = LOWEST_PORT + (process.pid % PORT_BLOCKS) * PORTS_PER_PROCESS + (portsTried % PORTS_PER_PROCESS);
         if (await isFree(port)) ports.push(port);

@@ -1,20 +1,18 @@
-/** Runs a real ssh-agent for tests. */
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+/** Runs a real ssh-agent for tests, and sets environment variables such as SSH_AUTH_SOCK temporarily. */
+import { execFileSync, spawn } from "node:child_process";
 import { join } from "node:path";
-import { temporaryFolder, type TemporaryFolder } from "./server-process";
+import { setEnvironment } from "./log-level";
+import { temporaryFolder } from "./server-process";
 
 /** An ssh-agent process with a private socket. */
 export class TestAgent {
-    private constructor(
-        private readonly folder: TemporaryFolder,
-        private readonly daemon: ChildProcess,
-    ) {}
+    private readonly folder = temporaryFolder("mke-agent");
+    readonly socket = join(this.folder.path, "agent");
+    private readonly daemon = spawn("ssh-agent", ["-D", "-a", this.socket], { stdio: ["ignore", "pipe", "ignore"] });
 
     static async start(...keys: readonly string[]): Promise<TestAgent> {
-        const folder = temporaryFolder("mke-agent");
-        const socket = join(folder.path, "agent");
-        const daemon = spawn("ssh-agent", ["-D", "-a", socket], { stdio: ["ignore", "pipe", "ignore"] });
-        const agent = new TestAgent(folder, daemon);
+        const agent = new TestAgent();
+        const { daemon } = agent;
         // The agent prints its socket path as soon as it is listening.
         await new Promise((resolve, reject) => {
             daemon.stdout.once("data", resolve);
@@ -22,10 +20,6 @@ export class TestAgent {
         });
         keys.forEach((key) => agent.add(key));
         return agent;
-    }
-
-    get socket(): string {
-        return join(this.folder.path, "agent");
     }
 
     /** Adds a private key, given as text. The agent offers keys in the order in which they were added. */
@@ -42,18 +36,11 @@ export class TestAgent {
 }
 
 /** Runs the action with these environment variables set, then restores their previous values. */
-export async function withEnvironment<T>(
-    values: Readonly<Record<string, string>>,
-    action: () => Promise<T>,
-): Promise<T> {
-    const before = Object.keys(values).map((name) => [name, process.env[name]] as const);
-    Object.assign(process.env, values);
+export async function withEnvironment<T>(values: Record<string, string>, action: () => Promise<T>): Promise<T> {
+    const restore = setEnvironment(values);
     try {
         return await action();
     } finally {
-        for (const [name, value] of before) {
-            if (value === undefined) Reflect.deleteProperty(process.env, name);
-            else process.env[name] = value;
-        }
+        restore();
     }
 }

@@ -1,15 +1,15 @@
 /** Writes OpenSSH client configurations for tests. */
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryFolder } from "./server-process";
 
+/** A script that connects its stdin and stdout to a host and port, and writes its PID to a file beside itself. */
 const RELAY = `const socket = require("node:net").connect(Number(process.argv[3]), process.argv[2]);
 require("node:fs").writeFileSync(__filename + ".pid", String(process.pid));
 process.stdin.pipe(socket).pipe(process.stdout);
-// Like some real proxies, it does not exit at the end of its input.
+// Like some real proxies, this script does not exit at the end of its input.
 setTimeout(() => process.exit(), 120000);`;
 
-/** An OpenSSH client configuration in a temporary directory. It uses no key, agent or known_hosts file of this machine. */
+/** An OpenSSH client configuration in a temporary directory, independent of the user's keys, agent and known hosts. */
 export class TestSshConfig {
     private readonly folder = temporaryFolder("mke-ssh-config");
     /** A ProxyCommand that takes a host and a port. */
@@ -21,11 +21,10 @@ export class TestSshConfig {
 
     /** Writes a file and returns its path. */
     file(name: string, content: string): string {
-        writeFileSync(this.path(name), content, { mode: 0o600 });
-        return this.path(name);
+        return this.folder.write(name, content);
     }
 
-    /** Writes the configuration and returns its path. Its defaults are the files "key" and "known hosts". */
+    /** Writes the configuration and returns its path. By default, ssh uses the files "key" and "known hosts". */
     write(...lines: readonly string[]): string {
         const defaults = [
             "Host *",

@@ -11,28 +11,30 @@ export function newSshKey(passphrase?: string): string {
     }
 }
 
-/** Builds the key file of a FIDO security key. An agent accepts the file without the device. */
+/** Builds the key file of a FIDO security key (OpenSSH's PROTOCOL.key). An agent accepts it without the device. */
 export function fidoKey(): string {
-    const sshString = (content: Buffer | string): Buffer => {
-        const bytes = Buffer.from(content);
-        const length = Buffer.alloc(4);
-        length.writeUInt32BE(bytes.length);
-        return Buffer.concat([length, bytes]);
-    };
-    const key = Buffer.concat([sshString("sk-ssh-ed25519@openssh.com"), sshString(randomBytes(32)), sshString("ssh:")]);
-    const [userPresenceFlag, empty] = [Buffer.from([1]), sshString("")];
-    const secret = Buffer.concat([Buffer.alloc(8), key, userPresenceFlag, sshString(randomBytes(64)), empty, empty]);
-    const padding = Buffer.from(Array.from({ length: -secret.length & 7 }, (_, index) => index + 1));
-    const head = [
-        Buffer.from("openssh-key-v1\0"),
-        sshString("none"),
-        sshString("none"),
-        empty,
-        Buffer.from([0, 0, 0, 1]),
-    ];
-    const body = Buffer.concat([...head, sshString(key), sshString(Buffer.concat([secret, padding]))]).toString(
-        "base64",
-    );
-    const lines = body.match(/.{1,70}/g) ?? [];
+    const publicKey = sshStrings("sk-ssh-ed25519@openssh.com", randomBytes(32), "ssh:");
+    const checkNumbers = Buffer.alloc(8);
+    const userPresenceFlag = Buffer.from([1]);
+    const keyHandle = randomBytes(64);
+    // The empty strings are a reserved field and the comment.
+    const privateKey = Buffer.concat([checkNumbers, publicKey, userPresenceFlag, sshStrings(keyHandle, "", "")]);
+    const padding = Buffer.from([1, 2, 3, 4, 5, 6, 7]).subarray(0, (8 - (privateKey.length % 8)) % 8);
+    const noEncryption = sshStrings("none", "none", "");
+    const keyCount = uint32(1);
+    const header = Buffer.concat([Buffer.from("openssh-key-v1\0"), noEncryption, keyCount]);
+    const content = Buffer.concat([header, sshStrings(publicKey, Buffer.concat([privateKey, padding]))]);
+    const lines = content.toString("base64").match(/.{1,70}/g) ?? [];
     return ["-----BEGIN OPENSSH PRIVATE KEY-----", ...lines, "-----END OPENSSH PRIVATE KEY-----", ""].join("\n");
+}
+
+/** Encodes each value as the SSH protocol does: the length, followed by the bytes. */
+function sshStrings(...values: (Buffer | string)[]): Buffer {
+    return Buffer.concat(values.flatMap((value) => [uint32(Buffer.byteLength(value)), Buffer.from(value)]));
+}
+
+function uint32(value: number): Buffer {
+    const bytes = Buffer.alloc(4);
+    bytes.writeUInt32BE(value);
+    return bytes;
 }

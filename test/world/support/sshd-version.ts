@@ -10,7 +10,7 @@ export const NEWEST_SSHD = findBinary("openssh/bin/sshd") ?? SSHD;
 /** Returns whether the binary is OpenSSH of at least this version. */
 export function isOpenSshAtLeast(binary: string, major: number, minor: number): boolean {
     const { stdout, stderr } = spawnSync(binary, ["-V"], { encoding: "utf8" });
-    const found = /OpenSSH_(\d+)\.(\d+)/.exec(`${stdout}${stderr}`)?.slice(1).map(Number) ?? [0, 0];
-    const [foundMajor = 0, foundMinor = 0] = found;
+    const version = /OpenSSH_(\d+)\.(\d+)/.exec(`${stdout}${stderr}`);
+    const [foundMajor = 0, foundMinor = 0] = version?.slice(1).map(Number) ?? [];
     return foundMajor > major || (foundMajor === major && foundMinor >= minor);
 }

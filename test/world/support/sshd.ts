@@ -1,14 +1,16 @@
 /** A real sshd, temporary user accounts, and a TCP proxy that injects network faults. */
 import { execFileSync, spawn, type ChildProcess } from "node:child_process";
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Connection, DirectConnection } from "../../../provider/model/inputs";
-import { freePort } from "./server-process";
+import { freePort, listenOnLoopback } from "./server-process";
 import { isOpenSshAtLeast, SSHD } from "./sshd-version";
 
 const START_TIMEOUT_MS = 60_000;
+const HOST_KEY_TYPES = ["ed25519", "rsa", "ecdsa"] as const;
+type HostKeyType = (typeof HOST_KEY_TYPES)[number];
 
 /** The prerequisites of `TestSshd` and of `TestUser`. */
 export const SSHD_PREREQUISITES = ["sshd", "root"] as const;
@@ -35,16 +37,14 @@ export class TestSshd {
         const directory = mkdtempSync(join(tmpdir(), "mke-sshd-"));
         // sshd reads authorized_keys as the user who logs in.
         chmodSync(directory, 0o755);
-        for (const type of ["ed25519", "rsa", "ecdsa"]) generateKey(join(directory, `host_${type}`), type);
-        generateKey(join(directory, "client"), "ed25519");
-        generateKey(join(directory, "locked"), "ed25519", "open sesame");
-        generateKey(join(directory, "forced"), "ed25519");
+        for (const type of HOST_KEY_TYPES) generateKey(join(directory, `host_${type}`), type);
         const options = keyOptions === undefined ? "" : `${keyOptions} `;
-        const [client, locked, forced] = ["client", "locked", "forced"].map((name) =>
-            readFileSync(join(directory, `${name}.pub`), "utf8"),
-        );
-        const authorized = `${options}${client}${options}${locked}command="echo This key is for backups" ${forced}`;
-        writeFileSync(join(directory, "authorized_keys"), authorized);
+        const authorizedKeys = [
+            options + generateKey(join(directory, "client"), "ed25519"),
+            options + generateKey(join(directory, "locked"), "ed25519", "open sesame"),
+            `command="echo This key is for backups" ${generateKey(join(directory, "forced"), "ed25519")}`,
+        ];
+        writeFileSync(join(directory, "authorized_keys"), authorizedKeys.join(""));
         writeFileSync(join(directory, "banner"), "Authorised use only!\nEverything is recorded.\n");
         mkdirSync("/run/sshd", { recursive: true });
         const port = await freePort();
@@ -59,11 +59,11 @@ export class TestSshd {
     }
 
     /** Returns the public host key, such as `ssh-ed25519 AAAA…`. */
-    hostKey(type: "ed25519" | "rsa" | "ecdsa"): string {
+    hostKey(type: HostKeyType): string {
         return readFileSync(join(this.directory, `host_${type}.pub`), "utf8").trim();
     }
 
-    hostKeyFingerprint(type: "ed25519" | "rsa" | "ecdsa"): string {
+    hostKeyFingerprint(type: HostKeyType): string {
         const file = join(this.directory, `host_${type}.pub`);
         return execFileSync("ssh-keygen", ["-lf", file], { encoding: "utf8" }).split(" ")[1] ?? "";
     }
@@ -122,13 +122,14 @@ export interface TestUserOptions {
 /** A real user account on this machine. `remove` deletes it. */
 export class TestUser {
     readonly password = "correct horse 'battery' $staple";
-    private readonly home: string;
+    private readonly home = mkdtempSync(join(tmpdir(), "mke-home-"));
+    private readonly sudoersFile: string;
 
     constructor(
         readonly name: string,
         { shell = "/bin/sh", sudo, sudoers, profile = {}, defaults = "!lecture" }: TestUserOptions,
     ) {
-        this.home = mkdtempSync(join(tmpdir(), "mke-home-"));
+        this.sudoersFile = `/etc/sudoers.d/${name}`;
         execFileSync("useradd", ["--no-create-home", "--home-dir", this.home, "--shell", shell, name]);
         execFileSync("chpasswd", { input: `${name}:${this.password}\n` });
         for (const [file, text] of Object.entries(profile)) {
@@ -138,65 +139,59 @@ export class TestUser {
         execFileSync("chown", ["-R", name, this.home]);
         const rule = `${name} ALL=(ALL) ${sudo === "nopasswd" ? "NOPASSWD: " : ""}ALL\n`;
         const defaultRules = `Defaults:${name} ${defaults}, timestamp_timeout=5, timestamp_type=global\n${rule}`;
-        const text = sudoers ?? (sudo === "none" ? undefined : defaultRules);
-        if (text !== undefined) writeFileSync(this.sudoers, text, { mode: 0o440 });
+        if (sudoers !== undefined || sudo !== "none")
+            writeFileSync(this.sudoersFile, sudoers ?? defaultRules, { mode: 0o440 });
     }
 
     remove(): void {
-        rmSync(this.sudoers, { force: true });
+        rmSync(this.sudoersFile, { force: true });
         execFileSync("userdel", ["--force", this.name], { stdio: "ignore" });
         rmSync(this.home, { recursive: true, force: true });
         rmSync(`/run/sudo/ts/${this.name}`, { force: true });
-    }
-
-    private get sudoers(): string {
-        return `/etc/sudoers.d/${this.name}`;
     }
 }
 
 /** A TCP proxy to a loopback port. A test can drop its connections or discard the responses. */
 export class FaultyProxy {
+    port = 0;
+    /** Both sockets of each open connection. */
     private readonly sockets = new Set<Socket>();
+    /** The socket to the target of each connection, including closed connections. */
     private readonly upstreams = new Set<Socket>();
+    private readonly server = createServer((client) => this.forward(client));
 
-    private constructor(
-        private readonly server: Server,
-        readonly port: number,
-        private target: number,
-    ) {}
+    private constructor(private targetPort: number) {}
 
-    /** Sends new connections to another port. */
-    redirectTo(target: number): void {
-        this.target = target;
-    }
-
-    static async to(target: number): Promise<FaultyProxy> {
-        const server = createServer();
-        await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-        const proxy = new FaultyProxy(server, (server.address() as AddressInfo).port, target);
-        server.on("connection", (client) => {
-            const upstream = connect(proxy.target, "127.0.0.1");
-            proxy.upstreams.add(upstream);
-            for (const socket of [client, upstream]) {
-                proxy.sockets.add(socket);
-                socket.on("error", () => undefined);
-                socket.on("close", () => {
-                    proxy.sockets.delete(socket);
-                    client.destroy();
-                    upstream.destroy();
-                });
-            }
-            client.pipe(upstream).pipe(client);
-        });
+    static async to(targetPort: number): Promise<FaultyProxy> {
+        const proxy = new FaultyProxy(targetPort);
+        proxy.port = await listenOnLoopback(proxy.server);
         return proxy;
     }
 
-    /** The total number of connections so far. */
+    /** Sends new connections to another port. */
+    redirectTo(targetPort: number): void {
+        this.targetPort = targetPort;
+    }
+
+    private forward(client: Socket): void {
+        const upstream = connect(this.targetPort, "127.0.0.1");
+        this.upstreams.add(upstream);
+        for (const socket of [client, upstream]) {
+            this.sockets.add(socket);
+            socket.on("error", () => undefined);
+            socket.on("close", () => {
+                this.sockets.delete(socket);
+                client.destroy();
+                upstream.destroy();
+            });
+        }
+        client.pipe(upstream).pipe(client);
+    }
+
     get totalConnections(): number {
         return this.upstreams.size;
     }
 
-    /** The number of open connections. */
     get openConnections(): number {
         return this.sockets.size / 2;
     }
@@ -220,7 +215,7 @@ function baseConfig(binary: string, directory: string, port: number): string[] {
     return [
         `Port ${port}`,
         "ListenAddress 127.0.0.1",
-        ...["ed25519", "rsa", "ecdsa"].map((type) => `HostKey ${join(directory, `host_${type}`)}`),
+        ...HOST_KEY_TYPES.map((type) => `HostKey ${join(directory, `host_${type}`)}`),
         `AuthorizedKeysFile ${join(directory, "authorized_keys")}`,
         `Banner ${join(directory, "banner")}`,
         "StrictModes no",
@@ -231,14 +226,16 @@ function baseConfig(binary: string, directory: string, port: number): string[] {
         "LogLevel INFO",
         // sshd would block an address after repeated failed logins, which tests cause on purpose.
         ...(isOpenSshAtLeast(binary, 9, 8) ? ["PerSourcePenalties no"] : []),
-        // A nested bash skips ~/.bashrc. Root's ~/.bashrc is specific to this machine and may be slow.
+        // SHLVL=2 makes bash skip root's ~/.bashrc, which differs between machines and may be slow.
         "Match User root",
         "SetEnv SHLVL=2",
         "",
     ];
 }
 
-function generateKey(file: string, type: string, passphrase = ""): void {
+/** Writes a key pair, and returns the public key as a line of text. */
+function generateKey(file: string, type: string, passphrase = ""): string {
     const bits = type === "rsa" ? ["-b", "2048"] : [];
     execFileSync("ssh-keygen", ["-q", "-t", type, "-N", passphrase, "-f", file, ...bits]);
+    return readFileSync(`${file}.pub`, "utf8");
 }

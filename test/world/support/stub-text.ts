@@ -1,6 +1,4 @@
-/**
- * Serializes the provider stubs as Pulumi does. A stub is a dynamic provider that forwards to `pulumi-mke/provider`.
- */
+/** Serializes the stubs as Pulumi does. A stub is a dynamic provider that forwards to `pulumi-mke/provider`. */
 import * as pulumi from "@pulumi/pulumi";
 import { bootstrapStub, controllerStub, workerStub } from "../../../sdk/stub";
 
@@ -9,9 +7,7 @@ export async function stubText(kind: "controller" | "worker"): Promise<string> {
     return (await serializedStub(kind)).text;
 }
 
-export function serializedStub(
-    kind: "controller" | "worker" | "bootstrap",
-): Promise<pulumi.runtime.SerializedFunction> {
+export function serializedStub(kind: "controller" | "worker" | "bootstrap") {
     // The variable's name appears in the serialized text, so it must stay `provider`.
     const provider = { controller: controllerStub, worker: workerStub, bootstrap: bootstrapStub }[kind];
     return pulumi.runtime.serializeFunction(() => provider, { allowSecrets: true });

@@ -9,7 +9,7 @@ export class TargetGroup<T> {
     private readonly states = new Map<T, { state: "initial" | "healthy" | "unhealthy"; results: boolean[] }>();
     private nextIndex = 0;
 
-    /** Without `hasHairpin`, a connection that is sent back to its source is lost. */
+    /** `hasHairpin` is false for a load balancer that drops a connection which it routes back to the sender. */
     constructor(private readonly hasHairpin = true) {}
 
     get targets(): T[] {

@@ -1,4 +1,4 @@
-/** Keeps V8's compiled code between processes. From Node.js 22.8 on, `module.enableCompileCache` could replace this file. */
+/** Keeps V8's compiled code between processes. Node.js 22.8 and later offer this as `module.enableCompileCache`. */
 import { hash } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import Module, { createRequire } from "node:module";
@@ -10,13 +10,12 @@ import { root } from "../root";
 type Compile = (this: Module, source: string, file: string, format?: string) => unknown;
 
 const FOLDER = join(root, "dist", ".code-cache");
-/**
- * Milliseconds until a script's code is saved. V8 compiles lazily, so waiting adds the functions that ran meanwhile.
- */
-const SAVE_AFTER = 1500;
+/** V8 compiles functions when they are first called, so a delay adds the functions that have run by then. */
+const SAVE_DELAY_MS = 1500;
 /** A cached script can have no shebang, no dynamic import and no ES module syntax. */
 const UNCACHEABLE = /^(#!|import |export )|\bimport\(/m;
 
+/** Captured early, because some tests replace the global timers with virtual ones. */
 const { setTimeout: realTimeout } = globalThis;
 
 export function cacheCompiledCode(): void {
@@ -39,7 +38,7 @@ function compileWithCache(source: string, filename: string): Script {
     const cachedData = existsSync(entry) ? readFileSync(entry) : undefined;
     const script = new Script(Module.wrap(source), { filename, cachedData });
     if (cachedData === undefined || script.cachedDataRejected === true)
-        realTimeout(() => save(entry, script), SAVE_AFTER).unref();
+        realTimeout(() => save(entry, script), SAVE_DELAY_MS).unref();
     return script;
 }
 
@@ -50,7 +49,7 @@ function save(entry: string, script: Script): void {
     renameSync(partial, entry);
 }
 
-/** Few modules use the properties of `require`, which are slow to create. */
+/** Returns the module's `require`. Its properties, such as `resolve`, are slow to create and so are created on use. */
 function requireOf(module: Module, file: string): unknown {
     const load = (id: string): unknown => module.require(id);
     return new Proxy(load, { get: (_, name): unknown => Reflect.get(createRequire(file), name) });

@@ -5,8 +5,7 @@
  */
 import childProcess from "node:child_process";
 import { Console } from "node:console";
-import { once } from "node:events";
-import { type AddressInfo, createServer, type Socket } from "node:net";
+import { createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
@@ -15,7 +14,8 @@ import * as grpc from "@grpc/grpc-js";
 import type { HostPool } from "../../../../provider/adapters/ssh/pool";
 import { SimulatedProcess } from "../../engine/simulated-process";
 import { root } from "../root";
-import type { Launch } from "./relay";
+import { listenOnLoopback } from "../server-process";
+import type { ProviderProcess } from "./relay";
 
 let port: Promise<number> | undefined;
 
@@ -25,17 +25,17 @@ export async function hostProviders(): Promise<Record<string, string>> {
     return { PROVIDER_HOST_PORT: String(await port), NODE_OPTIONS: `--require=${join(__dirname, "relay.js")}` };
 }
 
-async function listen(): Promise<number> {
+function listen(): Promise<number> {
     const server = createServer({ noDelay: true }, (socket) => {
+        // Connection errors are expected, because tests kill the relay process.
         createInterface({ input: socket.on("error", () => undefined) })
             .on("error", () => undefined)
-            .once("line", (line) => runProvider(JSON.parse(line) as Launch, socket));
+            .once("line", (line) => runProvider(JSON.parse(line) as ProviderProcess, socket));
     });
-    await once(server.listen(0, "127.0.0.1").unref(), "listening");
-    return (server.address() as AddressInfo).port;
+    return listenOnLoopback(server.unref());
 }
 
-function runProvider({ argv, env, cwd }: Launch, relay: Socket): void {
+function runProvider({ argv, env, cwd }: ProviderProcess, relay: Socket): void {
     // The provider normally detects Ctrl-C by watching its process's servers for the engine's Cancel call. Here several
     // providers share a process, so each gRPC server notifies only its own provider.
     const cancelListeners: (() => void)[] = [];
@@ -53,6 +53,7 @@ function runProvider({ argv, env, cwd }: Launch, relay: Socket): void {
             relay.once("close", () => this.forceShutdown());
         }
     }
+    // Subprocesses must start in the provider's working directory instead of the test's.
     const execFile = (file: string, args: readonly string[], options: object) =>
         promisify(childProcess.execFile)(file, args, { cwd, ...options });
     const provider: SimulatedProcess = new SimulatedProcess({
@@ -81,15 +82,14 @@ function runProvider({ argv, env, cwd }: Launch, relay: Socket): void {
         provider.suspend();
         (provider.moduleAt(join(root, "dist/provider/adapters/ssh/pool.js")) as HostPool).closeAll();
     });
+    // The first argument is the SDK's provider server, which starts when it is loaded.
     provider.moduleAt(argv[1] ?? "");
 }
 
 /** Evaluates the serialised provider from Pulumi's state, so that it loads its modules in the simulated process. */
 function evaluate(stub: string, provider: SimulatedProcess): object {
     const exported = {};
-    Reflect.apply(compileFunction(stub, ["exports", "require"]), undefined, [
-        exported,
-        provider.requireFor(__filename),
-    ]);
+    const runModule = compileFunction(stub, ["exports", "require"]);
+    runModule.call(undefined, exported, provider.requireFor(__filename));
     return exported;
 }
