@@ -27,7 +27,7 @@ import { waitForNode } from "../stages/node/wait-for-node";
 import { writeConfiguration } from "../stages/files/write-configuration";
 import { uncordonNode } from "../stages/node/drain-node";
 import { backUpAfter, backUpBefore } from "../stages/membership/backup";
-import { runJoinChecks } from "./join-checks";
+import { checkDropInsAfterHook, runJoinChecks } from "./join-checks";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
 import { setFileOwners, syncConfiguration } from "../stages/files/sync-configuration";
 import { installEtcdMaintenance } from "../stages/membership/etcd-maintenance";
@@ -59,6 +59,7 @@ export const addController = pipeline(
             runBeforeAdd,
             // The user's `beforeAdd` hook may have changed the host name.
             replanIfHostRenamed,
+            checkDropInsAfterHook,
             staleEtcdMember && step(deleteStaleEtcdMember, staleEtcdMember),
             step(backUpBefore, upgrade?.isFirstController === true ? "upgrade" : "add"),
             recordJoin,

@@ -1,8 +1,8 @@
 import type { HostView } from "../adapters/host";
 import type { AddPlan } from "../decide/plans/plan-types";
 import type { StoredNodeSettings } from "../model/host";
-import { checkDropIns } from "../stages/files/drop-ins";
-import { removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
+import { checkDropIns, type DropInChange, listDropInsExcept } from "../stages/files/drop-ins";
+import { findObsoleteFiles, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import type { HostOperation } from "../stages/operation";
 import { requireRestoredKeys } from "../stages/restore/keys";
 import { addController, resumeControllerJoin } from "./add-controller";
@@ -28,7 +28,7 @@ export const addNode = pipeline(
 
 const joinOrAdopt = pipeline(
     (
-        { kind, inputs }: HostOperation,
+        operation: HostOperation,
         { steps, verdict, resumedOperation }: AddPlan,
         controllers: readonly HostView[],
         previousSettings?: StoredNodeSettings,
@@ -37,14 +37,14 @@ const joinOrAdopt = pipeline(
         // so update the host's files. `{}` stands for the previous `files` input, which a new resource lacks. Obsolete
         // files are found in the host's own record of written files instead.
         const fileSteps = resumedOperation !== undefined && [
-            step(checkDropIns, { files: inputs.files, existingPaths: [], startsK0s: false, isUpdate: true }),
+            step(checkDropIns, dropInsOfResumedJoin(operation, steps)),
             writeManagedFiles,
             step(removeObsoleteFiles, {}),
         ];
         const settingsSteps = previousSettings && step(updateJoinSettings, previousSettings);
         switch (steps.kind) {
             case "join":
-                if (kind === "worker") return addWorker;
+                if (operation.kind === "worker") return addWorker;
                 // If the host was a controller before, k0s's EtcdMember object (`verdict.object`) may still exist.
                 // `cleanStaleObject` tells the join to delete that object first.
                 return step(addController, controllers, steps.cleanStaleObject ? verdict?.object : undefined);
@@ -59,3 +59,13 @@ const joinOrAdopt = pipeline(
         }
     },
 );
+
+/** The drop-ins in `files` and, if the join has to start k0s again, the others that stay on the host. */
+function dropInsOfResumedJoin(operation: HostOperation, { kind }: AddPlan["steps"]): DropInChange {
+    const { hostFacts, inputs } = operation;
+    const continuesJoin = kind === "continue-worker" || kind === "continue-controller";
+    const startsK0s = continuesJoin && hostFacts.status.state !== "responding";
+    const replacedPaths = [...Object.keys(inputs.files), ...findObsoleteFiles(operation, {})];
+    const existingPaths = startsK0s ? listDropInsExcept(hostFacts, replacedPaths) : [];
+    return { files: inputs.files, existingPaths, startsK0s, isUpdate: true };
+}

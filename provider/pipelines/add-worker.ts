@@ -11,7 +11,7 @@ import { syncProfileFiles } from "../stages/files/profile-files";
 import { installJoinBinary } from "../stages/files/stage-binary";
 import { waitForJoiningNode, waitForNode } from "../stages/node/wait-for-node";
 import { uncordonNode } from "../stages/node/drain-node";
-import { runJoinChecks } from "./join-checks";
+import { checkDropInsAfterHook, runJoinChecks } from "./join-checks";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
 import { syncRegistry } from "../stages/mke/sync-registry";
 import { registerWithMke } from "./mke";
@@ -25,6 +25,7 @@ export const addWorker = pipeline<HostOperation>(() => [
     step(runJoinChecks, { controllers: [] }),
     runBeforeAdd,
     replanIfHostRenamed,
+    checkDropInsAfterHook,
     recordJoin,
     deleteStaleNode,
     recordBeforeJoin,

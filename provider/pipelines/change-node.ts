@@ -102,7 +102,7 @@ const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> 
                 recheckSettings(context),
                 hasChange(context.sequence, "service", "reboot") && [
                     () => requireReferencedFiles(operation, context.reconfigure.value?.config, commandDeadline()),
-                    () => checkCurrentDropIns(operation, (context.upgrade ?? context.rollback)?.to, commandDeadline()),
+                    () => checkCurrentDropIns(operation, (context.upgrade ?? context.rollback)?.to),
                 ],
             ]),
         () => recordCommandsDone(operation, commandDeadline()),

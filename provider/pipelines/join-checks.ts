@@ -16,7 +16,7 @@ import { usesUntestedSource, testBinaryTransfer, verifySource } from "../stages/
 import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { logMissingImageBundle } from "../stages/files/configuration-notes";
 import type { CopyPlan } from "../stages/files/copy-files";
-import { checkDropIns, dropInsOfInstall } from "../stages/files/drop-ins";
+import { checkCurrentDropIns, checkDropIns, dropInsOfInstall } from "../stages/files/drop-ins";
 import { checkFiles } from "../stages/files/managed-files";
 import { planConfiguration } from "../stages/files/sync-configuration";
 import { dryRunMkeRegistration } from "../stages/mke/update-mke-config";
@@ -182,6 +182,14 @@ export const runJoinChecks = pipeline((_: HostOperation, context: JoinContext) =
         context,
     ),
 );
+
+/** `hooks.beforeAdd` may have created or corrected containerd drop-ins, so they are checked after it. */
+export async function checkDropInsAfterHook(operation: HostOperation): Promise<void> {
+    const { inputs, cluster } = operation;
+    if (inputs.hooks.beforeAdd.length === 0) return;
+    const version = inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion;
+    await checkCurrentDropIns(operation, version, Object.keys(inputs.files));
+}
 
 /** Runs every check, including the rehearsals. Used before a node is removed to make room for this join. */
 export const rehearseJoin = pipeline((_: HostOperation, context: JoinContext) => stepsOf(JOIN_CHECKS, context));

@@ -22,7 +22,7 @@ import type { Changes } from "../decide/tasks/changes";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { findEtcdUpgradeStep } from "../model/etcd-upgrade";
 import { checkFlags } from "../stages/checks/check-flags";
-import { checkDropIns, type DropInChange } from "../stages/files/drop-ins";
+import { checkDropIns, type DropInChange, listDropInsExcept } from "../stages/files/drop-ins";
 import { requireReferencedFiles, requireFilesUnreferenced } from "../stages/files/files-in-use";
 import { checkFiles, findObsoleteFiles } from "../stages/files/managed-files";
 import { type BinarySource, helperBinary } from "../stages/files/stage-binary";
@@ -212,9 +212,9 @@ function dropInsOfUpdate(operation: HostOperation, context: UpdateContext): Drop
     const pathsToDelete = changes.files ? findObsoleteFiles(operation, changes.previous.files) : [];
     const startsK0s =
         isNodeWorking(repair) && causesDisruption(sequence, "restart") && !mayCommandsChangeFiles(operation, context);
-    const existingPaths = (startsK0s ? (operation.hostFacts.dropIns ?? []) : []).filter(
-        (path) => !(path in files) && !pathsToDelete.includes(path),
-    );
+    const existingPaths = startsK0s
+        ? listDropInsExcept(operation.hostFacts, [...Object.keys(files), ...pathsToDelete])
+        : [];
     return { version: (upgrade ?? rollback)?.to, files, existingPaths, startsK0s, isUpdate: true };
 }
 

@@ -79,7 +79,7 @@ export function predictHostAfterReset(host: HostFacts): HostFacts {
     const { dir, exists } = host.data;
     const emptyData = { pki: false, etcdDatabase: false, etcdDirectories: [], etcdMember: false, kubeletConf: false };
     return {
-        ...host,
+        ...withoutManagedDropIns(host),
         units: { controller: undefined, worker: undefined },
         status: { state: "unresponsive", reason: "no socket" },
         isDaemonLockHeld: false,
@@ -88,6 +88,12 @@ export function predictHostAfterReset(host: HostFacts): HostFacts {
         tokenFile: "absent",
         marker: undefined,
     };
+}
+
+/** Omits the containerd drop-ins that pulumi-mke created, which a removal deletes. */
+export function withoutManagedDropIns(host: HostFacts): HostFacts {
+    const { dropIns, marker } = host;
+    return dropIns ? { ...host, dropIns: dropIns.filter((path) => marker?.put?.files.includes(path) !== true) } : host;
 }
 
 /** Predicts the state of the cluster after the planned removal. */

@@ -15,7 +15,7 @@ import type { Findings } from "../../decide/plans/findings";
 import { withoutFutureMembers } from "../../decide/plans/live-preview";
 import { addressOfNode } from "../../decide/plans/future-joins";
 import { withoutNodes } from "../../decide/plans/predecessors";
-import { clusterAfterRemovePlan, type RebuildRemoval } from "../../decide/plans/rebuild";
+import { clusterAfterRemovePlan, type RebuildRemoval, withoutManagedDropIns } from "../../decide/plans/rebuild";
 import { isErasedByReset, type ResetNodeSettings, successorOnResetHost } from "../../decide/plans/reuse-host";
 import { isOtherMachine } from "../../decide/state/identity";
 import type { AddPlanWithHost } from "../../decide/tasks/add";
@@ -65,8 +65,10 @@ export function predictRebuildJoin(round: ReconcileRound<RebuildRemoval>, hostFa
     const { session, facts, plan } = round;
     const { removal, blockingDeadNodes = [] } = plan;
     const node = { host: hostFacts, inputs: facts.inputs };
+    // The removal of a worker deletes the managed files even from a host that needs no reset.
+    const deletesManagedFiles = facts.inputs.role === "worker" && removal.touchesHost;
     const operation = hostOperationOf(
-        { ...round, plan: { host: hostFacts } },
+        { ...round, plan: { host: deletesManagedFiles ? withoutManagedDropIns(hostFacts) : hostFacts } },
         {
             clusterFacts: clusterAfterRemovePlan(withoutNodes(facts.cluster, blockingDeadNodes), removal),
             isForDeadNode: true,

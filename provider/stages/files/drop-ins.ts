@@ -11,7 +11,7 @@ import type { HostFile, NodeInputs } from "../../model/inputs";
 import { isContainerdDropIn } from "../../model/upgrade";
 import { type HostContext, type InstallContext, runsWorkloads } from "../operation";
 import { onlyIf, stage } from "../stage";
-import { CHECK_SECONDS } from "../timing";
+import { CHECK_SECONDS, commandDeadline } from "../timing";
 
 const STAGE = "checking containerd drop-ins";
 
@@ -30,6 +30,11 @@ export interface DropInChange {
 /** The change for a host on which this version of k0s is installed. */
 export function dropInsOfInstall({ inputs }: Pick<HostContext, "inputs">, version: string): DropInChange {
     return { version, files: inputs.files, existingPaths: [], startsK0s: true, isUpdate: false };
+}
+
+/** The host's drop-ins, without those that the operation overwrites or deletes (`replacedPaths`). */
+export function listDropInsExcept({ dropIns = [] }: HostFacts, replacedPaths: readonly string[]): string[] {
+    return dropIns.filter((path) => !replacedPaths.includes(path));
 }
 
 export const checkDropIns = onlyIf(
@@ -57,14 +62,18 @@ export const checkDropIns = onlyIf(
     }),
 );
 
-/** Checks the drop-ins that the host has now. For use after commands that may have changed them. */
+/**
+ * Checks the drop-ins that the host has now, for use after commands that may have changed them. Skips `replacedPaths`,
+ * which the operation overwrites or deletes before k0s starts.
+ */
 export async function checkCurrentDropIns(
     operation: InstallContext,
     version: string | undefined,
-    deadline: Deadline,
+    replacedPaths: readonly string[] = [],
 ): Promise<void> {
     if (!runsWorkloads(operation)) return;
-    const existingPaths = await operation.target.assets.listFiles(CONTAINERD_DROP_IN_DIR, deadline);
+    const paths = await operation.target.assets.listFiles(CONTAINERD_DROP_IN_DIR, commandDeadline());
+    const existingPaths = paths.filter((path) => !replacedPaths.includes(path));
     await checkDropIns(operation, { version, files: {}, existingPaths, startsK0s: true, isUpdate: true });
 }
 

@@ -4,7 +4,8 @@ import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
-import { findHostDropInProblems } from "./drop-ins";
+import { isManagedFile } from "./copy-files";
+import { findHostDropInProblems, listDropInsExcept } from "./drop-ins";
 
 const STAGE = "checking inherited drop-ins";
 
@@ -26,13 +27,14 @@ export const checkInheritedDropIns = onlyIf(
         const k0s = { version: join.version, flags: inputs.installFlags };
         const onHost = await findHostDropInProblems(target, listOnHost(operation, join), k0s, deadline);
         const own = onHost.find(({ isCertain }) => isCertain);
-        if (own !== undefined) throw refusalError(operation, own.what, "Convert or remove the file on the host.");
+        if (own !== undefined) throw refusalError(operation, join, own.what, "Convert or remove the file on the host.");
         const onHelper = await findHostDropInProblems(cluster.helperController, listOnHelper(operation), k0s, deadline);
         for (const { path, content, what, isCertain } of onHelper) {
             // A join copies only the drop-ins that configure registries.
             if (!isCertain || !(await parseRegistrySettings(path, content)).hasRegistries) continue;
             throw refusalError(
                 operation,
+                join,
                 `the join would copy a drop-in from ${cluster.helperController.address}: ${what}`,
                 "Add the converted file to `files` under the same path.",
             );
@@ -41,26 +43,33 @@ export const checkInheritedDropIns = onlyIf(
 );
 
 /**
- * Omits the drop-ins that `files` replaces or that the host's removal deletes. `hooks.beforeAdd` may correct the others,
- * but an upgrade does not rely on that.
+ * Omits the drop-ins that `files` replaces. `hooks.beforeAdd` may correct the others, which are then checked after the
+ * hook. An upgrade does not rely on that.
  */
-function listOnHost({ hostFacts: { dropIns = [], files = {} }, inputs }: HostOperation, { isUpgrade }: Join): string[] {
+function listOnHost({ hostFacts, inputs }: HostOperation, { isUpgrade }: Join): string[] {
     if (inputs.hooks.beforeAdd.length > 0 && !isUpgrade) return [];
-    return dropIns.filter((path) => !(path in inputs.files) && !(path in files));
+    return listDropInsExcept(hostFacts, Object.keys(inputs.files));
 }
 
-/** Omits the drop-ins that the host or its `files` input supplies instead. */
-function listOnHelper({ cluster, hostFacts, inputs }: HostOperation): string[] {
+/** Omits the drop-ins that the host or its `files` input supplies instead. A join overwrites its own earlier copies. */
+function listOnHelper(operation: HostOperation): string[] {
+    const { cluster, hostFacts, inputs } = operation;
     const { dropIns = [] } = cluster.helperControllerFacts;
-    return dropIns.filter((path) => !(path in inputs.files) && hostFacts.dropIns?.includes(path) !== true);
+    const ownPaths = (hostFacts.dropIns ?? []).filter((path) => !isManagedFile(operation, path));
+    return dropIns.filter((path) => !(path in inputs.files) && !ownPaths.includes(path));
 }
 
-function refusalError({ target, wasAlreadyChanged }: HostOperation, what: string, fix: string): RefusedError {
+function refusalError(
+    { target, wasAlreadyChanged }: HostOperation,
+    { isUpgrade }: Join,
+    what: string,
+    fix: string,
+): RefusedError {
     return new RefusedError({
         stage: STAGE,
         host: target.address,
         what,
         advice: [nothingChangedNote(wasAlreadyChanged), fix],
-        topic: "upgrade-refused",
+        topic: isUpgrade ? "upgrade-refused" : "configuration-files",
     });
 }

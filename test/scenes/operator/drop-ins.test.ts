@@ -1,10 +1,17 @@
 import assert from "node:assert/strict";
+import { isScript } from "../../world/engine/events";
 import { ran, type Scene } from "../../world/engine/scene";
+import { resetHost } from "../../world/sim/scripts/k0s";
 import { DROP_IN, isRestart, LEGACY_DROP_IN, NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
 import { describeScenes } from "./scenes";
 
 const start = { cp: "c1", pools: { pool: "w1 w2" } };
 const TYPO = "[debug]\npassword = hunter2\n";
+const LEGACY_REGISTRY =
+    'version = 2\n[plugins."io.containerd.grpc.v1.cri".registry]\nconfig_path = "/etc/containerd/certs.d"\n';
+const CURRENT_REGISTRY =
+    'version = 3\n[plugins."io.containerd.cri.v1.images".registry]\nconfig_path = "/etc/containerd/certs.d"\n';
+const WITH_W3 = { pools: { pool: "w1 w2 w3" } };
 const withDropIn = (content: string) => ({ files: { [DROP_IN]: { content } } });
 const hostsWith = ({ sim }: Scene, path: string): string[] =>
     sim.hosts.filter(({ files }) => files.exists(path)).map(({ name }) => name);
@@ -110,9 +117,7 @@ describeScenes("a containerd drop-in", __filename, [
         title: "that a join would copy from a controller is refused until `files` replaces it",
         start: { cp: "c1" },
         async play(scene) {
-            const registry =
-                '[plugins."io.containerd.grpc.v1.cri".registry]\nconfig_path = "/etc/containerd/certs.d"\n';
-            scene.sim.getHost("c1").files.write(DROP_IN, `version = 2\n${registry}`);
+            scene.sim.getHost("c1").files.write(DROP_IN, LEGACY_REGISTRY);
             assert.match(await scene.tryUp({ cp: "c1 c2" }), /would copy a drop-in.*containerd 1 format/);
             assert.deepEqual(scene.sim.memberNames(), ["c1"]);
             await scene.up({ cp: "c1 c2", per: { c2: withDropIn("version = 3\n") } });
@@ -127,6 +132,114 @@ describeScenes("a containerd drop-in", __filename, [
             assert.match(await scene.tryUp(grown), /containerd 1 format[^]*Nothing was changed/);
             files.remove(DROP_IN);
             await scene.up(grown);
+        },
+    },
+    {
+        title: "that a failed join wrote refuses the retry, although `files` no longer lists it",
+        start,
+        async play(scene) {
+            const { files, failingScripts, units } = scene.sim.getHost("w3");
+            const lenient = { ...withDropIn(LEGACY_DROP_IN), installFlags: ["--ignore-pre-flight-checks"] };
+            failingScripts.set("install-service", "the disk is full");
+            assert.match(await scene.tryUp({ ...WITH_W3, per: { w3: lenient } }), /the disk is full/);
+            failingScripts.clear();
+            const errors = await scene.tryUp(WITH_W3);
+            assert.match(errors, /containerd 1 format[^]*#configuration-files/);
+            assert.equal(units.installed, undefined);
+            files.remove(DROP_IN);
+            await scene.up(WITH_W3);
+        },
+    },
+    {
+        title: "that the retry of a join would copy over its earlier copy refuses the retry",
+        start,
+        async play(scene) {
+            const [helper, { failingScripts, units }] = [scene.sim.getHost("c1"), scene.sim.getHost("w3")];
+            helper.files.write(DROP_IN, CURRENT_REGISTRY);
+            failingScripts.set("install-service", "the disk is full");
+            assert.match(await scene.tryUp(WITH_W3), /the disk is full/);
+            assert.deepEqual(hostsWith(scene, DROP_IN), ["c1", "w3"]);
+            failingScripts.clear();
+            helper.files.write(DROP_IN, LEGACY_REGISTRY);
+            assert.match(await scene.tryUp(WITH_W3), /would copy a drop-in/);
+            assert.equal(units.installed, undefined);
+        },
+    },
+    {
+        title: "refuses the resumed join of a controller whose k0s is stopped",
+        start: { cp: "c1 c2 c3" },
+        async play(scene) {
+            const host = scene.sim.getHost("c4");
+            scene.once(ran("echo joined"), scene.kill);
+            const program = { cp: "c1 c2 c3 c4", per: { c4: { hooks: { afterAdd: ["echo joined"] } } } };
+            await scene.tryUp(program);
+            host.stopService();
+            host.files.write(DROP_IN, LEGACY_DROP_IN);
+            await scene.wait();
+            const since = scene.sim.events.length;
+            assert.match(await scene.tryUp(program), /next start: .*containerd 1 format/);
+            assert.deepEqual(scene.sim.events.slice(since).filter(isScript("service")), []);
+            host.files.remove(DROP_IN);
+            await scene.up(program);
+        },
+    },
+    {
+        title: "is checked after `hooks.beforeAdd`, which may correct it",
+        start,
+        async play(scene) {
+            const { files, units } = scene.sim.getHost("w3");
+            const program = { ...WITH_W3, per: { w3: { hooks: { beforeAdd: ["echo prepare"] } } } };
+            files.write(DROP_IN, LEGACY_DROP_IN);
+            assert.match(await scene.tryUp(program), /next start: .*containerd 1 format/);
+            assert.equal(units.installed, undefined);
+            scene.once(ran("echo prepare"), () => files.write(DROP_IN, "version = 3\n"));
+            await scene.up(program);
+        },
+    },
+    {
+        title: "that `files` created blocks no reinstall, whose removal deletes it",
+        start,
+        async play(scene) {
+            await scene.up({ per: { w1: withDropIn("version = 3\n") } });
+            scene.sim.getHost("w1").files.write(DROP_IN, LEGACY_DROP_IN);
+            await scene.up({ per: { w1: { triggers: [1] } } });
+            assert.deepEqual([scene.erased, hostsWith(scene, DROP_IN)], [["w1"], []]);
+        },
+    },
+    {
+        title: "that `files` created blocks no rebuild of a worker that was reset by hand",
+        start,
+        async play(scene) {
+            const host = scene.sim.getHost("w1");
+            await scene.up({ per: { w1: withDropIn("version = 3\n") } });
+            host.stopService();
+            resetHost(host, "/var/lib/k0s", "/var/lib/k0s/kubelet");
+            host.files.write(DROP_IN, LEGACY_DROP_IN);
+            await scene.wait();
+            await scene.up();
+            assert.deepEqual([scene.usable.includes("w1"), hostsWith(scene, DROP_IN)], [true, []]);
+        },
+    },
+    {
+        title: "that the host had before `files` listed it refuses a reinstall, whose removal keeps it",
+        start,
+        async play(scene) {
+            const { files } = scene.sim.getHost("w1");
+            files.write(DROP_IN, "version = 3\n");
+            await scene.up({ per: { w1: withDropIn("version = 3\n") } });
+            files.write(DROP_IN, LEGACY_DROP_IN);
+            assert.match(await scene.tryUp({ per: { w1: { triggers: [1] } } }), /not removed.*containerd 1 format/);
+            assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
+        title: "that a reinstall would copy in place of the deleted one refuses the removal",
+        start,
+        async play(scene) {
+            await scene.up({ per: { w1: withDropIn("version = 3\n") } });
+            scene.sim.getHost("c1").files.write(DROP_IN, LEGACY_REGISTRY);
+            assert.match(await scene.tryUp({ per: { w1: { triggers: [1] } } }), /not removed.*would copy a drop-in/);
+            assert.deepEqual(scene.erased, []);
         },
     },
 ]);
