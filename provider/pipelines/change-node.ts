@@ -34,7 +34,7 @@ import { dryRunReconfigure } from "../stages/service/dry-run-reconfigure";
 import { redirectKubelet } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
 import { swapBinary } from "../stages/upgrade/binary";
-import { previousControllerHosts, type UpdateContext, withComparedSettings } from "./update-checks";
+import { k0sAfterUpdate, previousControllerHosts, type UpdateContext, withComparedSettings } from "./update-checks";
 import { drainIfUncordoned, patchHost, rebootIfDue, waitForHost } from "./maintain-host";
 import { around, pipeline, StepResult, step, type Steps } from "./pipeline";
 import { repairNode } from "./reconcile-node";
@@ -102,7 +102,7 @@ const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> 
                 recheckSettings(context),
                 hasChange(context.sequence, "service", "reboot") && [
                     () => requireReferencedFiles(operation, context.reconfigure.value?.config, commandDeadline()),
-                    () => checkCurrentDropIns(operation, (context.upgrade ?? context.rollback)?.to),
+                    () => checkCurrentDropIns(operation, k0sAfterUpdate(operation, context)),
                 ],
             ]),
         () => recordCommandsDone(operation, commandDeadline()),

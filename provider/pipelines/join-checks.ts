@@ -188,7 +188,7 @@ export async function checkDropInsAfterHook(operation: HostOperation): Promise<v
     const { inputs, cluster } = operation;
     if (inputs.hooks.beforeAdd.length === 0) return;
     const version = inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion;
-    await checkCurrentDropIns(operation, version, Object.keys(inputs.files));
+    await checkCurrentDropIns(operation, { version }, Object.keys(inputs.files));
 }
 
 /** Runs every check, including the rehearsals. Used before a node is removed to make room for this join. */

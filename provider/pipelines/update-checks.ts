@@ -22,14 +22,14 @@ import type { Changes } from "../decide/tasks/changes";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { findEtcdUpgradeStep } from "../model/etcd-upgrade";
 import { checkFlags } from "../stages/checks/check-flags";
-import { checkDropIns, type DropInChange, listDropInsExcept } from "../stages/files/drop-ins";
+import { checkDropIns, type DropInChange, type NextK0s, listDropInsExcept } from "../stages/files/drop-ins";
 import { requireReferencedFiles, requireFilesUnreferenced } from "../stages/files/files-in-use";
 import { checkFiles, findObsoleteFiles } from "../stages/files/managed-files";
 import { type BinarySource, helperBinary } from "../stages/files/stage-binary";
 import { checkRebootTool } from "../stages/maintenance/reboot";
 import type { HostOperation } from "../stages/operation";
 import { compareSettings } from "../stages/service/dry-run-reconfigure";
-import { type ReconfigurePlan, validateReconfigure } from "../stages/service/plan-reconfigure";
+import { changedArgumentsOf, type ReconfigurePlan, validateReconfigure } from "../stages/service/plan-reconfigure";
 import { planRedirect } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
 import { serviceBinaryPath, previousBinaryPath, stagedBinaryPath, stageUpgradeBinary } from "../stages/upgrade/binary";
@@ -207,7 +207,7 @@ function mayCommandsChangeFiles(
 
 /** The drop-ins that the update writes and, if it restarts a working node, the others that stay on the host. */
 function dropInsOfUpdate(operation: HostOperation, context: UpdateContext): DropInChange {
-    const { changes, sequence, repair, upgrade, rollback } = withComparedSettings(operation, context);
+    const { changes, sequence, repair } = withComparedSettings(operation, context);
     const files = changes.files ? operation.inputs.files : {};
     const pathsToDelete = changes.files ? findObsoleteFiles(operation, changes.previous.files) : [];
     const startsK0s =
@@ -215,7 +215,11 @@ function dropInsOfUpdate(operation: HostOperation, context: UpdateContext): Drop
     const existingPaths = startsK0s
         ? listDropInsExcept(operation.hostFacts, [...Object.keys(files), ...pathsToDelete])
         : [];
-    return { version: (upgrade ?? rollback)?.to, files, existingPaths, startsK0s, isUpdate: true };
+    return { ...k0sAfterUpdate(operation, context), files, existingPaths, startsK0s, isUpdate: true };
+}
+
+export function k0sAfterUpdate(operation: HostOperation, { upgrade, rollback, reconfigure }: UpdateContext): NextK0s {
+    return { version: (upgrade ?? rollback)?.to, flags: changedArgumentsOf(operation, reconfigure.value) };
 }
 
 /**

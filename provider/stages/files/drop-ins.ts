@@ -15,9 +15,15 @@ import { CHECK_SECONDS, commandDeadline } from "../timing";
 
 const STAGE = "checking containerd drop-ins";
 
-export interface DropInChange {
-    /** The k0s version that the node has afterwards. Default: the installed version. */
+/** The k0s that the node runs after the operation. */
+export interface NextK0s {
+    /** Default: the installed version. */
     readonly version?: string | undefined;
+    /** Default: the flags of the installed service, followed by `installFlags`. */
+    readonly flags?: readonly string[] | undefined;
+}
+
+export interface DropInChange extends NextK0s {
     /** The entries of `files` that the operation applies. */
     readonly files: NodeInputs["files"];
     /** The other drop-ins on the host that k0s will read during the operation. */
@@ -43,7 +49,7 @@ export const checkDropIns = onlyIf(
     stage(STAGE, CHECK_SECONDS, async (operation: InstallContext, change: DropInChange, deadline: Deadline) => {
         const { target, log } = operation;
         const { files, existingPaths, startsK0s, isUpdate } = change;
-        const k0s = readerOf(operation, change.version);
+        const k0s = readerOf(operation, change);
         const desired = await findDesiredDropInProblems(files, k0s);
         const existing = await findHostDropInProblems(target, existingPaths, k0s, deadline);
         const refusals: string[] = [];
@@ -68,13 +74,13 @@ export const checkDropIns = onlyIf(
  */
 export async function checkCurrentDropIns(
     operation: InstallContext,
-    version: string | undefined,
+    k0s: NextK0s,
     replacedPaths: readonly string[] = [],
 ): Promise<void> {
     if (!runsWorkloads(operation)) return;
     const paths = await operation.target.assets.listFiles(CONTAINERD_DROP_IN_DIR, commandDeadline());
     const existingPaths = paths.filter((path) => !replacedPaths.includes(path));
-    await checkDropIns(operation, { version, files: {}, existingPaths, startsK0s: true, isUpdate: true });
+    await checkDropIns(operation, { ...k0s, files: {}, existingPaths, startsK0s: true, isUpdate: true });
 }
 
 /** The warning for `pulumi refresh` if the host has a drop-in that k0s rejects. */
@@ -97,9 +103,12 @@ function describeFailedStart(problems: readonly DropInProblem[]): string {
 
 function readerOf(
     { hostFacts, inputs }: Pick<HostContext, "hostFacts" | "inputs">,
-    version = installedVersion(hostFacts),
+    { version, flags }: NextK0s = {},
 ): DropInReader {
-    return { version, flags: [...(k0sUnitOf(hostFacts)?.args ?? []), ...inputs.installFlags] };
+    return {
+        version: version ?? installedVersion(hostFacts),
+        flags: flags ?? [...(k0sUnitOf(hostFacts)?.args ?? []), ...inputs.installFlags],
+    };
 }
 
 function installedVersion({ status, binary }: HostFacts): string {

@@ -329,6 +329,11 @@ export async function validateReconfigure(
     }
 }
 
+/** The service's command line after the reconfiguration. Undefined if it stays the same. */
+export function changedArgumentsOf(operation: HostOperation, plan?: ReconfigurePlan): readonly string[] | undefined {
+    return plan?.unit && parseServiceArgs(plan.unit.content, requireInitSystem(operation));
+}
+
 export async function readPlannedArguments(
     operation: HostOperation,
     { unit }: ReconfigurePlan,

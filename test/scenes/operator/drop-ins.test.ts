@@ -72,6 +72,22 @@ describeScenes("a containerd drop-in", __filename, [
         },
     },
     {
+        title: "on the host keeps `--ignore-pre-flight-checks` from being removed, also after maintenance commands",
+        start: { cp: "c1", pools: { pool: "w1" } },
+        async play(scene) {
+            const { files, units } = scene.sim.getHost("w1");
+            await scene.up({ args: { pool: { installFlags: ["--ignore-pre-flight-checks"] } } });
+            files.write(DROP_IN, LEGACY_DROP_IN);
+            const { daemon } = units;
+            assert.match(await scene.tryUp(), /next start: .*containerd 1 format[^]*Nothing was changed/);
+            const maintenance = { id: "1", reboot: "never" as const, commands: ["echo patch"] };
+            assert.match(await scene.tryUp({ args: { pool: { maintenance } } }), /next start: .*containerd 1 format/);
+            assert.ok(units.daemon === daemon, "k0s was restarted");
+            files.remove(DROP_IN);
+            await scene.up({ args: { pool: { maintenance } } });
+        },
+    },
+    {
         title: "is checked after the maintenance commands, which may correct it, and before the reboot",
         start: { cp: "c1", pools: { pool: "w1" } },
         async play(scene) {
