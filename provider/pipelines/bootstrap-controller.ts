@@ -1,8 +1,8 @@
 import { NO_CLUSTER_YET } from "../model/bootstrap";
 import { replanIfHostRenamed } from "../stages/checks/new-host";
-import { checkDropIns, dropInsOfInstall } from "../stages/files/drop-ins";
+import { checkCurrentDropIns, checkDropIns, dropInsOfInstall, listDropInsExcept } from "../stages/files/drop-ins";
 import { labelSelinux } from "../stages/files/label-selinux";
-import { checkFiles, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
+import { checkFiles, findObsoleteFiles, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { stageBootstrapBinary } from "../stages/files/stage-binary";
 import { setFileOwners } from "../stages/files/sync-configuration";
 import { writeConfiguration } from "../stages/files/write-configuration";
@@ -37,20 +37,25 @@ interface BootstrapCallbacks {
  * `BootstrapNode`. `step(fn, arg)` passes an additional argument.
  */
 export const bootstrapController = pipeline(
-    (
-        { inputs, hostFacts, version, isAlreadyRunning }: BootstrapNode,
-        { confirmNoCluster, onStarted }: BootstrapCallbacks,
-    ) => {
+    (node: BootstrapNode, { confirmNoCluster, onStarted }: BootstrapCallbacks) => {
+        const { inputs, hostFacts, version, isAlreadyRunning } = node;
+        // The service of an interrupted bootstrap is replaced, so its flags do not count.
+        const k0s = { version, flags: inputs.installFlags };
+        const replacedPaths = [...Object.keys(inputs.files), ...findObsoleteFiles(node, {})];
+        // `hooks.beforeAdd` may correct the host's drop-ins, which are then checked after the hook.
+        const hasHook = inputs.hooks.beforeAdd.length > 0;
+        const existingPaths = hasHook ? [] : listDropInsExcept(hostFacts, replacedPaths);
         // Holds the new cluster's ID once `waitForCluster` has returned.
         const clusterId = new StepResult(NO_CLUSTER_YET);
         return [
             // `isAlreadyRunning`: an interrupted bootstrap already started k0s, and other controllers may have joined.
             !isAlreadyRunning && [
                 checkFiles,
-                step(checkDropIns, dropInsOfInstall({ inputs }, version)),
+                step(checkDropIns, { ...dropInsOfInstall(node, version), ...k0s, existingPaths }),
                 runBeforeAdd,
                 // If the user's `beforeAdd` hook changed the host name, start over with the new name.
-                (bootstrapNode: BootstrapNode) => replanIfHostRenamed({ ...bootstrapNode, allowsHostRename: true }),
+                () => replanIfHostRenamed({ ...node, allowsHostRename: true }),
+                hasHook && (() => checkCurrentDropIns(node, k0s, replacedPaths)),
                 recordBootstrap,
                 hostFacts.units.controller && stopService,
                 writeManagedFiles,

@@ -8,11 +8,18 @@ import type { HostView } from "../../adapters/host";
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { openHost } from "../../adapters/ssh/pool";
 import { requireEngine } from "../../basics/engine";
-import { describeDeclaredCluster, hasK0sState, planBootstrap, isReachable } from "../../decide/plans/bootstrap";
+import {
+    type BootstrapPlan,
+    describeDeclaredCluster,
+    hasK0sState,
+    planBootstrap,
+    isReachable,
+} from "../../decide/plans/bootstrap";
 import { isRefusal, toRefusedError } from "../../decide/plans/refusal";
 import { NO_CLUSTER_YET, NO_TICKET, findTicketMarker } from "../../model/bootstrap";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
+import { checkDropIns, dropInsOfInstall, listDropInsExcept } from "../../stages/files/drop-ins";
 import { cleanFolders, cleanUpPartialJoin, resetHost, stopService } from "../../stages/service/reset-host";
 import { commandDeadline } from "../../stages/timing";
 import { hostKeyToPin } from "../observed-outputs";
@@ -39,6 +46,7 @@ export async function issueTicket(inputs: NodeInputs): Promise<IssuedTicket> {
     const plan = planBootstrap(await surveyForCluster(target, inputs), inputs);
     if (isRefusal(plan)) throw toRefusedError(plan, inputs.host);
     if (plan.kind === "exists") return skipBootstrap(plan.why);
+    await checkUnmanagedDropIns(target, inputs, plan);
 
     await requireEngine("issuing the bootstrap ticket");
     // Remove the tickets that earlier attempts left on other hosts.
@@ -64,6 +72,18 @@ export async function issueTicket(inputs: NodeInputs): Promise<IssuedTicket> {
         commandDeadline(),
     );
     return { id, hostKey: hostKeyToPin(inputs, host.hostKey) };
+}
+
+/**
+ * Refuses a containerd drop-in that k0s rejects and that nothing can correct before k0s starts. `files` is not known
+ * here, but can replace only the files that pulumi-mke created.
+ */
+async function checkUnmanagedDropIns(target: HostView, inputs: NodeInputs, plan: BootstrapPlan): Promise<void> {
+    const { host, version, isAlreadyRunning } = plan;
+    if (isAlreadyRunning || host.runsCloudInit === true || inputs.hooks.beforeAdd.length > 0) return;
+    const context = { ...hostContextOf(target, inputs, host), wasAlreadyChanged: false };
+    const existingPaths = listDropInsExcept(host, host.marker?.put?.files ?? []);
+    await checkDropIns(context, { ...dropInsOfInstall(context, version), existingPaths });
 }
 
 /**

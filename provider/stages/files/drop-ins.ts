@@ -43,10 +43,12 @@ export function listDropInsExcept({ dropIns = [] }: HostFacts, replacedPaths: re
     return dropIns.filter((path) => !replacedPaths.includes(path));
 }
 
+type DropInTarget = HostContext & Pick<InstallContext, "wasAlreadyChanged">;
+
 export const checkDropIns = onlyIf(
-    (operation: InstallContext, { files, existingPaths }: DropInChange) =>
+    (operation: DropInTarget, { files, existingPaths }: DropInChange) =>
         runsWorkloads(operation) && [...Object.keys(files), ...existingPaths].some(isContainerdDropIn),
-    stage(STAGE, CHECK_SECONDS, async (operation: InstallContext, change: DropInChange, deadline: Deadline) => {
+    stage(STAGE, CHECK_SECONDS, async (operation: DropInTarget, change: DropInChange, deadline: Deadline) => {
         const { target, log } = operation;
         const { files, existingPaths, startsK0s, isUpdate } = change;
         const k0s = readerOf(operation, change);

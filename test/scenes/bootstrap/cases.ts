@@ -4,7 +4,10 @@ import { apiAccessOf } from "../../../provider/adapters/k0s/api-address";
 import { releaseUrls } from "../../../provider/stages/files/release-binary";
 import { K0S_VERSION } from "../../world/sim";
 import { fakeK0sBinary } from "../../world/sim/model/k0s-binary";
-import { BootstrapFixture, type BootstrapUpOptions } from "../../world/engine/bootstrap-fixture";
+import { publishRelease } from "../../world/sim/release";
+import { BootstrapFixture, type BootstrapUpOptions, TICKET } from "../../world/engine/bootstrap-fixture";
+import { ran, subscribe } from "../../world/engine/events";
+import { DROP_IN, LEGACY_DROP_IN } from "../../world/support/upgrade";
 import { BACKUP_CASES } from "./backup-cases";
 import { type BootstrapCase, blockPeerPortOnStart, isStart, ONE, THREE, TWO } from "./case";
 import { DEPENDENT_CASES } from "./dependent-cases";
@@ -120,6 +123,42 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
             assert.deepEqual(existing(site, [...WRITTEN, "/usr/local/bin/k0s"]), ["/etc/app/key"]);
             await site.destroy();
             assert.deepEqual(existing(site, [...WRITTEN, "/etc/pulumi-mke"]), []);
+        },
+    },
+    {
+        title: "refuses a host with a drop-in that k0s rejects, before it issues a ticket",
+        async play(site) {
+            site.sim.getHost("c1").files.write(DROP_IN, LEGACY_DROP_IN);
+            assert.match(await site.tryUp(ONE), /containerd 1 format[^]*Nothing was changed/);
+            assert.equal(site.changes, 0);
+            // Without a kubelet, k0s reads no drop-in.
+            await site.up(ONE, { role: "controller" });
+        },
+    },
+    {
+        title: "refuses a drop-in that appears after the ticket, unless `hooks.beforeAdd` corrects it",
+        async play(site) {
+            const { files, units } = site.sim.getHost("c1");
+            const hooks = { beforeAdd: ["echo prepare"] };
+            await site.up(ONE, { only: [TICKET] });
+            files.write(DROP_IN, LEGACY_DROP_IN);
+            const { changes } = site;
+            assert.match(await site.tryUp(ONE), /next start: .*containerd 1 format/);
+            assert.equal(site.changes, changes);
+            assert.match(await site.tryUp(ONE, { hooks }), /next start: .*containerd 1 format/);
+            assert.equal(units.installed, undefined);
+            subscribe(site.sim, (event) => ran("echo prepare")(event) && files.remove(DROP_IN));
+            await site.up(ONE, { hooks });
+        },
+    },
+    {
+        title: "accepts a drop-in with a syntax error that k0s 1.35 may tolerate",
+        async play(site) {
+            const version = "v1.35.4+k0s.0";
+            publishRelease(site.sim, version);
+            site.sim.getHost("c1").files.write(DROP_IN, "level = info\n");
+            await site.up(ONE, { k0s: { version } });
+            assert.equal(site.clustersCreated, 1);
         },
     },
     {
