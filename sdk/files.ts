@@ -9,6 +9,7 @@ import { ProgramError } from "./program-error";
 import { sdk } from "./program-sdk";
 
 type Files = Readonly<Record<string, pulumi.Input<FileArgs>>>;
+type Text = pulumi.Input<string>;
 
 /**
  * Prepares the `files` input: marks each `content` as secret, and adds the SHA-256 of each `source`. A preview detects
@@ -31,8 +32,8 @@ export function filesWithChecksums(files: pulumi.Input<Files>): pulumi.Input<Fil
 export async function resolveChecksums(files: RawObject): Promise<RawObject> {
     const entries = Object.entries(files).map(async ([path, file]): Promise<[string, unknown]> => {
         if (!isObject(file) || typeof file["source"] !== "string") return [path, file];
-        const sha256 = file["sha256"] ?? (await sourceChecksum(path, file["source"]));
-        return [path, { ...file, source: resolve(file["source"]), sha256 }];
+        const { source, sha256 } = prepareSource(path, file["source"], file["sha256"] as FileArgs["sha256"]);
+        return [path, { ...file, source, sha256: await sha256 }];
     });
     return Object.fromEntries(await Promise.all(entries));
 }
@@ -42,14 +43,15 @@ function prepareFile(path: string, file: FileArgs): FileArgs {
     return {
         ...file,
         ...(content !== undefined && { content: sdk.secret(content) }),
-        ...(source !== undefined && {
-            // Make the path absolute, because the provider may have a different working directory.
-            source: mapInput(source, (sourcePath) =>
-                typeof sourcePath === "string" ? resolve(sourcePath) : sourcePath,
-            ) as typeof source,
-            sha256:
-                sha256 ?? (mapInput(source, (sourcePath) => sourceChecksum(path, sourcePath)) as pulumi.Input<string>),
-        }),
+        ...(source !== undefined && prepareSource(path, source, sha256)),
+    };
+}
+
+/** Adds the checksum, and makes `source` absolute, because the provider may have a different working directory. */
+function prepareSource(path: string, source: Text, sha256: Text | undefined): { source: Text; sha256: Text } {
+    return {
+        source: mapInput(source, (value) => (typeof value === "string" ? resolve(value) : value)) as Text,
+        sha256: sha256 ?? (mapInput(source, (value) => sourceChecksum(path, value)) as Text),
     };
 }
 
