@@ -231,16 +231,19 @@ function isDrainedForReplacement(node: NodeObject): boolean {
     return listUnfinishedUpdates(node).length === 0 && annotatedSuccessorOwners(node).length > 0;
 }
 
+/** True if the node is one of several controllers, and the program has neither its successor nor its component. */
+function mayDropControlPlane({ node, successor, component }: NodeDeleteContext, { members }: ClusterFacts): boolean {
+    return node.role !== "worker" && members.length >= 2 && (successor ?? component) === undefined;
+}
+
 /**
  * Refuses to start removing a whole control plane if the removal could not finish (safety.md 24). For example, the
  * program drops c1, c2 and c3, but keeps worker w1. The last controller's delete would be refused because w1 remains.
  * By then the other two controllers would be erased, so the first delete is refused too.
  */
 function refuseIncompleteDestroy(context: NodeDeleteContext, cluster: ClusterFacts): Refusal | undefined {
-    const { node, declaredNodes, successor, component } = context;
-    const keepsControlPlane = (successor ?? component) !== undefined;
-    if (node.role === "worker" || cluster.members.length < 2 || keepsControlPlane) return undefined;
-    if (declaredNodes.length === 0) return undefined;
+    const { node, declaredNodes } = context;
+    if (declaredNodes.length === 0 || !mayDropControlPlane(context, cluster)) return undefined;
     const departures = { declaredNodes, removeUnreachableHosts: [] };
     // "Recorded" nodes are read from annotations in the cluster. "Dropped" nodes are no longer in the program.
     const controllers = recordedControllers(cluster, []);
@@ -272,12 +275,10 @@ function refuseIncompleteDestroy(context: NodeDeleteContext, cluster: ClusterFac
  * controller only after the others. So the whole control plane counts as going once the run deletes several
  * controllers, and leaves at most one, of this stack.
  */
-function refuseDestroyBesideForeignNodes(
-    { node, deletedNodes, declaredNodes, successor, component, isDeletedFirst }: NodeDeleteContext,
-    cluster: ClusterFacts,
-): Refusal | undefined {
-    const isDestroy = declaredNodes.length === 0 && !isDeletedFirst && (successor ?? component) === undefined;
-    if (!isDestroy || node.role === "worker" || cluster.members.length < 2) return undefined;
+function refuseDestroyBesideForeignNodes(context: NodeDeleteContext, cluster: ClusterFacts): Refusal | undefined {
+    const { node, deletedNodes, declaredNodes, isDeletedFirst } = context;
+    const isDestroy = declaredNodes.length === 0 && !isDeletedFirst;
+    if (!isDestroy || !mayDropControlPlane(context, cluster)) return undefined;
     const deletedMemberIds = new Set(deletedNodes.flatMap(({ memberId }) => memberId ?? []));
     const otherMemberIds = cluster.members.map(({ id }) => memberIdToHex(id)).filter((id) => !deletedMemberIds.has(id));
     if (deletedMemberIds.size < 2 || otherMemberIds.length > 1) return undefined;
