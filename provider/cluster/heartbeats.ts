@@ -3,7 +3,7 @@
  * would transfer even more than a list. An operation on one node therefore reads only the Leases that it may need.
  */
 import type { Kube, LeaseObject } from "../adapters/kube";
-import { haveCommonAddress } from "../model/addresses";
+import { matchesAnyOf } from "../model/addresses";
 import type { ClusterFacts, NodeObject } from "../model/cluster";
 import { heartbeatLeasesOf, type MemberIdentity } from "../model/heartbeats";
 
@@ -49,8 +49,8 @@ function selectHeartbeats(
     subjects: readonly Subject[],
     { members, etcdMembers }: Controllers,
 ): string[] {
-    const hosts = subjects.map(({ host }) => host);
-    const selectedNodes = nodes.filter(({ ready, addresses }) => !ready || haveCommonAddress(addresses, hosts));
+    const hasSubjectAddress = matchesAnyOf(subjects.map(({ host }) => host));
+    const selectedNodes = nodes.filter(({ ready, addresses }) => !ready || hasSubjectAddress(addresses));
     return [
         ...new Set([
             ...subjects.flatMap(({ nodeName }) => nodeName ?? []),

@@ -12,9 +12,6 @@ export const DNS_NAME = /^\w[\w-]{0,62}(\.\w[\w-]{0,62})*$/;
 /** The common case, which is compared thousands of times per operation in a large cluster. */
 const CANONICAL_IPV4 = /^[\d.]*\d$/;
 
-/** Up to this many pairs of addresses, comparing each pair is faster than building a set. */
-const FEW_PAIRS = 8;
-
 /** fe80::/10 */
 const IPV6_LINK_LOCAL = /^fe[89ab][0-9a-f]:/;
 
@@ -51,9 +48,13 @@ export function intersectAddresses(addresses: readonly string[], otherAddresses:
 }
 
 export function haveCommonAddress(addresses: readonly string[], otherAddresses: readonly string[]): boolean {
-    if (addresses.length * otherAddresses.length > FEW_PAIRS)
-        return intersectAddresses(addresses, otherAddresses).length > 0;
-    return addresses.some((one) => otherAddresses.some((other) => normalizeAddress(one) === normalizeAddress(other)));
+    return matchesAnyOf(otherAddresses)(addresses);
+}
+
+/** `haveCommonAddress` for comparing many lists with the same one, which is indexed only once. */
+export function matchesAnyOf(knownAddresses: readonly string[]): (addresses: readonly string[]) => boolean {
+    const known = new Set(knownAddresses.map(normalizeAddress));
+    return (addresses) => addresses.some((address) => known.has(normalizeAddress(address)));
 }
 
 /**

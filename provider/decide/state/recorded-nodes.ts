@@ -7,7 +7,7 @@
  * EtcdMember objects. This file reads those annotations back.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
-import { haveCommonAddress, normalizeAddress } from "../../model/addresses";
+import { haveCommonAddress, matchesAnyOf } from "../../model/addresses";
 import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { type ClusterFacts, type EtcdMemberObject, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
@@ -60,9 +60,9 @@ export function recordedControllers(
 
 /** Lists the Nodes that have an owner and share no address with an etcd member. */
 export function recordedWorkers({ nodes, members }: ClusterFacts): RecordedNode[] {
-    const peers = new Set(members.flatMap(({ peerHosts }) => peerHosts).map(normalizeAddress));
+    const hasPeerAddress = matchesAnyOf(members.flatMap(({ peerHosts }) => peerHosts));
     return nodes
-        .filter(({ addresses }) => !addresses.some((address) => peers.has(normalizeAddress(address))))
+        .filter(({ addresses }) => !hasPeerAddress(addresses))
         .map(toRecordedWorker)
         .filter((worker) => worker !== undefined);
 }
