@@ -121,8 +121,8 @@ export interface KubeStorage {
 export interface KubeWorkloads {
     podsOn(nodeName: string): Promise<readonly WorkloadPod[]>;
     podsInNamespace(namespace: string, selector: readonly SelectorRequirement[]): Promise<readonly WorkloadPod[]>;
-    /** The pods in the namespace that have no Node yet. */
-    unscheduledPods(namespace: string): Promise<readonly WorkloadPod[]>;
+    /** The pods that have no Node yet. Default: in all namespaces. */
+    unscheduledPods(namespace?: string): Promise<readonly WorkloadPod[]>;
     /** Reads an owner of any kind. Undefined if the API server cannot tell whether it exists. */
     findOwner(owner: WorkloadOwner): Promise<OwnerObject | undefined>;
     /** The StatefulSets in the namespace that `controller` owns. */

@@ -27,8 +27,9 @@ export class WorkloadClient implements KubeWorkloads {
         return this.requester.listRaw(podsPath(namespace), parseWorkloadPod, query);
     }
 
-    unscheduledPods(namespace: string): Promise<readonly WorkloadPod[]> {
-        return this.requester.listRaw(podsPath(namespace), parseWorkloadPod, { fieldSelector: "spec.nodeName=" });
+    unscheduledPods(namespace?: string): Promise<readonly WorkloadPod[]> {
+        const path = namespace === undefined ? "/api/v1/pods" : podsPath(namespace);
+        return this.requester.listRaw(path, parseWorkloadPod, { fieldSelector: "spec.nodeName=" });
     }
 
     findOwner(owner: WorkloadOwner): Promise<OwnerObject | undefined> {

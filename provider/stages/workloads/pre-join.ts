@@ -36,7 +36,7 @@ export async function recordBeforeJoin(operation: Operation): Promise<void> {
 }
 
 async function countWorkloadsWithPendingPods(kube: Kube): Promise<Record<string, number>> {
-    const pods = (await kube.workloads.podsOn("")).filter(({ state }) => state === "unschedulable");
+    const pods = (await kube.workloads.unscheduledPods()).filter(({ state }) => state === "unschedulable");
     if (pods.length === 0) return {};
     const workloads = await new WorkloadReader(kube.workloads).observeWorkloadsOf(pods);
     // A pod that is Pending because of an unfinished drain is not the normal state.
