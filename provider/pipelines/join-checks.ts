@@ -74,10 +74,7 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
         name: "containerd drop-ins",
         requiredAccess: "host",
         requiredInputs: ["files"],
-        steps: (host: PreflightTarget) => {
-            const version = host.inputs.k0s.version ?? host.cluster.helperControllerFacts.k0sVersion;
-            return step(checkDropIns, dropInsOfInstall(host, version));
-        },
+        steps: (host: PreflightTarget) => step(checkDropIns, dropInsOfInstall(host, joinVersionOf(host))),
     },
     {
         name: "the k0s source",
@@ -103,10 +100,10 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
         name: "inherited containerd drop-ins",
         requiredAccess: "cluster",
         requiredInputs: ["files"],
-        steps: ({ inputs, cluster, clusterFacts }) =>
+        steps: (operation) =>
             step(checkInheritedDropIns, {
-                version: inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion,
-                isUpgrade: upgradeByJoin(inputs, clusterFacts) !== undefined,
+                version: joinVersionOf(operation),
+                isUpgrade: upgradeByJoin(operation.inputs, operation.clusterFacts) !== undefined,
             }),
     },
     {
@@ -171,6 +168,10 @@ function compatibilityChecks({ inputs, clusterFacts, cluster }: HostOperation): 
     );
 }
 
+function joinVersionOf({ inputs, cluster }: PreflightTarget): string {
+    return inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion;
+}
+
 function stepsOf(checks: readonly JoinCheck[], context: JoinContext): Steps<HostOperation> {
     return checks.map(({ steps }) => step(pipeline<HostOperation, [JoinContext]>(steps), context));
 }
@@ -185,10 +186,9 @@ export const runJoinChecks = pipeline((_: HostOperation, context: JoinContext) =
 
 /** `hooks.beforeAdd` may have created or corrected containerd drop-ins, so they are checked after it. */
 export async function checkDropInsAfterHook(operation: HostOperation): Promise<void> {
-    const { inputs, cluster } = operation;
-    if (inputs.hooks.beforeAdd.length === 0) return;
-    const version = inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion;
-    await checkCurrentDropIns(operation, { version }, Object.keys(inputs.files));
+    const { hooks, files } = operation.inputs;
+    if (hooks.beforeAdd.length === 0) return;
+    await checkCurrentDropIns(operation, { version: joinVersionOf(operation) }, Object.keys(files));
 }
 
 /** Runs every check, including the rehearsals. Used before a node is removed to make room for this join. */
