@@ -2,15 +2,13 @@
  * Reads the Nodes and their heartbeat Leases. Every kubelet renews its Lease every 10 s, so in a large cluster a watch
  * would transfer even more than a list. An operation on one node therefore reads only the Leases that it may need.
  */
-import type { Kube, LeaseObject } from "../adapters/kube";
+import { type Kube, type LeaseObject, PAGE_SIZE } from "../adapters/kube";
 import { matchesAnyOf } from "../model/addresses";
 import type { ClusterFacts, NodeObject } from "../model/cluster";
 import { heartbeatLeasesOf, type MemberIdentity } from "../model/heartbeats";
 
 /** The namespace of the kubelets' Leases, which are named after their Nodes, and of the k0s controllers' Leases. */
 export const NODE_LEASE_NAMESPACE = "kube-node-lease";
-/** Up to this many Nodes, one request lists all Leases. */
-const SMALL_CLUSTER = 100;
 /** Reading one Lease by name costs about as much as listing this many. */
 const LEASES_PER_REQUEST = 10;
 
@@ -34,7 +32,8 @@ export async function readNodesAndHeartbeats(
     pendingControllers: Promise<Controllers>,
 ): Promise<Pick<ClusterFacts, "nodes" | "heartbeats" | "checkedHeartbeats" | "now">> {
     const nodes = await kube.nodes();
-    const canSelect = nodes.length > SMALL_CLUSTER && subjects.every((subject) => subject !== undefined);
+    // In a small cluster, one request lists all Leases.
+    const canSelect = nodes.length > PAGE_SIZE && subjects.every((subject) => subject !== undefined);
     const names = canSelect ? selectHeartbeats(nodes, subjects, await pendingControllers) : undefined;
     if (names === undefined || names.length * LEASES_PER_REQUEST > nodes.length)
         return { nodes, heartbeats: renewTimesOf(await kube.leases(NODE_LEASE_NAMESPACE)), now: kube.now() };

@@ -9,8 +9,9 @@
  * `ListWatch` of @kubernetes/client-node is not used: it opens its own connections, and cannot wait for a version.
  */
 import { ReadBatcher } from "../../basics/read-batcher";
+import { PAGE_SIZE } from "./index";
 import { JsonReader } from "./json-reader";
-import { type KubeRequester, PAGE_SIZE, type Parse } from "./requester";
+import { type KubeRequester, type Parse } from "./requester";
 
 /**
  * The API server sends a bookmark 2 s before a watch times out, and otherwise only once a minute. With this timeout,

@@ -24,6 +24,9 @@ import type {
 
 export type { BudgetStatus, DisruptionBudget } from "../../model/workloads";
 
+/** The objects per page of a list. Parsing many large Nodes at once would block the event loop. */
+export const PAGE_SIZE = 100;
+
 /** One controller's Kubernetes API, reached over SSH with its admin certificate. */
 export interface Kube {
     /** UID of the `kube-system` namespace. */

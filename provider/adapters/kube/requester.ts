@@ -2,14 +2,13 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { ApiError, MkeError } from "../../basics/errors";
 import { type Apis, createApis } from "./apis";
 import { KubeError } from "./errors";
+import { PAGE_SIZE } from "./index";
 import { JsonReader, MalformedResponseError } from "./json-reader";
 import type { LineHandler, Transport } from "./transport";
 
 const NOT_FOUND = 404;
 const CONFLICT = 409;
 const GONE = 410;
-/** Parsing many large Nodes at once would block the event loop. */
-export const PAGE_SIZE = 100;
 const LIST_ATTEMPTS = 5;
 
 /** The pagination parameters of a list request. */
