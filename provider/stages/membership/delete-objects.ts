@@ -15,7 +15,7 @@ import {
     type DepartedController,
 } from "../../decide/state/controller-lease";
 import { LEFT_ANNOTATION } from "../../decide/state/etcd-verdict";
-import { NODE_LEASE_NAMESPACE } from "../../cluster/cluster-view";
+import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
 import { readMembers } from "../../cluster/members";
 import type { Operation } from "../operation";
 import { requireLockHeld } from "../hold-lock";

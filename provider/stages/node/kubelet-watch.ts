@@ -1,6 +1,6 @@
 import { hasHeartbeat, isRecentHeartbeat } from "../../decide/state/liveness";
 import type { NodeObject } from "../../model/cluster";
-import { NODE_LEASE_NAMESPACE } from "../../cluster/cluster-view";
+import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
 import type { Operation } from "../operation";
 
 /** Detects that the kubelet has stopped while its Node is being drained. Used if the host is unreachable over SSH. */

@@ -7,7 +7,8 @@
 import type { Kube } from "../../adapters/kube";
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
-import { NODE_LEASE_NAMESPACE, readCluster } from "../../cluster/cluster-view";
+import { readCluster } from "../../cluster/cluster-view";
+import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
 import type { ClusterConnection } from "../../cluster/helper";
 import { REMOVED_ANNOTATION, type RemovedController } from "../../cluster/removed-controllers";
 import { formerControllerAddresses, type RestorePlan } from "../../decide/plans/plan-restore";
