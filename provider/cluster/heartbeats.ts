@@ -22,24 +22,34 @@ interface Controllers extends Pick<ClusterFacts, "etcdMembers"> {
     readonly members: readonly MemberIdentity[];
 }
 
+/** Whether the client's previous read found at most one page of Nodes. One request then lists all Leases. */
+const wasSmallCluster = new WeakMap<Kube, boolean>();
+
 /**
- * `subjects` has one entry per caller, and `undefined` asks for all heartbeats. `now` is taken here, because probing the
- * etcd members may take seconds longer, which would make the heartbeats look older.
+ * `subjects` has one entry per caller, and `undefined` asks for all heartbeats. `now` is taken as soon as the Leases
+ * arrive, because the other reads may take seconds longer, which would make the heartbeats look older.
  */
 export async function readNodesAndHeartbeats(
     kube: Kube,
     subjects: readonly (Subject | undefined)[],
     pendingControllers: Promise<Controllers>,
 ): Promise<Pick<ClusterFacts, "nodes" | "heartbeats" | "checkedHeartbeats" | "now">> {
-    const nodes = await kube.nodes();
-    // In a small cluster, one request lists all Leases.
+    // The Nodes of a large cluster may take seconds, so its Leases are read afterwards, to keep them fresh.
+    const pendingHeartbeats = wasSmallCluster.get(kube) === true ? listHeartbeats(kube) : undefined;
+    const [nodes, allHeartbeats] = await Promise.all([kube.nodes(), pendingHeartbeats]);
+    wasSmallCluster.set(kube, nodes.length <= PAGE_SIZE);
+    if (allHeartbeats !== undefined) return { nodes, ...allHeartbeats };
     const canSelect = nodes.length > PAGE_SIZE && subjects.every((subject) => subject !== undefined);
     const names = canSelect ? selectHeartbeats(nodes, subjects, await pendingControllers) : undefined;
     if (names === undefined || names.length * LEASES_PER_REQUEST > nodes.length)
-        return { nodes, heartbeats: renewTimesOf(await kube.leases(NODE_LEASE_NAMESPACE)), now: kube.now() };
+        return { nodes, ...(await listHeartbeats(kube)) };
     const leases = await Promise.all(names.map((name) => kube.lease(NODE_LEASE_NAMESPACE, name)));
     const heartbeats = renewTimesOf(leases.filter((lease) => lease !== undefined));
     return { nodes, heartbeats, checkedHeartbeats: names, now: kube.now() };
+}
+
+async function listHeartbeats(kube: Kube): Promise<Pick<ClusterFacts, "heartbeats" | "now">> {
+    return { heartbeats: renewTimesOf(await kube.leases(NODE_LEASE_NAMESPACE)), now: kube.now() };
 }
 
 /** The Leases of the subjects, of the controllers, and of all Nodes that are not Ready. */
