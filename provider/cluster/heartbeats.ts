@@ -6,6 +6,7 @@ import { type Kube, type LeaseObject, PAGE_SIZE } from "../adapters/kube";
 import { matchesAnyOf } from "../model/addresses";
 import type { ClusterFacts, NodeObject } from "../model/cluster";
 import { heartbeatLeasesOf, type MemberIdentity } from "../model/heartbeats";
+import { findNodeByName } from "../model/node-lookup";
 
 /** The namespace of the kubelets' Leases, which are named after their Nodes, and of the k0s controllers' Leases. */
 export const NODE_LEASE_NAMESPACE = "kube-node-lease";
@@ -17,6 +18,8 @@ export interface Subject {
     readonly nodeName: string | undefined;
     readonly host: string;
 }
+
+type Heartbeats = Pick<ClusterFacts, "nodes" | "heartbeats" | "checkedHeartbeats" | "now">;
 
 interface Controllers extends Pick<ClusterFacts, "etcdMembers"> {
     readonly members: readonly MemberIdentity[];
@@ -33,7 +36,7 @@ export async function readNodesAndHeartbeats(
     kube: Kube,
     subjects: readonly (Subject | undefined)[],
     pendingControllers: Promise<Controllers>,
-): Promise<Pick<ClusterFacts, "nodes" | "heartbeats" | "checkedHeartbeats" | "now">> {
+): Promise<Heartbeats> {
     // The Nodes of a large cluster may take seconds, so its Leases are read afterwards, to keep them fresh.
     const pendingHeartbeats = wasSmallCluster.get(kube) === true ? listHeartbeats(kube) : undefined;
     const [nodes, allHeartbeats] = await Promise.all([kube.nodes(), pendingHeartbeats]);
@@ -46,6 +49,19 @@ export async function readNodesAndHeartbeats(
     const leases = await Promise.all(names.map((name) => kube.lease(NODE_LEASE_NAMESPACE, name)));
     const heartbeats = renewTimesOf(leases.filter((lease) => lease !== undefined));
     return { nodes, heartbeats, checkedHeartbeats: names, now: kube.now() };
+}
+
+/** Adds the heartbeat of the Node with this name, if the Node exists and its Lease has not been read. */
+export async function withHeartbeatOf<T extends Heartbeats>(kube: Kube, cluster: T, nodeName: string): Promise<T> {
+    const { nodes, heartbeats, checkedHeartbeats } = cluster;
+    if (checkedHeartbeats?.includes(nodeName) !== false || findNodeByName(nodes, nodeName) === undefined)
+        return cluster;
+    const lease = await kube.lease(NODE_LEASE_NAMESPACE, nodeName);
+    return {
+        ...cluster,
+        heartbeats: { ...heartbeats, ...renewTimesOf(lease === undefined ? [] : [lease]) },
+        checkedHeartbeats: [...checkedHeartbeats, nodeName],
+    };
 }
 
 async function listHeartbeats(kube: Kube): Promise<Pick<ClusterFacts, "heartbeats" | "now">> {

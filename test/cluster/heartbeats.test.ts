@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, it } from "mocha";
 import type { Kube } from "../../provider/adapters/kube";
-import { readNodesAndHeartbeats, type Subject } from "../../provider/cluster/heartbeats";
+import { readNodesAndHeartbeats, type Subject, withHeartbeatOf } from "../../provider/cluster/heartbeats";
 import { hasHeartbeat } from "../../provider/decide/state/liveness";
 
 const NOW = 1_000_000;
@@ -42,6 +42,15 @@ describe("the heartbeats of a cluster", () => {
         const facts = await read(clusterOf(200), [byName]);
         const stopped = facts.nodes.filter((node) => !hasHeartbeat(node, facts)).map(({ name }) => name);
         assert.deepEqual(stopped, ["n0", "n5", "n7"]);
+    });
+
+    it("gain the Lease of a Node whose name becomes known later", async () => {
+        const kube = clusterOf(200);
+        const facts = await read(kube, [byAddress]);
+        const extended = await withHeartbeatOf(kube, facts, "n9");
+        assert.deepEqual([hasHeartbeat({ name: "n9" }, facts), hasHeartbeat({ name: "n9" }, extended)], [true, false]);
+        assert.deepEqual(extended.heartbeats, { ...facts.heartbeats, n9: 1000 });
+        for (const name of ["n8", "unregistered"]) assert.equal(await withHeartbeatOf(kube, facts, name), facts);
     });
 
     it("are all read in a small cluster, for a caller without a subject, and if many Nodes are NotReady", async () => {

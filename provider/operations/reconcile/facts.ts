@@ -12,6 +12,7 @@ import { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { ConnectionError, reasonOf, RefusedError, TimeoutError } from "../../basics/errors";
 import { readCluster } from "../../cluster/cluster-view";
+import { withHeartbeatOf } from "../../cluster/heartbeats";
 import { readCachedCluster } from "../../cluster/snapshot-cache";
 import { addressOfExistingNode } from "../../decide/host/known-address";
 import { nodeNameOf, type selectPeerAddress } from "../../decide/host/names";
@@ -28,7 +29,6 @@ import type { ClusterFacts } from "../../model/cluster";
 import { nodeIps } from "../../model/flags";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { findNodeByName } from "../../model/node-lookup";
 import type { Action } from "../../run/in-flight";
 import type { Run } from "../../run/run";
 import { withResolvedServers } from "./api-servers";
@@ -60,12 +60,7 @@ export async function gatherFacts(
     action: Action,
     { held, record }: ProgressSource = {},
 ): Promise<Facts> {
-    const situation = await gatherFreshSituation(
-        session,
-        action,
-        held,
-        session.state.nodeName ?? session.inputs.nodeName,
-    );
+    const situation = await gatherFreshSituation(session, action, held);
     const facts = buildFacts(session, situation);
     // `record` is the unfinished operation to consider for this node. `records` also includes those of other nodes.
     if (held !== undefined) return { ...facts, record: held.unfinishedOperation, records: parseAllRecords(held.lease) };
@@ -73,12 +68,8 @@ export async function gatherFacts(
     return { ...facts, record: action === "add" ? undefined : record, records: [record ?? []].flat() };
 }
 
-async function gatherFreshSituation(
-    session: Session,
-    action: Action,
-    held: HeldLock | undefined,
-    nodeName: string | undefined,
-): Promise<Situation> {
+async function gatherFreshSituation(session: Session, action: Action, held: HeldLock | undefined): Promise<Situation> {
+    const nodeName = session.state.nodeName ?? session.inputs.nodeName;
     const deadline = Deadline.afterSeconds(READ_CLUSTER_SECONDS);
     const options = omitUndefined({ lease: held?.lease, subject: { nodeName, host: session.inputs.host } });
     // If the node is a controller, planning needs more than the cluster's own report:
@@ -94,13 +85,10 @@ async function gatherFreshSituation(
         probePossiblyDeadHost(session, action, pendingCluster),
     );
     // A new node's name is known only after the probe. If a Node has that name, its heartbeat is needed too.
-    const { nodes, checkedHeartbeats } = situation.cluster;
-    const lacksHeartbeat =
-        checkedHeartbeats?.includes(situation.nodeName) === false &&
-        findNodeByName(nodes, situation.nodeName) !== undefined;
-    return lacksHeartbeat && nodeName === undefined
-        ? gatherFreshSituation(session, action, held, situation.nodeName)
-        : situation;
+    return {
+        ...situation,
+        cluster: await withHeartbeatOf(session.cluster.kube, situation.cluster, situation.nodeName),
+    };
 }
 
 /** Facts for a refresh or a dry run, in which many nodes share one view of the cluster. */
