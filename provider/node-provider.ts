@@ -113,7 +113,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 const result = load.diff().diff(olds, news, undefined, review.createExplainer(migratedOlds, news));
                 const isReplaced = result.replaces.length > 0;
                 recordInRun({ ...migratedOlds });
-                requireUpgradePath(olds, news, result);
+                requireUpgradePath(migratedOlds, news, result);
                 requireInstallableSuccessor(olds, news, result);
                 run.program.recordDiff(kind, migratedOlds, news, result);
                 await review.afterDiff(kind, migratedOlds, news, result);

@@ -16,7 +16,7 @@ import {
     upgradeTarget,
 } from "../model/upgrade";
 import type { DiffResult } from "./diff";
-import { type NodeOutputs, readNodeOutputs, withAddedDrift } from "./outputs";
+import { type NodeOutputs, withAddedDrift } from "./outputs";
 
 /**
  * Adds an entry to the `drift` output if the node's k0s is older than the target version. Any entry in `drift` makes
@@ -46,17 +46,22 @@ export function withoutPendingUpgrade(outputs: NodeOutputs): NodeOutputs {
  * stored outputs (`olds`) and the new inputs (`news`), so an impossible upgrade already fails in the preview. An
  * unchanged target version is not checked, because a refresh also calls `diff` and must not fail.
  */
-export function requireUpgradePath(olds: RawObject, news: RawObject, { replaces }: Pick<DiffResult, "replaces">): void {
-    const from = olds["k0sVersion"];
+export function requireUpgradePath(
+    olds: NodeOutputs,
+    news: RawObject,
+    { replaces }: Pick<DiffResult, "replaces">,
+): void {
+    const from = olds.k0sVersion;
     const to = readTargetVersion(news);
-    if (typeof from !== "string" || typeof to !== "string" || to === UNKNOWN || to === readTargetVersion(olds)) return;
+    if (typeof from !== "string" || typeof to !== "string" || to === UNKNOWN || to === readTargetVersion({ ...olds }))
+        return;
     // Allow a downgrade after an interrupted upgrade. Only the update can check on the host whether a rollback is safe.
-    const wasInterrupted = hasDrift(readNodeOutputs(olds).drift, "upgrade-interrupted");
+    const wasInterrupted = hasDrift(olds.drift, "upgrade-interrupted");
     if (replaces.length === 0 && isOlder(to, from) && wasInterrupted) return;
     const getsContainerd2 = news["role"] !== "controller" && movesToContainerd2(from, to);
     // A replaced worker is installed from scratch, so it may skip versions. A replaced controller may not, because a
     // newer controller upgrades the cluster itself.
-    const isFreshInstall = replaces.length > 0 && olds["role"] === "worker" && isOlder(from, to);
+    const isFreshInstall = replaces.length > 0 && olds.role === "worker" && isOlder(from, to);
     const pathProblem = isFreshInstall ? undefined : findUpgradePathProblem(from, to, readUpgradePathInputs(news, to));
     const problem =
         pathProblem ?? (getsContainerd2 ? findLegacyDropInProblem(objectOrEmpty(news["files"])) : undefined);
@@ -66,7 +71,7 @@ export function requireUpgradePath(olds: RawObject, news: RawObject, { replaces 
         : "";
     throw new RefusedError({
         stage: "planning the upgrade",
-        host: stringify(olds["host"]),
+        host: stringify(olds.host),
         what: problem,
         advice: `The node was not changed.${rollForwardAdvice} If it no longer runs ${from}, run \`pulumi refresh\` first.`,
         topic: "upgrade-refused",

@@ -14,6 +14,7 @@ import {
     NODE_UPGRADING_ANNOTATION,
 } from "../../../provider/model/upgrade";
 import { check, completeInputs } from "../../../provider/inputs/check";
+import { readNodeOutputs } from "../../../provider/state/outputs";
 import { requireUpgradePath } from "../../../provider/state/pending-upgrade";
 
 const TARGET = "v1.36.4+k0s.0";
@@ -167,7 +168,8 @@ describe("upgrade paths", () => {
     it("fail the preview only if the target changes, so that a refresh still works", () => {
         const news = { upgrade: "in-place", k0s: { version: TARGET } };
         const files = { "/etc/k0s/containerd.d/a.toml": { content: "version = 2" } };
-        const update = (olds: RawObject, inputs: RawObject) => () => requireUpgradePath(olds, inputs, { replaces: [] });
+        const update = (olds: RawObject, inputs: RawObject) => () =>
+            requireUpgradePath(readNodeOutputs(olds), inputs, { replaces: [] });
         assert.throws(update({ k0sVersion: "v1.34.3+k0s.0" }, news), { topic: "upgrade-refused" });
         assert.throws(update({ k0sVersion: "v1.35.2+k0s.0" }, { ...news, files }), /a\.toml/);
         assert.doesNotThrow(update({ ...news, k0sVersion: "v1.34.3+k0s.0" }, news));
@@ -176,7 +178,7 @@ describe("upgrade paths", () => {
     it("let a replaced worker skip minor versions, but not go back, and no controller", () => {
         const news = { upgrade: "in-place", k0s: { version: TARGET } };
         const replace = (role: string, k0sVersion: string) => () =>
-            requireUpgradePath({ role, k0sVersion }, { ...news, role }, { replaces: ["host"] });
+            requireUpgradePath(readNodeOutputs({ role, k0sVersion }), { ...news, role }, { replaces: ["host"] });
         assert.doesNotThrow(replace("worker", "v1.33.8+k0s.0"));
         assert.throws(replace("worker", "v1.36.5+k0s.0"), /downgrade/);
         assert.throws(replace("controller+worker", "v1.34.3+k0s.0"), /skips a minor/);

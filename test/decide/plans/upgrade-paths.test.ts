@@ -5,6 +5,7 @@ import { etcdUpgradeProblems } from "../../../provider/decide/plans/etcd-upgrade
 import { type RawObject, UNKNOWN } from "../../../provider/model/raw-object";
 import { findEtcdUpgradeStep } from "../../../provider/model/etcd-upgrade";
 import { findUpgradePathProblem, type UpgradePathInputs } from "../../../provider/model/upgrade";
+import { readNodeOutputs } from "../../../provider/state/outputs";
 import { requireUpgradePath } from "../../../provider/state/pending-upgrade";
 import { workerHost } from "../build";
 
@@ -53,7 +54,11 @@ describe("the path of an upgrade", () => {
 
     it("is refused in the preview, unless an unknown value may allow it", () => {
         const preview = (from: string, k0s: RawObject, k0sConfig?: unknown) => (): void =>
-            requireUpgradePath({ k0sVersion: from }, { upgrade: "in-place", k0s, k0sConfig }, { replaces: [] });
+            requireUpgradePath(
+                readNodeOutputs({ k0sVersion: from }),
+                { upgrade: "in-place", k0s, k0sConfig },
+                { replaces: [] },
+            );
         const [v36, v37, v38] = ["v1.36.3+k0s.0", "v1.37.0+k0s.0", "v1.38.0+k0s.0"];
         assert.throws(preview(v36, { version: v37 }, extra("experimental-a").k0sConfig), /--experimental-a/);
         assert.doesNotThrow(preview(v36, { version: v37 }, UNKNOWN));
