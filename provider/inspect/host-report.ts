@@ -102,7 +102,7 @@ export function buildHostReport(identity: ReportIdentity, result: DryRun): HostR
     // adopt it. It is undefined if the host is not a node.
     const { facts, existingNodePlans } = result;
     const { host, nodeName } = facts;
-    const drift = existingNodePlans?.repair?.drift ?? [];
+    const drift = existingNodePlans?.repair?.drift.map(({ message }) => message) ?? [];
     const warnings = [...certificateAndEtcdWarnings(host, facts.cluster), ...(result.warnings ?? [])];
     const dryRunReports = describeDryRuns(result);
     // `pulumi up` would update a node that a resource owns, and create a resource for any other host.

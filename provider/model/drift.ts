@@ -50,6 +50,10 @@ export function pendingUpgradeDrift(from: string, to: string): Drift {
     return { kind: "upgrade-pending", message: `${PENDING_UPGRADE_PREFIXES[0]}k0s ${from} to ${to}` };
 }
 
+export function otherDrift(message: string): Drift {
+    return { kind: "other", message };
+}
+
 export function hasDrift(drift: readonly Drift[], ...kinds: readonly DriftKind[]): boolean {
     return drift.some(({ kind }) => kinds.includes(kind));
 }
@@ -66,10 +70,7 @@ export function summarizeDrift(drift: readonly Drift[]): string {
 /** Reads the stored outputs `drift` and `state`. Never throws, because stored outputs are not validated. */
 export function parseStoredDrift({ drift, state }: { readonly drift?: unknown; readonly state?: unknown }): Drift[] {
     const isRebuild = typeof state === "string" && startsWithAny(state, REBUILD_PREFIXES);
-    return Array.isArray(drift) ? parseDrift(drift.map(String), { isRebuild }) : [];
-}
-
-export function parseDrift(messages: readonly string[], { isRebuild } = { isRebuild: false }): Drift[] {
+    const messages = Array.isArray(drift) ? drift.map(String) : [];
     return messages.map((message) => ({ kind: kindOf(message), message, ...(isRebuild && { needsRebuild: true }) }));
 }
 

@@ -1,3 +1,4 @@
+import { otherDrift } from "../model/drift";
 import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { messageOf } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
@@ -23,9 +24,9 @@ import { newNode, type Session } from "./reconcile/session";
 import { planUntilStable } from "./reconcile/plan-until-stable";
 import { logOf } from "./reconcile/target";
 
-const UNCHECKED_DRIFT = "the host or its cluster could not be checked";
-const ONLY_CONTROLLER_DOWN_DRIFT = "k0s is not responding on the cluster's only controller";
-const OTHER_CLUSTER_DRIFT = "the host belongs to another cluster";
+const UNCHECKED_DRIFT = otherDrift("the host or its cluster could not be checked");
+const ONLY_CONTROLLER_DOWN_DRIFT = otherDrift("k0s is not responding on the cluster's only controller");
+const OTHER_CLUSTER_DRIFT = otherDrift("the host belongs to another cluster");
 
 /**
  * Refreshes a node: records its condition in the outputs `status`, `state` and `drift`, without changing the node.

@@ -8,6 +8,7 @@ import { describeMaintenance } from "../decide/plans/plan-maintenance";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { causesDisruption } from "../decide/plans/change-sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
+import { summarizeDrift } from "../model/drift";
 import type { NodeInputs } from "../model/inputs";
 import { type DryRun, withDryRun } from "../operations/dry-run";
 import { replacementContextOf } from "../operations/reconcile/remove-dead";
@@ -109,7 +110,7 @@ function describeUpdate(plan: AcceptedUpdatePlan, nodeName: string, unpredictedR
         case "finish":
             return `completes the interrupted join of ${nodeName}`;
         case "rebuild":
-            return `removes ${nodeName}, resets its host and joins it again: ${plan.drift.join("; ")}`;
+            return `removes ${nodeName}, resets its host and joins it again: ${summarizeDrift(plan.drift)}`;
         case "update-in-place": {
             const workDescription = describeNodeUpdate(plan, nodeName);
             if (plan.blockers.length === 0) return workDescription;
@@ -132,5 +133,7 @@ function describeNodeUpdate(
         maintenance && describeMaintenance(maintenance, nodeName),
     ].filter((part) => part !== undefined);
     if (work.length > 0) return work.join(" and ");
-    return drift.length > 0 ? `repairs ${nodeName}: ${drift.join("; ")}` : `${nodeName} is healthy and can be updated`;
+    return drift.length > 0
+        ? `repairs ${nodeName}: ${summarizeDrift(drift)}`
+        : `${nodeName} is healthy and can be updated`;
 }

@@ -327,7 +327,10 @@ describe("deciding a repair", () => {
         const repair = decideRepair(
             facts(session({ name: "w1" }), situation({ ...seen, cluster: cluster({ nodes }) }), known),
         );
-        assert.deepEqual([repair?.action, repair?.drift], ["wait-ready", ["Node w1 is NotReady"]]);
+        assert.deepEqual(
+            [repair?.action, repair?.drift],
+            ["wait-ready", [{ kind: "other", message: "Node w1 is NotReady" }]],
+        );
     });
 });
 

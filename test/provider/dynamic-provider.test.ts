@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { before } from "mocha";
-import { parseDrift } from "../../provider/model/drift";
+import { otherDrift } from "../../provider/model/drift";
 import { UNKNOWN } from "../../provider/model/raw-object";
 import { CallError, DynamicProvider, type Properties } from "../world/support/dynamic-provider";
 import { LOADED_SCRIPTS } from "../world/support/loaded-scripts";
@@ -64,7 +64,7 @@ describe("the dynamic-provider process", () => {
 
     it("prints why a node with drift is updated", async () => {
         const olds = withText(
-            storedOutputs(checkedInputs(), { status: "degraded", drift: parseDrift(["k0scontroller is stopped"]) }),
+            storedOutputs(checkedInputs(), { status: "degraded", drift: ["k0scontroller is stopped"].map(otherDrift) }),
         );
         const another = await DynamicProvider.start();
         const { changes } = await another.diff(olds, withText(checkedInputs())).finally(() => another.stop());

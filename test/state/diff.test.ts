@@ -5,7 +5,7 @@ import { textLog, type Log } from "../../provider/basics/log";
 import { silentLog } from "../../provider/basics/log";
 import { changedInputs, diff, computeDiff, isStateOnlyChange } from "../../provider/state/diff";
 import { NODE_FIELDS } from "../../provider/inputs/schema";
-import { parseDrift } from "../../provider/model/drift";
+import { otherDrift } from "../../provider/model/drift";
 import { type RawObject, isObject, UNKNOWN } from "../../provider/model/raw-object";
 import type { ObservedOutputs } from "../../provider/state/outputs";
 import { checkedInputs, storedOutputs } from "../world/support/node-builders";
@@ -238,20 +238,20 @@ describe("diff of what was found", () => {
     it("updates for drift, never replaces, and gives the reason in one line", () => {
         const { result, lines } = logged({
             status: "degraded",
-            drift: parseDrift(["k0sworker is stopped", "Node w1 is cordoned"]),
+            drift: ["k0sworker is stopped", "Node w1 is cordoned"].map(otherDrift),
         });
         assert.deepEqual(result, UPDATE);
         assert.deepEqual(lines, ["will be updated: k0sworker is stopped; Node w1 is cordoned"]);
     });
 
     it("says nothing about drift of a node that will be replaced", () => {
-        const { result, lines } = logged({ drift: parseDrift(["k0sworker is stopped"]) }, { host: "10.0.0.13" });
+        const { result, lines } = logged({ drift: ["k0sworker is stopped"].map(otherDrift) }, { host: "10.0.0.13" });
         assert.deepEqual([result.replaces, lines], [["host"], ["will be replaced: host changed"]]);
     });
 
     it("says in the same line what else changed, after the drift", () => {
         const { lines } = logged(
-            { state: "rebuild: k0s is not installed", drift: parseDrift(["k0s is not installed"]) },
+            { state: "rebuild: k0s is not installed", drift: ["k0s is not installed"].map(otherDrift) },
             OTHER["labels"],
         );
         assert.deepEqual(lines, ["will be updated: rebuild: k0s is not installed; labels.zone changed"]);
@@ -291,7 +291,7 @@ describe("diff never", () => {
         const lines: string[] = [];
         const secret = newSshKey();
         const olds = storedOutputs(checkedInputs({ connection: { privateKey: secret } }), {
-            drift: parseDrift(["k0s is stopped"]),
+            drift: ["k0s is stopped"].map(otherDrift),
         });
         diff(
             olds,

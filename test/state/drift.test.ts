@@ -7,7 +7,6 @@ import {
     driftOf,
     FIXED_DRIFT_KINDS,
     needsRebuild,
-    parseDrift,
     pendingUpgradeDrift,
     summarizeDrift,
 } from "../../provider/model/drift";
@@ -44,7 +43,7 @@ describe("stored drift", () => {
         const written = [...FIXED_DRIFT_KINDS.map(driftOf), pendingUpgradeDrift("v1.36.3+k0s.2", "v1.36.4+k0s.0")];
         for (const { kind, message } of written)
             assert.equal(RELEASED.find(([, sentence]) => sentence === message)?.[2], kind, message);
-        assert.equal(summarizeDrift(parseDrift(["a", "b"], { isRebuild: true })), "rebuild: a; b");
+        assert.equal(summarizeDrift(readNodeOutputs({ drift: ["a", "b"], state: "rebuild: " }).drift), "rebuild: a; b");
     });
 
     it("is written back unchanged, including sentences that are not recognised", () => {

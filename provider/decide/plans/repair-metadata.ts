@@ -4,6 +4,7 @@ import { ownershipMarkerOf, determineOwnership } from "../state/identity";
 import type { Scenario } from "../tables/matrix";
 import { CORDON_ANNOTATION } from "../host/names";
 import { ownershipAnnotationsOf } from "./plan-common";
+import { otherDrift } from "../../model/drift";
 import { unrepairableDrift, REPAIR_DEFAULTS, type Repair, type RepairSituation } from "./repair-plan";
 import { isInstalledInThisCluster, findNodeOfHost } from "../state/scenario";
 import { apiServerAnnotationDrift } from "./stranded-workers";
@@ -49,7 +50,12 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
         ...taintDrift(node, situation.taints),
     );
     if (drift.length === 0) return noRepair;
-    return { drift, action: REWRITE_METADATA, uncordon: cordonMessages.length > 0, shouldRecheck: false };
+    return {
+        drift: drift.map(otherDrift),
+        action: REWRITE_METADATA,
+        uncordon: cordonMessages.length > 0,
+        shouldRecheck: false,
+    };
 }
 
 /** Strips `, and adopt is "unmarked"` from the message, because the user did not set that policy. */

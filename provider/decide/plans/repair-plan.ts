@@ -1,6 +1,7 @@
 import type { RepairAction } from "../tables/repair-actions";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { ClusterFacts } from "../../model/cluster";
+import { type Drift, otherDrift } from "../../model/drift";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
 import type { Verdict } from "../tables/verdicts";
@@ -16,7 +17,7 @@ export interface Repair {
      * Describes how the node differs from a healthy one; empty if it does not. The same state must always produce the
      * same messages.
      */
-    readonly drift: readonly string[];
+    readonly drift: readonly Drift[];
     /** What an update does about the drift. "fail" means that the user must repair the node. */
     readonly action: RepairAction;
     /**
@@ -127,8 +128,8 @@ export function repairFromRefusal({ what, evidence, topic, shouldRecheck, advice
     return { ...unrepairableDrift([what, ...evidence], topic), shouldRecheck, ...omitUndefined({ advice }) };
 }
 
-export function unrepairableDrift(drift: readonly string[], topic: Topic | undefined): Repair {
-    return { ...REPAIR_DEFAULTS, drift, action: "fail", ...omitUndefined({ topic }) };
+export function unrepairableDrift(messages: readonly string[], topic: Topic | undefined): Repair {
+    return { ...REPAIR_DEFAULTS, drift: messages.map(otherDrift), action: "fail", ...omitUndefined({ topic }) };
 }
 
 /**

@@ -17,7 +17,7 @@
  */
 import { findMemberByAddress, normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import { tryParseMemberId } from "../../model/cluster";
-import { driftOf, type FixedDriftKind } from "../../model/drift";
+import { type Drift, driftOf, type FixedDriftKind, otherDrift } from "../../model/drift";
 import { type HostFacts, type OperationRecord, RECONFIGURE } from "../../model/host";
 import { nodeKindOf, type NodeKind } from "../../model/inputs";
 import { findDriftedFiles } from "../host/file-drift";
@@ -90,12 +90,12 @@ function selectRepairFromTable(
     const tableRow = repairRowFor(scenario, verdict?.verdict, kind);
     const node = findNodeOfHost(host, situation.cluster, situation.nodeName);
     const networkDrift = isInstalledInThisCluster(scenario) ? podNetworkDrift(host.podNetwork, node) : [];
-    const drift = [...hostDrift(situation, scenario), ...etcdDrift(verdict?.verdict), ...networkDrift];
+    const drift = [...hostDrift(situation, scenario), ...etcdDrift(verdict?.verdict), ...networkDrift].map(otherDrift);
     // The host's pod network may no longer match the Node's pod CIDR. The table does not cover that drift, but the
     // `wait-ready` action repairs it.
     const row = networkDrift.length > 0 && tableRow.action === "nothing" ? WAIT_READY : tableRow;
     if (record !== undefined && !isForeignClusterScenario(scenario)) {
-        const interruptionDrift = `an earlier operation on this node (${record.kind}) was interrupted`;
+        const interruptionDrift = otherDrift(`an earlier operation on this node (${record.kind}) was interrupted`);
         return {
             drift: [...drift, interruptionDrift],
             uncordon: false,
@@ -121,23 +121,23 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
     const driftedFlags = findDriftedFlags(marker, host.units[nodeKindOf(role)]?.args, installFlags);
     const isEnvironmentDrifted =
         marker?.operation === undefined && hasEnvironmentDrift(marker, host.environment, environment);
-    const drift = [
-        ...unfinishedUpdateDrift(situation, marker?.operation),
+    const differences = [
         ...driftedFlags.map((name) => `flag ${name} of the k0s service differs from the program`),
         ...(isEnvironmentDrifted ? ["the environment of the k0s service differs from the program"] : []),
         ...findDriftedFiles(marker, host.files, files).map((path) => `file ${path} differs from the program`),
     ];
+    const drift = [...unfinishedUpdateDrift(situation, marker?.operation), ...differences.map(otherDrift)];
     return drift.length === 0 ? noRepair : { ...noRepair, drift, action: "adopt" };
 }
 
 /** Names the interrupted updates. If there are none, reports a change that has not passed its health checks yet. */
-function unfinishedUpdateDrift(situation: RepairSituation, operation: OperationRecord | undefined): string[] {
+function unfinishedUpdateDrift(situation: RepairSituation, operation: OperationRecord | undefined): Drift[] {
     const kinds: FixedDriftKind[] = [];
     if (operation?.kind === RECONFIGURE) kinds.push("settings-interrupted");
     if (operation?.kind === "upgrade") kinds.push("upgrade-interrupted");
     if (unfinishedUpdatesOnNode(situation).includes("maintenance")) kinds.push("maintenance-interrupted");
     if (kinds.length === 0 && hasUnverifiedChange(situation)) kinds.push("change-unverified");
-    return kinds.map((kind) => driftOf(kind).message);
+    return kinds.map(driftOf);
 }
 
 /**
@@ -151,7 +151,7 @@ function actionAfterInterruption(
     situation: RepairSituation,
     row: RepairRow,
     { kind }: OperationRecord,
-    { drift, verdict }: { readonly drift: readonly string[]; readonly verdict: VerdictReport | undefined },
+    { drift, verdict }: { readonly drift: readonly Drift[]; readonly verdict: VerdictReport | undefined },
 ): RepairAction {
     if (kind === "add") return "finish";
     if (row.action === "fail") return "rebuild";
@@ -252,7 +252,7 @@ function withApiServerRedirect(situation: RepairSituation, scenario: Scenario, r
     const isServerUnavailable = isCutOffFromApi(situation, scenario, staleApiServer.host);
     if (!isServerUnavailable && !needsRedirectBeforeRemoval(situation, staleApiServer.host)) return repair;
     const reason = isServerUnavailable ? "is not a healthy controller" : "this run removes";
-    const drift = [`its kubelet uses the API server ${apiServer}, which ${reason}`, ...repair.drift];
+    const drift = [otherDrift(`its kubelet uses the API server ${apiServer}, which ${reason}`), ...repair.drift];
     return { ...repair, action, staleApiServer, drift, ...(!isNodeDownScenario(scenario) && { isPreventive: true }) };
 }
 

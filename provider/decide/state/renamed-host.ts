@@ -1,6 +1,7 @@
+import { otherDrift } from "../../model/drift";
 import { type HostFacts, registeredNodeName } from "../../model/host";
 import type { RepairAction } from "../tables/repair-actions";
-import { unrepairableDrift, type Repair, type RepairSituation } from "../plans/repair-plan";
+import { REPAIR_DEFAULTS, type Repair, type RepairSituation } from "../plans/repair-plan";
 import { type Refusal, refuse } from "../plans/refusal";
 import type { Scenario } from "../tables/matrix";
 import { runsWorker } from "./role";
@@ -64,7 +65,10 @@ export function failRepairIfRenamed(
     const newName = findChangedNodeName(host, nodeName);
     if (newName === undefined || !INEFFECTIVE_ACTIONS.includes(action)) return undefined;
     return {
-        ...unrepairableDrift([describeHostRename(newName, nodeName), ...drift], "renamed-machine"),
+        ...REPAIR_DEFAULTS,
+        drift: [otherDrift(describeHostRename(newName, nodeName)), ...drift],
+        action: "fail",
+        topic: "renamed-machine",
         advice: hostRenameAdvice(host, nodeName),
     };
 }

@@ -1,3 +1,4 @@
+import { otherDrift } from "../../model/drift";
 import { nodeKindOf } from "../../model/inputs";
 import { type NodeLiveness, livenessOfStoredMachine, LIVENESS_RECHECK_SECONDS } from "./liveness";
 import { ownershipMarkerOf } from "./identity";
@@ -33,7 +34,12 @@ export function planReplacedMachineRepair(
     // identity. If nothing else needs repair, the action is `adopt`, which only updates metadata.
     if (ownershipMarkerOf(host)?.token === state.token && state.token !== undefined) {
         const repair = planOrdinaryRepair({ ...situation, state: { token: state.token } });
-        return mergeRepairs(repair, { ...repair, ...REPAIR_DEFAULTS, drift: [MACHINE_ID_DRIFT], action: "adopt" });
+        return mergeRepairs(repair, {
+            ...repair,
+            ...REPAIR_DEFAULTS,
+            drift: [otherDrift(MACHINE_ID_DRIFT)],
+            action: "adopt",
+        });
     }
     const scenario = classifyHostScenario(host, cluster, nodeName);
     // Scenarios 0 and 1 of docs/node-matrix.md are hosts with neither a k0s service nor k0s data.
@@ -51,7 +57,7 @@ export function planReplacedMachineRepair(
     const wasInterrupted = interruptedMembershipChange({ ...situation, host: undefined, inputs }) !== undefined;
     const baseRepair = {
         ...REPAIR_DEFAULTS,
-        drift: [MACHINE_ID_DRIFT],
+        drift: [otherDrift(MACHINE_ID_DRIFT)],
         shouldRecheck: verdict.isTransientState === true,
     };
     // An interrupted operation of this resource explains a membership state that the table would otherwise reject.

@@ -6,7 +6,7 @@
 import { omitUndefined } from "../../basics/omit-undefined";
 import { printable } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
-import { parseDrift, summarizeDrift } from "../../model/drift";
+import { type Drift, otherDrift, summarizeDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import type { ObservedOutputs, KnownNode, NodeStatus } from "../../model/outputs";
 import { directoriesToStore } from "../host/layout";
@@ -24,8 +24,8 @@ import type { Facts } from "./facts";
 import { decideRepair } from "./update";
 
 /** Drift messages omit timestamps and error details. Otherwise, every refresh would show a changed `drift` output. */
-export const UNREACHABLE_DRIFT = "the host does not answer by SSH";
-const HOST_KEY_DRIFT = "the host shows a different SSH host key than expected: it may be another machine";
+export const UNREACHABLE_DRIFT = otherDrift("the host does not answer by SSH");
+const HOST_KEY_DRIFT = otherDrift("the host shows a different SSH host key than expected: it may be another machine");
 
 /**
  * The drift messages, and the `action` that an update would take. The action "fail" means that the user must repair the
@@ -51,7 +51,7 @@ export function refreshedOutputs<T extends ObservedOutputs>(outs: T, facts: Fact
     // It also counts as drift if an upgrade left the controllers on different k0s versions, and the program's inputs
     // (`requested`) would not finish that upgrade.
     const upgradeDrift = describeAbandonedUpgrade(cluster, requested, { ...facts, version: k0sVersion });
-    const drift = upgradeDrift === undefined ? decision.drift : [...decision.drift, upgradeDrift];
+    const drift = upgradeDrift === undefined ? decision.drift : [...decision.drift, otherDrift(upgradeDrift)];
     return {
         ...withDrift(outs, drift.length === 0 ? "ready" : "degraded", drift, decision.action),
         k0sVersion,
@@ -90,11 +90,15 @@ function verifiedMemberOutputs({ inputs, targetEtcd, cluster, peerAddress }: Fac
 export function withDrift<T extends ObservedOutputs>(
     outs: T,
     status: NodeStatus,
-    messages: readonly string[],
+    entries: readonly Drift[],
     action?: RepairAction,
 ): T {
     if (outs.status === "joining") return outs;
-    const drift = parseDrift(messages.map(printable), { isRebuild: action === "rebuild" });
+    const drift = entries.map(({ kind, message }): Drift => ({
+        kind,
+        message: printable(message),
+        ...(action === "rebuild" && { needsRebuild: true }),
+    }));
     return { ...outs, status, state: drift.length === 0 ? "ready" : summarizeDrift(drift), drift };
 }
 

@@ -6,6 +6,7 @@
 import { nothingChangedNote } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { firstLine } from "../../basics/text";
+import { otherDrift, summarizeDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/intent";
@@ -220,18 +221,25 @@ export function nameAfterRebuild({ host, inputs, state, nodeName }: Facts): stri
     return isNewWorker ? nodeNameOf(host, inputs) : nodeName;
 }
 
-type Drift = Pick<Repair, "drift" | "shouldRecheck"> & Partial<Repair>;
+type FailedRepair = Pick<Repair, "drift" | "shouldRecheck"> & Partial<Repair>;
 
-function unreachableDrift({ inputs, unreachableReason = "the host is unreachable", loginRejected }: Facts): Drift {
+function unreachableDrift({
+    inputs,
+    unreachableReason = "the host is unreachable",
+    loginRejected,
+}: Facts): FailedRepair {
     const advice =
         "If the machine is gone for good, give this resource the address of a new machine, or delete it from the program; then " +
         `run \`${removeUnreachableCommand([inputs.host])}\`.`;
-    return { drift: [unreachableReason], shouldRecheck: false, ...(loginRejected !== true && { advice }) };
+    return { drift: [otherDrift(unreachableReason)], shouldRecheck: false, ...(loginRejected !== true && { advice }) };
 }
 
-function refuseRepair(facts: Facts, { drift, topic, advice = "", shouldRecheck, recheckSeconds }: Drift): Refusal {
+function refuseRepair(
+    facts: Facts,
+    { drift, topic, advice = "", shouldRecheck, recheckSeconds }: FailedRepair,
+): Refusal {
     return {
-        ...refuse(drift.join("; "), [], topic, shouldRecheck),
+        ...refuse(summarizeDrift(drift), [], topic, shouldRecheck),
         stage: "repairing",
         advice: `This is not repaired automatically. ${nothingChangedNote(hasPartialChanges(facts)).effect} ${advice}`.trimEnd(),
         adviceStatesEffect: true,

@@ -8,6 +8,7 @@ import type { VerdictReport } from "../../decide/state/etcd-verdict";
 import { MATRIX } from "../../decide/tables/matrix";
 import type { Scenario } from "../../decide/tables/matrix-steps";
 import type { Facts, Plan } from "../../decide/tasks/facts";
+import { type Drift, summarizeDrift } from "../../model/drift";
 import type { NodeInputs } from "../../model/inputs";
 
 /**
@@ -24,7 +25,7 @@ const RECENT_WAIT_MS = 5000;
 
 /** What a plan or a refusal may report about a transient state. */
 export interface TransientStateReport extends Pick<Plan, "shouldRecheck" | "recheckSeconds"> {
-    readonly drift?: readonly string[];
+    readonly drift?: readonly Drift[];
     /** The reason for a refusal. */
     readonly what?: string;
     /** The classification of the host and its Kubernetes objects: a key of `MATRIX` (docs/node-matrix.md). */
@@ -77,7 +78,7 @@ export async function planUntilStable<P extends TransientStateReport>(
 
 function describeTransientState({ drift = [], what, scenario, verdict }: TransientStateReport): string {
     if (what !== undefined) return what;
-    if (drift.length > 0) return drift.join("; ");
+    if (drift.length > 0) return summarizeDrift(drift);
     if (verdict?.isTransientState === true) return `${verdict.verdict}: ${verdict.evidence.join("; ")}`;
     return scenario === undefined ? "k0s is still starting" : `scenario ${scenario}, ${MATRIX[scenario].title}`;
 }

@@ -22,6 +22,7 @@ import type { InputChanges } from "../../decide/tasks/changes";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import { UNREACHABLE_DRIFT, withDrift } from "../../decide/tasks/refresh";
 import { decideUpdate, nameAfterRebuild, type UpdatePlan } from "../../decide/tasks/update";
+import { summarizeDrift } from "../../model/drift";
 import type { NodeInputs } from "../../model/inputs";
 import type { ObservedOutputs, KnownNode } from "../../model/outputs";
 import type { TurnKind } from "../../model/rollout-turn";
@@ -141,7 +142,7 @@ export function repairTask(
             // The plan is "store". A controller's resource options, such as `protect`, are recorded in the cluster,
             // which works without the host.
             await recordResourceOptions(operationOf(round), olds.memberId, run.program.lifecycleOf(node.inputs));
-            const reason = round.facts.unreachableReason ?? UNREACHABLE_DRIFT;
+            const reason = round.facts.unreachableReason ?? UNREACHABLE_DRIFT.message;
             round.session.log.warn(`${reason}; its settings are stored, and the drift remains`);
             const outputs = withDrift(pickObservedOutputs(olds), "unreachable", [UNREACHABLE_DRIFT]);
             return applied({ ...outputs, origin: undefined });
@@ -164,7 +165,7 @@ function planAttempt(
         return blockedTurnOf(plan) ?? plan;
     // The plan may no longer include the prepared upgrade or maintenance, for example because the node broke while it
     // was queued. The caller would take a successful attempt to mean that the work is done, so defer instead.
-    const reason = plan.drift.join("; ") || "the node changed while it was queued";
+    const reason = summarizeDrift(plan.drift) || "the node changed while it was queued";
     return runsPreparedWork ? { kind: "blocked", what: reason, shouldRecheck: true } : plan;
 }
 
@@ -213,7 +214,7 @@ async function rebuild(
         origin: "rebuilt",
     };
     const remove = (removalRound: ReconcileRound): Promise<void> => {
-        session.log.line(`rebuild: ${plan.drift.join("; ")}`, "quiet");
+        session.log.line(`rebuild: ${summarizeDrift(plan.drift)}`, "quiet");
         return removeNode({ ...removalRound, plan: plan.removal }, { recordAs: "rebuild" });
     };
     if (nameAfterRebuild(facts) !== facts.nodeName) return remove(round).then(() => ({ kind: "renamed", state }));

@@ -19,7 +19,7 @@ import { unavailableLimitFor } from "../../decide/state/pool";
 import { isHealthyBaseline } from "../../decide/state/system-pods";
 import type { Plan } from "../../decide/tasks/facts";
 import { departingNodes, type NodeUpdate } from "../../decide/tasks/update";
-import { driftOf } from "../../model/drift";
+import { driftOf, otherDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import type { ObservedOutputs } from "../../model/outputs";
 import { updateNode } from "../../pipelines/update-node";
@@ -189,7 +189,7 @@ function reportUnfinishedWork(
     });
     if (abandonedUpgradeWarning !== undefined) {
         operation.log.warn(abandonedUpgradeWarning);
-        outputs = withAddedDrift(outputs, { kind: "other", message: abandonedUpgradeWarning });
+        outputs = withAddedDrift(outputs, otherDrift(abandonedUpgradeWarning));
     }
     if (plan.staysInMaintenance) outputs = withAddedDrift(outputs, driftOf("maintenance-interrupted"));
     return outputs;

@@ -101,7 +101,9 @@ describe("flags that were manually removed from a service", () => {
                 marker: marker("w1", "worker", given),
                 ...(found !== undefined && { environment: found }),
             };
-            return planNodeRepair({ ...situation("w1", host, {}), environment: { ...wanted } }).drift;
+            return planNodeRepair({ ...situation("w1", host, {}), environment: { ...wanted } }).drift.map(
+                ({ message }) => message,
+            );
         };
         const isOther = ["the environment of the k0s service differs from the program"];
         assert.deepEqual(drift({ environment: "ab" }, undefined), isOther);
@@ -114,6 +116,9 @@ describe("flags that were manually removed from a service", () => {
     it("are reported as drift without their values", () => {
         const host = { ...w1, marker: noted(), units: { ...w1.units, worker: unit(without("--profile")) } };
         const { drift, action } = planNodeRepair({ ...situation("w1", host, {}), installFlags: PROGRAM });
-        assert.deepEqual([drift, action], [["flag --profile of the k0s service differs from the program"], "adopt"]);
+        assert.deepEqual(
+            [drift, action],
+            [[{ kind: "other", message: "flag --profile of the k0s service differs from the program" }], "adopt"],
+        );
     });
 });

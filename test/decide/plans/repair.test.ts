@@ -3,6 +3,7 @@ import { describe, it } from "mocha";
 import { planNodeRepair } from "../../../provider/decide/plans/repair";
 import type { RepairAction } from "../../../provider/decide/tables/repair-actions";
 import { findChangedNodeName } from "../../../provider/decide/state/renamed-host";
+import type { Drift } from "../../../provider/model/drift";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import type { HostFacts } from "../../../provider/model/host";
 import { CORDON_ANNOTATION, OWNER_ANNOTATION } from "../../../provider/decide/host/names";
@@ -22,6 +23,8 @@ import {
     unit,
 } from "../build";
 import { annotated, c3, others, situation, w1 } from "../repair-situation";
+
+const messagesOf = (drift: readonly Drift[]) => drift.map(({ message }) => message);
 
 const noData = { ...stopped(c3), data: { ...NO_DATA, pki: true } };
 const starting = { state: "unresponsive", reason: "" } as const;
@@ -174,7 +177,7 @@ describe("repair", () => {
         it(`answers ${action} for ${name} where ${what}`, () => {
             const repair = planNodeRepair(situation(name, host, change));
             assert.equal(repair.action, action);
-            assert.deepEqual(repair.drift, drift);
+            assert.deepEqual(messagesOf(repair.drift), drift);
         });
     }
 
@@ -183,7 +186,7 @@ describe("repair", () => {
         const repair = planNodeRepair({ ...situation("c3", c3, {}), targetEtcd });
         assert.equal(repair.action, "fail");
         assert.equal(repair.topic, "second-cluster");
-        assert.equal(repair.drift[0], "the host's etcd belongs to a separate cluster");
+        assert.equal(repair.drift[0]?.message, "the host's etcd belongs to a separate cluster");
     });
 
     it("never starts a controller that etcd does not list", () => {
@@ -213,7 +216,7 @@ describe("repair", () => {
         const annotations = { [OWNER_ANNOTATION]: OWNER, [CORDON_ANNOTATION]: "operation-1" };
         const marked = planNodeRepair(situation("w1", w1, { nodes: [...others, node("w1", { annotations })] }));
         assert.deepEqual([marked.action, marked.uncordon], ["adopt", true]);
-        assert.deepEqual(marked.drift, ["Node w1 has a stale pulumi-mke cordon annotation"]);
+        assert.deepEqual(messagesOf(marked.drift), ["Node w1 has a stale pulumi-mke cordon annotation"]);
     });
 
     it("plans to redirect a worker that is down and uses a removed controller", () => {
@@ -223,7 +226,7 @@ describe("repair", () => {
         };
         const found = stranded("https://10.0.0.99:6443");
         assert.deepEqual([found.action, found.staleApiServer], ["start", { host: "10.0.0.99", port: 6443 }]);
-        assert.match(found.drift[0] ?? "", /^its kubelet uses the API server https:\/\/10\.0\.0\.99:6443,/);
+        assert.match(found.drift[0]?.message ?? "", /^its kubelet uses the API server https:\/\/10\.0\.0\.99:6443,/);
         // A controller that is there; a balancer in front of them.
         const others = [
             stranded(`https://${address("c3")}:6443`),
@@ -242,7 +245,7 @@ describe("repair", () => {
             for (const age of [1000, 90_000]) {
                 const { action, drift, topic, shouldRecheck, advice } = renamed(w1, notReady("w1", NOW - age));
                 assert.deepEqual(
-                    [action, topic, shouldRecheck, drift[0]],
+                    [action, topic, shouldRecheck, drift[0]?.message],
                     ["fail", "renamed-machine", false, WORDS("w1")],
                 );
                 assert.match(
@@ -257,7 +260,7 @@ describe("repair", () => {
             const left = { ...c3, marker: marker("c3", "controller", { operation }) };
             assert.equal(renamed(left, notReady("c3", NOW - 1000), "c3").topic, "renamed-machine");
             const controller = renamed(c3, notReady("c3", NOW - 90_000), "c3");
-            assert.deepEqual([controller.drift[0], controller.topic], [WORDS("c3"), "renamed-machine"]);
+            assert.deepEqual([controller.drift[0]?.message, controller.topic], [WORDS("c3"), "renamed-machine"]);
             assert.match(controller.advice ?? "", /restart k0scontroller/);
         });
 
@@ -308,7 +311,7 @@ describe("repair", () => {
             ] as const) {
                 const { action, topic, drift, advice, shouldRecheck, recheckSeconds } = elsewhere(name, change);
                 assert.deepEqual([action, topic, shouldRecheck, recheckSeconds], ["fail", "living-node", true, 60]);
-                assert.match(drift.join("; "), words);
+                assert.match(messagesOf(drift).join("; "), words);
                 assert.match(advice ?? "", /`triggers`/);
             }
         });
@@ -330,7 +333,10 @@ describe("repair", () => {
             nodes: [...others, annotated("w1", { labels: found })],
         });
         const found = planNodeRepair({ ...situation("w1", w1, labelled({ zone: "b", theirs: "x" })), labels });
-        assert.deepEqual(found.drift, ['label zone of Node w1 is "b", not "a"', "label disk of Node w1 is missing"]);
+        assert.deepEqual(messagesOf(found.drift), [
+            'label zone of Node w1 is "b", not "a"',
+            "label disk of Node w1 is missing",
+        ]);
         assert.equal(found.action, "adopt");
         const same = planNodeRepair({ ...situation("w1", w1, labelled({ ...labels, theirs: "x" })), labels });
         assert.deepEqual([same.action, same.drift], ["nothing", []]);
