@@ -133,6 +133,7 @@ export const runRemovalPhaseChecks = pipeline((_: Operation, removal: Removal, p
     REMOVE_CHECKS.filter(({ phases }) => phases.includes(phase)).map(({ steps }) => step(pipeline(steps), removal)),
 );
 
-export function dryRunRemoval(operation: Operation, removal: Removal): Promise<Findings> {
-    return dryRunChecks(REMOVE_CHECKS, operation, removal);
+export async function dryRunRemoval(operation: Operation, removal: Removal): Promise<Findings> {
+    const findings = await dryRunChecks(REMOVE_CHECKS, operation, removal);
+    return { ...findings, isUndecided: operation.progress.hasUndecidedLoss === true };
 }

@@ -9,7 +9,6 @@ import type { Handover } from "../model/handover";
 import { isStillInService } from "../operations/delete/handover";
 import { withDryRun } from "../operations/dry-run";
 import type { Component } from "../run/program";
-import { UNCERTAIN_REFUSAL } from "../stages/workloads/refuse-losses";
 import type { ObservedOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
 import type { LivePreviewContext } from "./live-report";
@@ -84,8 +83,7 @@ export function checkRemoval(
             else if (plan.kind === "leave-alone") report.info(`${subject} changes nothing: ${plan.why}`);
             else {
                 const findings = await runChecks(plan);
-                const isUndecided = findings.warnings.some((warning) => warning.startsWith(UNCERTAIN_REFUSAL));
-                const verdict = `${subject} ${isUndecided ? "passes its other checks" : "is permitted"}`;
+                const verdict = `${subject} ${findings.isUndecided === true ? "passes its other checks" : "is permitted"}`;
                 const description = [verdict, ...plan.notes].join("; ");
                 const isCertain =
                     removal.hasCertainLosses === true && findings.failed[0]?.refusal.topic === "workloads";

@@ -137,6 +137,8 @@ export interface Progress {
     successorVerifiedAt?: number;
     /** The PersistentVolumeClaims whose volumes no remaining Node can use after this removal. */
     lostClaims?: readonly string[];
+    /** A dry run has found a loss that stops the removal, unless it goes away first. */
+    hasUndecidedLoss?: boolean;
     /** The claims that `drain.deleteLocalData: "recreate"` may delete after the drain. */
     claimsToRecreate?: readonly ClaimToRecreate[];
     /** The Node object must outlive this removal, because its deletion could delete volumes that the successor needs. */

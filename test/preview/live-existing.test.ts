@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { UNKNOWN } from "../../provider/model/raw-object";
-import { K0S_VERSION } from "../world/sim";
+import { K0S_VERSION, RESOURCES } from "../world/sim";
 import { withEnvironment } from "../world/support/ssh-agent";
 import { addDatabase, LiveScene } from "./live-scene";
 
@@ -52,6 +52,25 @@ describe("the live preview of a replacement", () => {
         assert.match(output, /^w1: live: joins the cluster as w2$/m);
         assert.match(output, /^w1: warning: the removal would strand data: volume disk .*pod shop\/db-0/m);
         assert.match(output, /^w1: warning: the drain of Node w1 would be held: .*after 300 s the operation fails$/m);
+    });
+
+    it("does not call a removal permitted while only its successor could attach a zone's volume", async () => {
+        const labels = { "topology.kubernetes.io/zone": "a" };
+        await scene.adopt(["w1"], { labels });
+        addDatabase(scene.sim, "w1", 1);
+        const matchExpressions = [{ key: "topology.kubernetes.io/zone", operator: "In", values: ["a"] }];
+        const { store } = scene.sim.cluster;
+        store.delete(RESOURCES.volumes, "disk");
+        store.create(RESOURCES.volumes, {
+            metadata: { name: "disk" },
+            spec: {
+                csi: { driver: "ebs.csi.aws.com", volumeHandle: "vol-1" },
+                nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
+            },
+        });
+        const output = await scene.preview("w1", { labels, host: scene.host("w2") });
+        assert.match(output, /^w1: live: the removal of \S+ passes its other checks/m);
+        assert.match(output, /^w1: warning: the removal is refused unless this changes first: volume disk/m);
     });
 
     it("only warns about a machine that changed triggers may replace", async () => {

@@ -12,6 +12,8 @@ export interface Findings {
     /** Names of the checks that apply and did not run. */
     readonly unchecked: readonly string[];
     readonly warnings: readonly string[];
+    /** One of the warnings becomes a refusal, unless its cause goes away before the real operation. */
+    readonly isUndecided?: boolean;
 }
 
 export const NO_FINDINGS: Findings = { failed: [], unchecked: [], warnings: [] };

@@ -16,7 +16,7 @@ import { readDrainContext, readEvictionEvidence, readRemainingPods, readSystemPo
 import { leavingNamesOf, remainingOf } from "./leaving-nodes";
 import { erasurePolicyOf, policyOf } from "./overrides";
 import { WorkloadReader } from "./reader";
-import { describeWarning, lossCheck, requireNoStoppingLoss, type Subject } from "./refuse-losses";
+import { describeWarning, isUndecided, lossCheck, requireNoStoppingLoss, type Subject } from "./refuse-losses";
 import { findStrandedVolumes, readPeers } from "./volume-evidence";
 
 /** Refuses a removal before its drain. Warns about the losses that do not stop it, and plans `deleteLocalData`. */
@@ -45,6 +45,7 @@ export const checkLossesBeforeDrain = lossCheck(async (operation: Subject, node:
     const accepted = found.filter((loss) => !(recreated as Loss[]).includes(loss));
     for (const loss of accepted) log.warn(describeWarning(operation, loss));
     if (isDryRun) for (const { volume } of recreated) log.warn(`claim ${volume.claim} would be deleted and recreated`);
+    progress.hasUndecidedLoss = accepted.some((loss) => isUndecided(operation, loss));
     progress.lostClaims = accepted.filter(isVolumeLoss).map(({ volume }) => volume.claim);
     progress.claimsToRecreate = recreated.flatMap(({ volume }) => toClaimToRecreate(volume));
 });

@@ -12,8 +12,6 @@ import { adviceFor } from "./loss-advice";
 import { erasurePolicyOf } from "./overrides";
 
 const STAGE = "checking for losses";
-/** Begins a dry run's warning about a loss that would stop the removal, but that is not certain yet. */
-export const UNCERTAIN_REFUSAL = "the removal is refused unless this changes first";
 
 export type Subject = Operation & Pick<HostOperation, "isDryRun">;
 
@@ -95,12 +93,17 @@ export function describeLosses({ inputs }: { readonly inputs: Partial<NodeInputs
     return shortList(descriptions, undefined, "; ");
 }
 
+/** True if a loss that a dry run has let pass, because it is not certain yet, would stop the removal. */
+export function isUndecided(operation: Subject, loss: Loss): boolean {
+    return operation.handover !== undefined && stops(erasurePolicyOf(operation), loss);
+}
+
 export function describeWarning(operation: Subject, loss: Loss): string {
     const what = describeLosses(operation, [loss]);
     if (operation.isDryRun !== true) return isVolumeLoss(loss) ? `the removal strands data: ${what}` : what;
     if (operation.handover === undefined)
         return isVolumeLoss(loss) ? dryRunStrandingWarning(what) : `\`drain.protection\` may stop a removal: ${what}`;
-    if (stops(erasurePolicyOf(operation), loss)) return `${UNCERTAIN_REFUSAL}: ${what}`;
+    if (isUndecided(operation, loss)) return `the removal is refused unless this changes first: ${what}`;
     return isVolumeLoss(loss) ? `the removal would strand data: ${what}` : what;
 }
 
