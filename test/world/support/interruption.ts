@@ -174,7 +174,7 @@ function hostSnapshot(host: SimHost): object {
         // The operation is a string, because `snapshot` normalises the member ID in that form.
         unfinishedOperation: JSON.stringify(operation),
         installedFiles: [...(installed?.files ?? [])].sort(),
-        // The provider overwrites a used join token with a comment. Nodes that the test's set-up joined keep the token.
+        // The provider overwrites a used join token with a comment.
         hasTokenFile: token !== undefined,
         isTokenBlanked: token?.startsWith("#"),
     };
