@@ -37,67 +37,67 @@ export class StatusError extends Error {
     }
 
     get response(): ApiResponse {
-        const { status: code, reason, message } = this;
-        const details = this.details === undefined ? {} : { details: this.details };
-        const kind = { kind: "Status", apiVersion: "v1", metadata: {}, status: "Failure" };
-        const content = { ...kind, message, reason, ...details, code };
-        return { status: code, content };
+        const { status: code, reason, message, details } = this;
+        return { status: code, content: { ...statusObject("Failure"), message, reason, details, code } };
     }
+}
+
+export function statusObject(status: "Success" | "Failure"): object {
+    return { kind: "Status", apiVersion: "v1", metadata: {}, status };
 }
 
 /** Returns undefined if the path names neither a built-in resource nor a custom resource of this cluster. */
 export function parseTarget(cluster: SimCluster, path: string): ApiTarget | undefined {
-    const parts = /^\/(?:api\/(v1)|apis\/([^/]+)\/([^/]+))\/(.+)$/.exec(path);
-    if (parts === null) return undefined;
-    const [, core, group = "", version = core ?? "", rest = ""] = parts;
-    const segments = rest.split("/").map(decodeURIComponent);
-    const namespaced = segments[0] === "namespaces" && segments.length > 2;
-    const [plural = "", name, subresource] = namespaced ? segments.slice(2) : segments;
+    const [, group = "", version, resourcePath = ""] = /^\/(?:api|apis\/([^/]+))\/([^/]+)\/(.+)$/.exec(path) ?? [];
+    if (version === undefined) return undefined;
+    const segments = resourcePath.split("/").map(decodeURIComponent);
+    const isNamespaced = segments[0] === "namespaces" && segments.length > 2;
+    const [plural = "", name, subresource] = isNamespaced ? segments.slice(2) : segments;
     const resource = resourceOf(cluster, group, version, plural);
-    return resource && { resource, namespace: namespaced ? segments[1] : undefined, name, subresource };
+    return resource && { resource, namespace: isNamespaced ? segments[1] : undefined, name, subresource };
 }
 
+/** A custom resource is served only while its CustomResourceDefinition exists. */
 export function resourceOf(cluster: SimCluster, group: string, version: string, plural: string): Resource | undefined {
-    const isRequested = (resource: Resource): boolean =>
-        resource.group === group && resource.version === version && resource.plural === plural;
-    const known = Object.values(RESOURCES).find(isRequested);
-    if (known !== undefined && !("custom" in known)) return known;
+    const predefined = Object.values(RESOURCES).find(
+        (resource) => resource.group === group && resource.version === version && resource.plural === plural,
+    );
+    if (predefined !== undefined && !("custom" in predefined)) return predefined;
     const definition = cluster.store.get(RESOURCES.crds, `${plural}.${group}`);
-    return definition && (known ?? customResource(definition, group, version, plural));
-}
-
-function customResource({ spec }: KubeObject, group: string, version: string, plural: string): Resource {
-    const { kind = "" } = (spec?.["names"] ?? {}) as { kind?: string };
-    return { group, version, plural, kind, namespaced: spec?.["scope"] === "Namespaced", custom: true };
+    if (definition === undefined) return undefined;
+    const { names, scope } = (definition.spec ?? {}) as { names?: { kind?: string }; scope?: string };
+    const namespaced = scope === "Namespaced";
+    return predefined ?? { group, version, plural, kind: names?.kind ?? "", namespaced, custom: true };
 }
 
 type Matcher = (object: KubeObject) => boolean;
-type Getter = (object: KubeObject) => unknown;
+
+/** Matches one requirement of a selector: `key`, `!key`, `key=value`, `key!=value`, `key in (a,b)` or `key notin (a,b)`. */
+const REQUIREMENT = /^(!?)([\w./-]+)(?:\s*(==?|!=| in | notin )\s*\(?([^()]*)\)?)?$/;
 
 /** Compiles the query's label and field selectors. */
 export function matcherOf(query: URLSearchParams): Matcher {
-    const terms = [
-        ...termsOf(query.get("labelSelector"), (key) => (object) => object.metadata.labels?.[key]),
-        ...termsOf(query.get("fieldSelector"), fieldGetter),
+    const requirements = [
+        ...parseSelector(query.get("labelSelector"), (object, key) => object.metadata.labels?.[key]),
+        ...parseSelector(query.get("fieldSelector"), (object, key) => valueAt(object, key.split(".")) ?? ""),
     ];
-    return (object) => terms.every((matches) => matches(object));
+    return (object) => requirements.every((matches) => matches(object));
 }
 
-function termsOf(selector: string | null, getterOf: (key: string) => Getter): Matcher[] {
-    return (selector?.match(/(?:\([^)]*\)|[^,])+/g) ?? []).map((term) => {
-        const parts = /^(!?)([\w./-]+)(?:\s*(==?|!=| in | notin )\s*\(?([^()]*)\)?)?$/.exec(term.trim());
-        if (parts === null) throw new StatusError(400, "BadRequest", `unable to parse requirement: ${term}`);
-        const [, not, key = "", operator, list = ""] = parts;
-        const valueOf = getterOf(key);
-        if (operator === undefined) return (object) => (valueOf(object) === undefined) === (not === "!");
-        const values: unknown[] = list.split(",").map((value) => value.trim());
-        const isNegated = /!|not/.test(operator);
-        return (object) => values.includes(valueOf(object)) !== isNegated;
+function parseSelector(selector: string | null, valueOf: (object: KubeObject, key: string) => unknown): Matcher[] {
+    // Commas separate the requirements, except inside parentheses.
+    const requirements = selector?.match(/(?:\([^)]*\)|[^,])+/g) ?? [];
+    return requirements.map((requirement) => {
+        const [, negation, key, operator, valueList = ""] = REQUIREMENT.exec(requirement.trim()) ?? [];
+        if (key === undefined) throw new StatusError(400, "BadRequest", `unable to parse requirement: ${requirement}`);
+        if (operator === undefined) return (object) => (valueOf(object, key) === undefined) === (negation === "!");
+        const values: unknown[] = valueList.split(",").map((value) => value.trim());
+        const isNegated = operator === "!=" || operator === " notin ";
+        return (object) => values.includes(valueOf(object, key)) !== isNegated;
     });
 }
 
-function fieldGetter(path: string): Getter {
-    const steps = path.split(".");
-    return (object) =>
-        steps.reduce<unknown>((at, step) => (at as Record<string, unknown> | undefined)?.[step], object) ?? "";
+/** Returns a nested field, or undefined if any key on the way is missing. */
+export function valueAt(object: unknown, keys: readonly string[]): unknown {
+    return keys.reduce((parent, key) => (parent as Record<string, unknown> | undefined)?.[key], object);
 }

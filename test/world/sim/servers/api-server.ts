@@ -1,9 +1,9 @@
-/** The simulated kube-apiserver: authentication, health endpoints and request routing. */
+/** The simulated kube-apiserver: authentication, readiness endpoints and request routing. */
 import type { Duplex } from "node:stream";
 import { TIMING } from "../timing";
 import { ControllerDaemon } from "../k0s/controller";
 import type { SimCluster } from "../k0s/cluster";
-import { EtcdError } from "../model/etcd";
+import { EtcdError, GRPC } from "../model/etcd";
 import type { SimHost } from "../model/host";
 import type { SimWorld } from "../model/world";
 import { discover } from "./api-discovery";
@@ -39,31 +39,28 @@ export class ApiServers {
     }
 
     private serverOf(host: SimHost, daemon: ControllerDaemon, { pki }: SimCluster): HttpsServer {
-        const known = this.servers.get(host);
-        if (known?.daemon === daemon) return known.server;
-        known?.server.closeAllConnections();
-        // Each host presents its own certificate. The first host to be contacted falls back to `pki.apiServer`.
-        const position = known === undefined ? this.servers.size : [...this.servers.keys()].indexOf(host);
+        const existing = this.servers.get(host);
+        if (existing?.daemon === daemon) return existing.server;
+        existing?.server.closeAllConnections();
+        // The first host to be contacted presents `pki.apiServer`. Later hosts take turns with the other certificates.
+        const position = existing === undefined ? this.servers.size : [...this.servers.keys()].indexOf(host);
         const { cert, key } = pki.otherApiServers[(position - 1) % pki.otherApiServers.length] ?? pki.apiServer;
         const server = new HttpsServer({
             identity: { cert, key, ca: pki.ca },
-            answer: (request) => this.handleRequest(host, daemon, request),
+            respond: (request) => this.handleRequest(daemon, request),
         });
         this.servers.set(host, { daemon, server });
         return server;
     }
 
-    private async handleRequest(
-        host: SimHost,
-        daemon: ControllerDaemon,
-        incoming: HttpRequest,
-    ): Promise<HttpResponse | undefined> {
+    /** Resolves to undefined if the API server stopped during the request, or if the simulation has a bug. */
+    private async handleRequest(daemon: ControllerDaemon, incoming: HttpRequest): Promise<HttpResponse | undefined> {
+        const { host } = daemon;
         try {
-            const request = parseRequest(incoming);
-            const { status, content } = await this.respond(host, daemon, incoming, request);
+            const { status, content } = await this.respond(daemon, incoming);
             if (!daemon.isApiRunning || host.units.daemon !== daemon) return undefined;
             const isText = typeof content === "string";
-            const body = isText ? content : this.render(content);
+            const body = isText ? content : this.toJson(content);
             const headers = {
                 "content-type": isText ? "text/plain" : "application/json",
                 date: new Date(this.toHostTime(Date.now())).toUTCString(),
@@ -71,33 +68,24 @@ export class ApiServers {
             this.onResponse?.(incoming, body);
             return { status, headers, body };
         } catch (error) {
-            this.world().events.add("problem", `the simulated API failed: ${(error as Error).stack}`, {
-                host: host.name,
-            });
+            const { stack } = error as Error;
+            this.world().events.add("problem", `the simulated API failed: ${stack}`, { host: host.name });
             return undefined;
         }
     }
 
-    private async respond(
-        host: SimHost,
-        daemon: ControllerDaemon,
-        incoming: HttpRequest,
-        request: ApiRequest,
-    ): Promise<ApiResponse> {
+    private async respond(daemon: ControllerDaemon, incoming: HttpRequest): Promise<ApiResponse> {
+        const request = parseRequest(incoming);
         const { cluster, member } = daemon;
         if (cluster === undefined || member === undefined) return { status: 503, content: "starting" };
-        if (request.path.startsWith("/readyz") || request.path === "/livez" || request.path === "/healthz") {
-            return this.health(daemon, request.path);
-        }
-        if (!incoming.isAuthorized) {
-            return new StatusError(401, "Unauthorized", "Unauthorized").response;
-        }
-        if (request.path === "/version") return { status: 200, content: versionOf(daemon) };
+        if (request.path.startsWith("/readyz"))
+            return this.readiness({ isEtcdHealthy: daemon.alive && cluster.etcd.hasQuorum(member.id) });
+        if (!incoming.isAuthorized) return new StatusError(401, "Unauthorized", "Unauthorized").response;
         try {
             cluster.beforeRequest?.(request.method);
             await this.waitForEtcd(daemon);
             if (request.query.has("watch")) await this.world().clock.wait(BOOKMARK_SECONDS);
-            return this.world().runAtomically(() => this.serve(host, cluster, request));
+            return this.world().runAtomically(() => this.serve(daemon.host, cluster, request));
         } catch (error) {
             if (error instanceof StatusError) return error.response;
             if (error instanceof EtcdError) return new StatusError(500, "InternalError", error.message).response;
@@ -109,33 +97,27 @@ export class ApiServers {
         const discovered = request.method === "GET" ? discover(cluster, request.path) : undefined;
         if (discovered !== undefined) return discovered;
         const target = parseTarget(cluster, request.path);
-        if (target === undefined) {
+        if (target === undefined)
             throw new StatusError(404, "NotFound", "the server could not find the requested resource");
-        }
         if (request.method !== "GET") {
             const values = { body: JSON.stringify(request.body ?? null) };
             this.world().events.add("api-write", `${request.method} ${request.path}`, { host: host.name, values });
         }
         if (request.query.has("watch")) {
             const events = historyOf(cluster, target.resource).since(Number(request.query.get("resourceVersion")));
-            return { status: 200, content: events.map((event) => `${this.render(event)}\n`).join("") };
+            return { status: 200, content: events.map((event) => `${this.toJson(event)}\n`).join("") };
         }
-        const response = serveObjects(cluster, target, request);
         const { clock } = this.world();
-        return withRenewals(cluster, target, response, (second) =>
-            this.toHostTime(clock.toEpochMs(second) + clock.drift),
-        );
+        const toServedTime = (simulatedTime: number) => this.toHostTime(clock.toEpochMs(simulatedTime) + clock.drift);
+        return withRenewals(cluster, target, serveObjects(cluster, target, request), toServedTime);
     }
 
     /**
-     * If etcd hangs or has no quorum, every health endpoint except `/livez` responds with 500 after 2 s, as the real
-     * `/readyz/etcd` does when etcd hangs (see docs/development/observed.md 6).
+     * If etcd hangs or has no quorum, every readiness endpoint responds with 500 after 2 s, as the real `/readyz/etcd`
+     * does when etcd hangs (see docs/development/observed.md 6).
      */
-    private async health(daemon: ControllerDaemon, path: string): Promise<ApiResponse> {
-        const { cluster, member } = daemon;
-        const isHealthy =
-            cluster !== undefined && member !== undefined && daemon.alive && cluster.etcd.hasQuorum(member.id);
-        if (path === "/livez" || isHealthy) return { status: 200, content: "ok" };
+    private async readiness({ isEtcdHealthy }: { isEtcdHealthy: boolean }): Promise<ApiResponse> {
+        if (isEtcdHealthy) return { status: 200, content: "ok" };
         await this.world().clock.wait(TIMING.readyzEtcd);
         const content = "internal server error: error getting data from etcd: context deadline exceeded\n";
         return { status: 500, content };
@@ -144,7 +126,7 @@ export class ApiServers {
     private async waitForEtcd({ alive, cluster, member }: ControllerDaemon): Promise<void> {
         if (alive && cluster !== undefined && member !== undefined) return cluster.etcd.waitForCommit(member.id);
         await this.world().clock.wait(TIMING.etcdRequest);
-        throw new EtcdError(14, "request timed out");
+        throw new EtcdError(GRPC.unavailable, "request timed out");
     }
 
     /** Converts a time of this process to the time on the simulated hosts' clocks. */
@@ -152,24 +134,16 @@ export class ApiServers {
         return milliseconds + this.world().clockSkew * 1000;
     }
 
-    private render(content: object): string {
-        const { drift } = this.world().clock;
-        if (Math.abs(this.toHostTime(drift)) < 1) return JSON.stringify(content);
-        const toServedTime = (time: string): Date => new Date(this.toHostTime(Date.parse(time) + drift));
-        return JSON.stringify(content).replace(
-            TIME_FIELDS,
-            (_, key: string, time: string) =>
-                key +
-                toServedTime(time)
-                    .toISOString()
-                    .replace(/\.\d+Z$/, "Z"),
-        );
+    /** Serialises the content, and converts its `TIME_FIELDS` from simulated time to the hosts' clocks. */
+    private toJson(content: object): string {
+        const json = JSON.stringify(content);
+        const offsetMs = this.toHostTime(this.world().clock.drift);
+        if (Math.abs(offsetMs) < 1) return json;
+        return json.replace(TIME_FIELDS, (_match, fieldPrefix: string, time: string) => {
+            const servedTime = new Date(Date.parse(time) + offsetMs);
+            return fieldPrefix + servedTime.toISOString().replace(/\.\d+Z$/, "Z");
+        });
     }
-}
-
-function versionOf({ config }: ControllerDaemon): object {
-    const [major, minor] = config.version.replace(/^v/, "").split(".");
-    return { major, minor, gitVersion: config.version.replace(/\+k0s.*$/, "+k0s"), platform: "linux/amd64" };
 }
 
 function parseRequest({ method, url, contentType = "application/json", body }: HttpRequest): ApiRequest {

@@ -9,10 +9,10 @@ import { StatusError } from "./api-request";
  */
 export const BOOKMARK_SECONDS = 1.25;
 /** kube-apiserver keeps at least this many events, and at least those of this many seconds. */
-const KEPT = { events: 100, seconds: 75 };
+const RETENTION = { events: 100, seconds: 75 };
 const EVENT_TYPES = { created: "ADDED", changed: "MODIFIED", deleted: "DELETED" } as const;
 
-interface Entry {
+interface RecordedChange {
     readonly time: number;
     readonly revision: number;
     readonly change: StoreChange;
@@ -21,7 +21,7 @@ interface Entry {
 
 /** The recent changes to the objects of one resource type. */
 export class WatchHistory {
-    private readonly entries: Entry[] = [];
+    private readonly entries: RecordedChange[] = [];
     /** A watch must start at this revision or a later one. */
     private oldestRevision: number;
 
@@ -34,18 +34,18 @@ export class WatchHistory {
         const { entries, cluster } = this;
         const time = cluster.world.clock.now;
         entries.push({ time, revision: cluster.store.currentRevision, change, object });
-        while (entries.length > KEPT.events && (entries[0]?.time ?? time) < time - KEPT.seconds)
+        while (entries.length > RETENTION.events && (entries[0]?.time ?? time) < time - RETENTION.seconds)
             this.oldestRevision = entries.shift()?.revision ?? this.oldestRevision;
     }
 
-    /** The events of a watch that starts after this revision. */
-    since(start: number): object[] {
-        if (start < this.oldestRevision) {
-            const message = `too old resource version: ${start} (${this.oldestRevision})`;
+    /** Returns the events of a watch that starts after this revision, or an error event if the revision is too old. */
+    since(startRevision: number): object[] {
+        if (startRevision < this.oldestRevision) {
+            const message = `too old resource version: ${startRevision} (${this.oldestRevision})`;
             return [{ type: "ERROR", object: new StatusError(410, "Expired", message).response.content }];
         }
         const events = this.entries
-            .filter(({ revision }) => revision > start)
+            .filter(({ revision }) => revision > startRevision)
             .map(({ revision, change, object }) => ({
                 type: EVENT_TYPES[change],
                 object: { ...object, metadata: { ...object.metadata, resourceVersion: String(revision) } },
@@ -57,12 +57,12 @@ export class WatchHistory {
 
 const histories = new WeakMap<SimCluster, Map<string, WatchHistory>>();
 
-/** The history starts with the first call, because most resource types are never watched. */
+/** Returns the history of a resource type. Recording starts with the first call, because most resource types are never watched. */
 export function historyOf(cluster: SimCluster, { plural }: Resource): WatchHistory {
     const byPlural = histories.get(cluster) ?? new Map<string, WatchHistory>();
     if (!histories.has(cluster)) {
         histories.set(cluster, byPlural);
-        // This watcher runs first, because the others may change further objects.
+        // This watcher runs first, because other watchers may change further objects.
         cluster.watchers.unshift((resource, object, change) => byPlural.get(resource.plural)?.record(object, change));
     }
     const history = byPlural.get(plural) ?? new WatchHistory(cluster);

@@ -1,5 +1,5 @@
 /** An SSH bastion on loopback that forwards connections into the simulated network. */
-import { createServer, type AddressInfo, type Server as NetServer, type Socket } from "node:net";
+import { createServer, type AddressInfo, type Server } from "node:net";
 import type { Duplex } from "node:stream";
 import type { ParsedKey } from "ssh2";
 import type { SimWorld } from "../model/world";
@@ -10,16 +10,17 @@ import { parseKey } from "./ssh-server";
 import { serveSsh, type Sshd } from "./sshd";
 
 interface Connection {
-    readonly hold: () => void;
-    readonly release: () => void;
+    readonly pause: () => void;
+    readonly resume: () => void;
     readonly destroy: () => void;
 }
 
 /** Clients reach every simulated address through the bastion. */
 export class Bastion {
+    /** The listening bastions of this process, so that the in-memory transport can intercept connections to them. */
     static readonly byPort = new Map<number, Bastion>();
 
-    private readonly listener: NetServer;
+    private readonly listener: Server;
     private readonly sshd: Sshd;
     private readonly connections = new Set<Connection>();
     /** While true, the bastion rejects every login. */
@@ -33,7 +34,13 @@ export class Bastion {
             forward: forwardFrom(world, undefined),
         };
         // Each command exchanges several small messages, which Nagle's algorithm would delay.
-        this.listener = createServer({ noDelay: true }, (socket) => this.accept(socket, tcpConnection(socket)));
+        this.listener = createServer({ noDelay: true }, (socket) =>
+            this.accept(socket, {
+                pause: () => socket.pause().cork(),
+                resume: () => socket.resume().uncork(),
+                destroy: () => socket.destroy(),
+            }),
+        );
     }
 
     static async start(world: SimWorld, hostKey: string, userKey: ParsedKey): Promise<Bastion> {
@@ -45,7 +52,12 @@ export class Bastion {
 
     connectInMemory(): MemorySocket {
         const socket = new MemorySocket(new Link());
-        this.accept(socket.peer, memoryConnection(socket));
+        const { link, peer: serverEnd } = socket;
+        const destroy = () => {
+            serverEnd.closeImmediately();
+            link.resume();
+        };
+        this.accept(serverEnd, { pause: () => link.pause(), resume: () => link.resume(), destroy });
         return socket;
     }
 
@@ -56,8 +68,8 @@ export class Bastion {
     /** Pauses all current connections, as if the client process were suspended or killed. Returns a function that resumes them. */
     pauseConnections(): () => void {
         const paused = [...this.connections];
-        for (const { hold } of paused) hold();
-        return () => paused.forEach(({ release }) => release());
+        for (const { pause } of paused) pause();
+        return () => paused.forEach(({ resume }) => resume());
     }
 
     /** Blocking closes all connections and rejects new ones until the bastion is unblocked. */
@@ -77,23 +89,4 @@ export class Bastion {
         stream.once("close", () => this.connections.delete(connection));
         serveSsh(stream, this.sshd);
     }
-}
-
-function tcpConnection(socket: Socket): Connection {
-    return {
-        hold: () => socket.pause().cork(),
-        release: () => socket.resume().uncork(),
-        destroy: () => socket.destroy(),
-    };
-}
-
-function memoryConnection({ link, peer }: MemorySocket): Connection {
-    return {
-        hold: () => link.hold(),
-        release: () => link.release(),
-        destroy() {
-            peer.sever();
-            link.release();
-        },
-    };
 }

@@ -15,15 +15,18 @@ export interface DecodedCommand {
     readonly prompt: string | undefined;
 }
 
-const LINE = /^(?:env LC_ALL=C (?:(sudo -n)|sudo -S -p (\S+)) )?sh -c '(?:echo (pulumi-mke-ready-(\S+)); )?([^']+)'$/;
+/** Captures the sudo variant, the password prompt, the ready line with its nonce, and the task's shell command. */
+const COMMAND_LINE =
+    /^(?:env LC_ALL=C (?:(sudo -n)|sudo -S -p (\S+)) )?sh -c '(?:echo (pulumi-mke-ready-(\S+)); )?([^']+)'$/;
 
 /** Parses the output of `buildCommandLine`. Returns undefined for any other command. */
 export function decodeCommand(line: string): DecodedCommand | undefined {
-    const parts = LINE.exec(line);
-    if (parts === null) return undefined;
-    const [, sudo, prompt, ready, nonce = "", inner = ""] = parts;
-    const access = prompt !== undefined ? "sudo-with-password" : sudo !== undefined ? "sudo" : "root";
-    const path = /(\/\S*)$/.exec(inner)?.[1] ?? "/";
+    const [, passwordlessSudo, prompt, ready, nonce = "", taskCommand] = COMMAND_LINE.exec(line) ?? [];
+    if (taskCommand === undefined) return undefined;
+    let access: RootAccess = "root";
+    if (passwordlessSudo !== undefined) access = "sudo";
+    if (prompt !== undefined) access = "sudo-with-password";
+    const path = /\/\S*$/.exec(taskCommand)?.[0] ?? "/";
     const tasks: readonly RemoteTask[] = [{ kind: "program" }, { kind: "send", path }, { kind: "take", path }];
     const task = tasks.find((candidate) => buildCommandLine(candidate, access, nonce).line === line);
     return task === undefined ? undefined : { task, access, ready, prompt };
@@ -32,29 +35,26 @@ export function decodeCommand(line: string): DecodedCommand | undefined {
 export interface DecodedScript {
     readonly name: string;
     readonly values: ScriptVariables;
-    /** The text after the variables, including the result framing. */
-    readonly body: string;
 }
 
 const END_OF_VALUES = "# end of values\n";
-const KEY = /^[A-Z][A-Z0-9_]*$/;
+/** Matches `KEY='value'` and a newline. The shell writes a quote inside the value as `'\''`. */
+const ASSIGNMENT = /^([A-Z][A-Z0-9_]*)=(?:'([^']*(?:'\\''[^']*)*)'\n)?/;
 
-/** Parses the output of `encodeScript`. Throws on any other text. */
+/** Parses the name and the variables from the output of `encodeScript`. Throws on any other text. */
 export function decodeScript(text: string): DecodedScript {
-    const firstEnd = text.indexOf("\n");
-    if (firstEnd < 0 || !text.startsWith(SCRIPT_HEADER_PREFIX)) throw new Error("not a pulumi-mke program");
+    const headerEnd = text.indexOf("\n");
+    if (headerEnd < 0 || !text.startsWith(SCRIPT_HEADER_PREFIX)) throw new Error("not a pulumi-mke program");
     const values: Record<string, string> = {};
-    let offset = firstEnd + 1;
-    while (!text.startsWith(END_OF_VALUES, offset)) {
-        const { key, value, next } = readAssignment(text, offset);
-        values[key] = value;
-        offset = next;
+    let unparsed = text.slice(headerEnd + 1);
+    while (!unparsed.startsWith(END_OF_VALUES)) {
+        const [assignment = "", key, quotedValue] = ASSIGNMENT.exec(unparsed) ?? [];
+        if (key === undefined) throw new Error("a script's variables must be lines KEY='value'");
+        if (quotedValue === undefined) throw new Error(`the value of ${key} is not quoted correctly`);
+        values[key] = quotedValue.replaceAll("'\\''", "'");
+        unparsed = unparsed.slice(assignment.length);
     }
-    return {
-        name: text.slice(SCRIPT_HEADER_PREFIX.length, firstEnd),
-        values,
-        body: text.slice(offset + END_OF_VALUES.length),
-    };
+    return { name: text.slice(SCRIPT_HEADER_PREFIX.length, headerEnd), values };
 }
 
 /** Frames a script's output and exit code as the real shell wrapper does. */
@@ -64,25 +64,4 @@ export function encodeResult(exitCode: number, stdout: string | Buffer): Buffer 
         Buffer.from(stdout),
         Buffer.from(`\n===== pulumi-mke end ${exitCode}\n`),
     ]);
-}
-
-function readAssignment(text: string, start: number): { key: string; value: string; next: number } {
-    const equals = text.indexOf("='", start);
-    const key = text.slice(start, Math.max(start, equals));
-    if (!KEY.test(key)) throw new Error("a program's values must be lines KEY='value'");
-    let value = "";
-    let offset = equals + 2;
-    for (;;) {
-        const quote = text.indexOf("'", offset);
-        if (quote < 0) throw new Error(`the value of ${key} does not end`);
-        value += text.slice(offset, quote);
-        if (text.startsWith("'\\''", quote)) {
-            value += "'";
-            offset = quote + 4;
-        } else if (text[quote + 1] === "\n") {
-            return { key, value, next: quote + 2 };
-        } else {
-            throw new Error(`the value of ${key} is not quoted as it should be`);
-        }
-    }
 }

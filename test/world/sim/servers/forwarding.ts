@@ -4,11 +4,11 @@ import type { SimWorld } from "../model/world";
 import { TIMING } from "../timing";
 import { CONNECT_FAILED, PROHIBITED, type Sshd } from "./sshd";
 
-/** Returns a handler that routes forwarded connections from a host. `from` is undefined for the bastion. */
-export function forwardFrom(world: SimWorld, from: SimHost | undefined): Sshd["forward"] {
+/** Returns a handler that routes forwarded connections from a host. `sourceHost` is undefined for the bastion. */
+export function forwardFrom(world: SimWorld, sourceHost: SimHost | undefined): Sshd["forward"] {
     return (address, port, { accept, refuse }) => {
-        if (from?.forbidsForwarding === true) return refuse(PROHIBITED, "open failed");
-        const route = world.runAtomically(() => world.network.route(from, address, port));
+        if (sourceHost?.forbidsForwarding === true) return refuse(PROHIBITED, "open failed");
+        const route = world.runAtomically(() => world.network.route(sourceHost, address, port));
         if (route.verdict === "open") return route.accept(accept());
         if (route.verdict === "refused") return refuse(CONNECT_FAILED, "Connection refused");
         world.clock.after(TIMING.tcpConnect, () => refuse(CONNECT_FAILED, "Connection timed out"));

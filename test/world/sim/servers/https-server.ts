@@ -22,6 +22,7 @@ export class HttpsServer {
     accept(stream: Duplex): void {
         if (!(stream instanceof MemoryChannel)) return this.acceptTls(stream);
         this.channels.add(stream.once("close", () => this.channels.delete(stream)));
+        // An in-memory client calls the service directly. A client that sends bytes instead is starting a real handshake.
         stream.https = this.service;
         peek(stream, () => this.acceptTls(stream));
     }
@@ -42,17 +43,18 @@ export class HttpsServer {
     private async handleRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
         const { method = "GET", url = "/", headers, socket } = request;
         const isAuthorized = socket instanceof TLSSocket && socket.authorized;
-        const answer = await this.service.answer({
+        const contentType = headers["content-type"];
+        const result = await this.service.respond({
             method,
             url,
             isAuthorized,
-            contentType: headers["content-type"],
+            contentType,
             body: await text(request),
         });
-        if (answer === undefined) return void socket.destroy();
-        const { status, body } = answer;
+        if (result === undefined) return void socket.destroy();
+        const { status, body } = result;
         const isCompressed = body.length >= MIN_COMPRESSED_SIZE && headers["accept-encoding"] === "gzip";
-        response.writeHead(status, { ...answer.headers, ...(isCompressed && { "content-encoding": "gzip" }) });
+        response.writeHead(status, { ...result.headers, ...(isCompressed && { "content-encoding": "gzip" }) });
         response.end(isCompressed ? gzipSync(body, { level: 1 }) : body);
     }
 }

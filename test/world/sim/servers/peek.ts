@@ -2,9 +2,9 @@
 import type { Duplex } from "node:stream";
 
 /** Waits for the client's first bytes, and leaves them in the paused stream. */
-export function peek(stream: Duplex, onData: (first: Buffer) => void): void {
-    stream.once("data", (first: Buffer) => {
-        stream.pause().unshift(first);
-        onData(first);
+export function peek(stream: Duplex, onData: (firstChunk: Buffer) => void): void {
+    stream.once("data", (firstChunk: Buffer) => {
+        stream.pause().unshift(firstChunk);
+        onData(firstChunk);
     });
 }

@@ -8,7 +8,7 @@ import { isUnguarded } from "../scripts/guard";
 import { forwardFrom } from "./forwarding";
 import { type Channel, serveSsh, type Sshd } from "./sshd";
 
-const WRONG_PASSWORD = "Sorry, try again.\n";
+const SUDO_PASSWORD_ATTEMPTS = 3;
 
 /** Any command that the provider does not generate is logged as an invariant violation. */
 export class SshServer {
@@ -49,9 +49,9 @@ export class SshServer {
 
     private execute(channel: Channel, command: DecodedCommand): void {
         channel.on("error", () => undefined);
-        const input = new Input(channel);
-        this.authorizeRoot(channel, input, command)
-            .then((isRoot) => (isRoot ? this.run(channel, input, command) : undefined))
+        const stdin = new StandardInput(channel);
+        this.authorizeRoot(channel, stdin, command)
+            .then((isRoot) => (isRoot ? this.run(channel, stdin, command) : undefined))
             .catch((error: unknown) => {
                 this.host.world.events.add("problem", String((error as Error).stack), { host: this.host.name });
                 exit(channel, 126);
@@ -59,7 +59,11 @@ export class SshServer {
     }
 
     /** Simulates sudo, including the password prompt. Returns true if the command may run as root. */
-    private async authorizeRoot(channel: Channel, input: Input, { access, prompt }: DecodedCommand): Promise<boolean> {
+    private async authorizeRoot(
+        channel: Channel,
+        stdin: StandardInput,
+        { access, prompt }: DecodedCommand,
+    ): Promise<boolean> {
         const password = this.host.options.sudoPassword;
         if (access === "root" || password === undefined) return true;
         if (access === "sudo") {
@@ -67,46 +71,37 @@ export class SshServer {
             exit(channel, 1);
             return false;
         }
-        for (let attempt = 0; attempt < 3; attempt += 1) {
+        for (let attempt = 0; attempt < SUDO_PASSWORD_ATTEMPTS; attempt += 1) {
             channel.stderr.write(prompt ?? "");
-            if ((await input.line()) === password) return true;
-            channel.stderr.write(WRONG_PASSWORD);
+            if ((await stdin.readLine()) === password) return true;
+            channel.stderr.write("Sorry, try again.\n");
         }
         exit(channel, 1);
         return false;
     }
 
-    private async run(channel: Channel, input: Input, { task, ready }: DecodedCommand): Promise<void> {
+    private async run(channel: Channel, stdin: StandardInput, { task, ready }: DecodedCommand): Promise<void> {
         const { host } = this;
         if (ready !== undefined) channel.write(`${ready}\n`);
         if (task.kind === "program") {
-            const text = (await input.rest()).toString();
+            const text = (await stdin.readToEnd()).toString();
             // The client's deadline can expire between opening the channel and sending the script.
-            if (text === "") {
-                exit(channel, 1);
-                return;
-            }
+            if (text === "") return exit(channel, 1);
             const script = decodeScript(text);
             if (isUnguarded(script))
                 host.world.events.add("problem", `${script.name} has no machine identity check`, { host: host.name });
             const { exitCode, stdout, stderr } = await runScript(host, script);
             if (stderr !== "") channel.stderr.write(stderr);
             channel.write(encodeResult(exitCode, stdout));
-            exit(channel, 0);
-            return;
+            return exit(channel, 0);
         }
         host.world.events.add("stream", `${task.kind} ${task.path}`, { host: host.name });
         // `take` is an upload into a file that an earlier script has created. The remaining kind is a download.
         if (task.kind === "take") {
-            const content = await input.rest();
-            const exists = host.files.isFile(task.path);
-            if (exists) {
-                host.world.runAtomically(() =>
-                    host.files.write(task.path, content, host.files.mode(task.path) ?? 0o644),
-                );
-            }
-            exit(channel, exists ? 0 : 1);
-            return;
+            const content = await stdin.readToEnd();
+            if (!host.files.isFile(task.path)) return exit(channel, 1);
+            host.world.runAtomically(() => host.files.write(task.path, content, host.files.mode(task.path)));
+            return exit(channel, 0);
         }
         const content = host.files.read(task.path);
         if (content === undefined) channel.stderr.write(`cat: ${task.path}: No such file or directory\n`);
@@ -116,39 +111,38 @@ export class SshServer {
 }
 
 /** Reads the standard input of a command, first line by line and then to the end. */
-class Input {
+class StandardInput {
     private buffer = Buffer.alloc(0);
-    private ended = false;
-    private waiting: (() => void)[] = [];
+    private hasEnded = false;
+    private wakeReader: (() => void) | undefined;
 
     constructor(channel: Channel) {
-        channel.on("data", (chunk: Buffer) => this.wake(() => (this.buffer = Buffer.concat([this.buffer, chunk]))));
-        channel.on("end", () => this.wake(() => (this.ended = true)));
-        channel.on("close", () => this.wake(() => (this.ended = true)));
+        channel.on("data", (chunk: Buffer) => {
+            this.buffer = Buffer.concat([this.buffer, chunk]);
+            this.wakeReader?.();
+        });
+        const onEnd = () => {
+            this.hasEnded = true;
+            this.wakeReader?.();
+        };
+        channel.on("end", onEnd).on("close", onEnd);
     }
 
-    async line(): Promise<string> {
-        while (!this.buffer.includes("\n") && !this.ended) await this.nextChunk();
-        const end = this.buffer.indexOf("\n");
-        const line = this.buffer.subarray(0, end < 0 ? this.buffer.length : end).toString();
-        this.buffer = this.buffer.subarray(end < 0 ? this.buffer.length : end + 1);
+    async readLine(): Promise<string> {
+        while (!this.buffer.includes("\n") && !this.hasEnded) await this.waitForInput();
+        const length = this.buffer.includes("\n") ? this.buffer.indexOf("\n") : this.buffer.length;
+        const line = this.buffer.subarray(0, length).toString();
+        this.buffer = this.buffer.subarray(length + 1);
         return line;
     }
 
-    async rest(): Promise<Buffer> {
-        while (!this.ended) await this.nextChunk();
+    async readToEnd(): Promise<Buffer> {
+        while (!this.hasEnded) await this.waitForInput();
         return this.buffer;
     }
 
-    private nextChunk(): Promise<void> {
-        return new Promise((resolve) => this.waiting.push(resolve));
-    }
-
-    private wake(change: () => void): void {
-        change();
-        const { waiting } = this;
-        this.waiting = [];
-        for (const resolve of waiting) resolve();
+    private waitForInput(): Promise<void> {
+        return new Promise((resolve) => (this.wakeReader = resolve));
     }
 }
 

@@ -24,17 +24,20 @@ export interface Sshd {
     readonly hostKey: ParsedKey;
     readonly userKey: ParsedKey;
     readonly allowsUser: (user: string) => boolean;
-    readonly forward: (address: string, port: number, opening: ChannelRequest) => void;
+    readonly forward: (address: string, port: number, request: ChannelRequest) => void;
     readonly exec?: (line: string, accept: () => Channel, reject: () => void) => void;
 }
 
+/** An in-memory client calls `sshd` directly. Any other stream carries the real SSH protocol. */
 export function serveSsh(stream: Duplex, sshd: Sshd): void {
     stream.on("error", () => undefined);
     if (stream instanceof MemoryChannel) {
         stream.resume().sshd = sshd;
         return;
     }
-    const server = new Server({ hostKeys: [{ key: sshd.hostKey }] }, (connection) => serveWire(connection, sshd));
+    const server = new Server({ hostKeys: [{ key: sshd.hostKey }] }, (connection) =>
+        serveRealProtocol(connection, sshd),
+    );
     server.injectSocket(stream as never);
 }
 
@@ -42,7 +45,7 @@ export function isAuthorized({ allowsUser, userKey }: Sshd, user: string, public
     return allowsUser(user) && publicKey.equals(userKey.getPublicSSH());
 }
 
-function serveWire(connection: Connection, sshd: Sshd): void {
+function serveRealProtocol(connection: Connection, sshd: Sshd): void {
     const { exec, forward } = sshd;
     const refuse = withFailureReasons(connection);
     connection.on("error", () => undefined);
@@ -54,6 +57,7 @@ function serveWire(connection: Connection, sshd: Sshd): void {
     connection.on("session", (acceptSession) => {
         const session = acceptSession();
         session.on("exec", (accept, reject, { command }) => exec(command, accept, reject));
+        // ssh2 passes no `accept` function if the client wants no reply.
         session.on("signal", (accept) => (accept as (() => void) | undefined)?.());
     });
 }
@@ -63,12 +67,13 @@ function authenticate(context: AuthContext, sshd: Sshd): void {
         return context.reject(["publickey"]);
     if (context.signature !== undefined && context.blob !== undefined) {
         // ssh2 returns an error instead of false for a signature that it cannot read.
-        const verdict: unknown = sshd.userKey.verify(context.blob, context.signature, context.hashAlgo);
-        if (verdict !== true) return context.reject();
+        const verification: unknown = sshd.userKey.verify(context.blob, context.signature, context.hashAlgo);
+        if (verification !== true) return context.reject();
     }
     context.accept();
 }
 
+/** The private method with which ssh2 rejects a channel. */
 interface Protocol {
     channelOpenFail(sender: number, reason: number, text: string): void;
 }
@@ -80,10 +85,10 @@ interface Protocol {
 function withFailureReasons(connection: Connection): (reject: () => void, reason: number, text: string) => void {
     const protocol = (connection as unknown as { readonly _protocol: Protocol })._protocol;
     const send = protocol.channelOpenFail.bind(protocol);
-    let failure: readonly [reason: number, text: string] | undefined;
-    protocol.channelOpenFail = (sender, code, text) => send(sender, ...(failure ?? ([code, text] as const)));
+    let failure: { reason: number; text: string } | undefined;
+    protocol.channelOpenFail = (sender, reason, text) => send(sender, failure?.reason ?? reason, failure?.text ?? text);
     return (reject, reason, text) => {
-        failure = [reason, text];
+        failure = { reason, text };
         reject();
         failure = undefined;
     };

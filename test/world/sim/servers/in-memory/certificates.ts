@@ -12,25 +12,27 @@ export interface Identity {
 const realNow = Date.now;
 
 export function trustEachOther(client: Identity, server: Identity): boolean {
-    return isTrusted(client.cert, client.key, server.ca) && isTrusted(server.cert, server.key, client.ca);
+    return isTrusted(client, server.ca) && isTrusted(server, client.ca);
 }
 
 export const parseCertificate = memoized((pem: string) => new X509Certificate(pem));
 
-function isTrusted(cert: string, key: string, ca: string): boolean {
+function isTrusted({ cert, key }: Identity, ca: string): boolean {
     try {
         const { validFrom, validTo } = parseCertificate(cert);
-        return isIssued(cert, key, ca) && Date.parse(validFrom) <= realNow() && realNow() <= Date.parse(validTo);
+        const isCurrent = Date.parse(validFrom) <= realNow() && realNow() <= Date.parse(validTo);
+        return isCurrent && matchesCaAndKey(cert, key, ca);
     } catch {
         return false;
     }
 }
 
-const isIssued = memoized((cert: string, key: string, ca: string) => {
+const matchesCaAndKey = memoized((cert: string, key: string, ca: string) => {
     const leaf = parseCertificate(cert);
     return leaf.verify(parseCertificate(ca).publicKey) && leaf.checkPrivateKey(createPrivateKey(key));
 });
 
+/** Caches the results of a function whose arguments are strings. */
 export function memoized<A extends readonly string[], R>(compute: (...args: A) => R): (...args: A) => R {
     const results = new Map<string, R>();
     return (...args) => {

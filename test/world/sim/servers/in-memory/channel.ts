@@ -6,33 +6,35 @@ import type { Carrier, Link } from "./link";
 
 /** One end of an SSH channel. The channel ends and closes like ssh2's (lib/Channel.js), and can carry a nested SSH connection. */
 export class MemoryChannel extends Duplex implements Carrier {
+    /** The other end of the channel. */
     readonly peer: MemoryChannel;
     /** The server that has accepted this end. */
     sshd: Sshd | undefined;
     https: HttpsService | undefined;
-    private readonly nested = new Set<MemoryChannel>();
-    private errors: Duplex | undefined;
-    private outgoing: "open" | "eof" | "closed" = "open";
-    private isSevered = false;
+    private readonly nestedChannels = new Set<MemoryChannel>();
+    private stderrStream: Duplex | undefined;
+    private sendState: "open" | "eof" | "closed" = "open";
+    private isClosed = false;
 
-    /** Creates both ends of the channel. `new` returns the client's end. */
+    /** Creates both ends of the channel. Callers omit `clientEnd`, and get the client's end. */
     constructor(
         private readonly carrier: Carrier,
-        client?: MemoryChannel,
+        clientEnd?: MemoryChannel,
     ) {
         super({ emitClose: false });
         const isNested = carrier instanceof MemoryChannel;
-        this.peer = client ?? new MemoryChannel(isNested ? carrier.peer : carrier, this);
-        if (isNested) carrier.nested.add(this);
+        this.peer = clientEnd ?? new MemoryChannel(isNested ? carrier.peer : carrier, this);
+        if (isNested) carrier.nestedChannels.add(this);
         this.once("prefinish", () => {
             this.send(() => this.peer.endInput());
-            if (this.outgoing === "open") this.outgoing = "eof";
-            if (client !== undefined) this.close();
+            if (this.sendState === "open") this.sendState = "eof";
+            // As in ssh2, the server's end closes the channel when it has finished writing.
+            if (clientEnd !== undefined) this.close();
         });
     }
 
     get stderr(): Duplex {
-        return (this.errors ??= new Duplex({
+        return (this.stderrStream ??= new Duplex({
             read: () => undefined,
             write: (chunk: Buffer, _encoding, done) => {
                 this.send(() => this.peer.stderr.push(chunk));
@@ -42,9 +44,9 @@ export class MemoryChannel extends Duplex implements Carrier {
     }
 
     send(message: () => void): void {
-        if (this.outgoing !== "open") return;
+        if (this.sendState !== "open") return;
         this.carrier.send(() => {
-            if (!this.peer.isSevered) message();
+            if (!this.peer.isClosed) message();
         });
     }
 
@@ -52,23 +54,23 @@ export class MemoryChannel extends Duplex implements Carrier {
         this.send(() => this.peer.emit("exit", code));
     }
 
-    /** This end closes only when the other end has confirmed. */
+    /** Asks the other end to close. This end closes only when the other end has confirmed. */
     close(): void {
-        if (this.outgoing === "closed") return;
-        this.outgoing = "closed";
-        this.carrier.send(() => this.peer.sever());
+        if (this.sendState === "closed") return;
+        this.sendState = "closed";
+        this.carrier.send(() => this.peer.closeImmediately());
     }
 
     /** Closes this end without confirmation. `close` is emitted once the remaining input has been read. */
-    sever(): void {
-        if (this.isSevered) return;
-        this.isSevered = true;
-        if (this.carrier instanceof MemoryChannel) this.carrier.nested.delete(this);
+    closeImmediately(): void {
+        if (this.isClosed) return;
+        this.isClosed = true;
+        if (this.carrier instanceof MemoryChannel) this.carrier.nestedChannels.delete(this);
         this.endInput();
         this.close();
         const finish = (): void => {
             this.emit("close");
-            for (const channel of this.nested) channel.sever();
+            for (const channel of this.nestedChannels) channel.closeImmediately();
         };
         if (this.readableEnded) finish();
         else this.once("end", finish);
@@ -85,7 +87,7 @@ export class MemoryChannel extends Duplex implements Carrier {
     }
 
     override _write(chunk: Buffer, _encoding: string, done: () => void): void {
-        if (this.outgoing !== "open") return;
+        if (this.sendState !== "open") return;
         const copy = Buffer.from(chunk);
         this.send(() => this.peer.push(copy));
         done();
@@ -93,7 +95,7 @@ export class MemoryChannel extends Duplex implements Carrier {
 
     private endInput(): void {
         this.push(null);
-        this.errors?.push(null);
+        this.stderrStream?.push(null);
     }
 }
 
@@ -106,7 +108,7 @@ export class MemorySocket extends MemoryChannel {
     }
 
     override destroy(): this {
-        this.sever();
+        this.closeImmediately();
         return this.resume();
     }
 }

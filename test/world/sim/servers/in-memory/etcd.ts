@@ -18,7 +18,8 @@ export interface Call {
 
 export type Result = { readonly response: object } | { readonly code: number; readonly details: string };
 
-type Numbered<T> = T & { readonly id: number };
+/** The ID pairs a result with its call. */
+type WithId<T> = T & { readonly id: number };
 
 /** The parts of etcd3's `ConnectionPool` that the methods below use. */
 interface Pool {
@@ -52,34 +53,37 @@ export const POOL_METHODS = {
 };
 
 class Connection {
+    /** A retired connection accepts no new calls. */
     isRetired = false;
     private readonly socket: Socket;
     private readonly pending = new Map<number, (result: Result) => void>();
-    private calls = 0;
+    private lastCallId = 0;
 
     constructor({ hosts, credentials: { rootCertificate, certChain, privateKey } }: Pool["options"]) {
         this.socket = connect(Number(new URL(hosts).port), "127.0.0.1").setNoDelay(true);
         this.socket.on("error", () => undefined);
         this.socket.once("close", () => {
             this.isRetired = true;
-            for (const done of this.pending.values()) done({ code: status.UNAVAILABLE, details: "Connection dropped" });
+            for (const finish of this.pending.values())
+                finish({ code: status.UNAVAILABLE, details: "Connection dropped" });
         });
-        write(this.socket, { ca: String(rootCertificate), cert: String(certChain), key: String(privateKey) });
-        read(this.socket, (result: Numbered<Result>) => this.pending.get(result.id)?.(result));
+        writeMessage(this.socket, { ca: String(rootCertificate), cert: String(certChain), key: String(privateKey) });
+        readMessages(this.socket, (result: WithId<Result>) => this.pending.get(result.id)?.(result));
     }
 
-    call(call: Call, timeout: number): Promise<Result> {
-        const id = (this.calls += 1);
+    call(call: Call, timeoutMs: number): Promise<Result> {
+        const id = ++this.lastCallId;
         return new Promise((resolve) => {
-            const done = (result: Result): void => {
+            const finish = (result: Result): void => {
                 clearTimeout(timer);
                 this.pending.delete(id);
                 if (this.isRetired) this.retire();
                 resolve(result);
             };
-            const timer = setTimeout(done, timeout, { code: status.DEADLINE_EXCEEDED, details: "Deadline exceeded" });
-            this.pending.set(id, done);
-            write(this.socket, { id, ...call });
+            const timedOut = { code: status.DEADLINE_EXCEEDED, details: "Deadline exceeded" };
+            const timer = setTimeout(finish, timeoutMs, timedOut);
+            this.pending.set(id, finish);
+            writeMessage(this.socket, { id, ...call });
         });
     }
 
@@ -93,32 +97,27 @@ class Connection {
 /** Serves etcd calls on a stream. The first message must be the client's identity. */
 export function serveCalls(stream: Duplex, server: Identity, handle: (call: Call) => Promise<Result>): void {
     let isTrusted = false;
-    read(stream, (message: Identity | Numbered<Call>) => {
+    readMessages(stream, (message: Identity | WithId<Call>) => {
         if (!("id" in message)) isTrusted = trustEachOther(message, server);
         else if (!isTrusted) stream.destroy();
-        else void handle(message).then((result) => write(stream, { id: message.id, ...result }));
+        else void handle(message).then((result) => writeMessage(stream, { id: message.id, ...result }));
     });
 }
 
-function write(stream: Duplex, message: object): void {
+function writeMessage(stream: Duplex, message: object): void {
     if (stream.writable) stream.write(`${serialize(message).toString("base64")}\n`);
 }
 
-function read(input: Duplex, receive: (message: never) => void): void {
-    createInterface({ input })
-        .on("line", (line) => {
-            const message = parse(line);
-            if (message === undefined) input.destroy();
-            else receive(message as never);
-        })
-        .on("error", () => undefined);
-}
-
-/** Returns undefined for a line that a dropped connection has truncated, or that belongs to another protocol. */
-function parse(line: string): unknown {
-    try {
-        return deserialize(Buffer.from(line, "base64"));
-    } catch {
-        return undefined;
-    }
+function readMessages(input: Duplex, receive: (message: never) => void): void {
+    const lines = createInterface({ input }).on("error", () => undefined);
+    lines.on("line", (line) => {
+        let message: unknown;
+        try {
+            message = deserialize(Buffer.from(line, "base64"));
+        } catch {
+            // A dropped connection has truncated the line, or the line belongs to another protocol.
+            return void input.destroy();
+        }
+        receive(message as never);
+    });
 }

@@ -22,11 +22,11 @@ export interface HttpResponse {
 export interface HttpsService {
     readonly identity: Identity;
     /** Resolves to undefined if the server closes the connection without a response. */
-    readonly answer: (request: HttpRequest) => Promise<HttpResponse | undefined>;
+    readonly respond: (request: HttpRequest) => Promise<HttpResponse | undefined>;
 }
 
 /** The request options that the provider's Kubernetes transport passes. */
-interface Options {
+interface RequestOptions {
     readonly agent: http.Agent & { readonly options: http.AgentOptions };
     readonly method: string;
     readonly path: string;
@@ -34,31 +34,34 @@ interface Options {
     readonly signal: AbortSignal;
 }
 
-const { request } = http;
+type ResponseListener = (response: object) => void;
+
+const realRequest = http.request;
 const pools = new WeakMap<http.Agent, Pool>();
 
 /**
  * Replaces `http.request`. A request is served in memory only if it uses `TunnelAgent`, the provider's agent for
  * connections through SSH, and that agent's connections are in memory.
  */
-export function startRequest(
-    options: http.RequestOptions,
-    ...rest: [onResponse: (response: object) => void]
-): EventEmitter {
+export function startRequest(options: http.RequestOptions, ...rest: [onResponse: ResponseListener]): EventEmitter {
     const { agent } = options;
-    if (!(agent instanceof http.Agent) || agent.constructor.name !== "TunnelAgent") return request(options, ...rest);
-    const pool = pools.get(agent) ?? new Pool(agent as Options["agent"]);
+    if (!(agent instanceof http.Agent) || agent.constructor.name !== "TunnelAgent")
+        return realRequest(options, ...rest);
+    const pool = pools.get(agent) ?? new Pool(agent as RequestOptions["agent"]);
     pools.set(agent, pool);
-    return pool.usesRealTls ? request(options, ...rest) : new MemoryRequest(pool, options as Options, ...rest);
+    return pool.usesRealTls
+        ? realRequest(options, ...rest)
+        : new MemoryRequest(pool, options as RequestOptions, ...rest);
 }
 
 /** An agent's keep-alive connections. */
 class Pool {
     usesRealTls = false;
     private readonly open = new Set<MemoryTls>();
+    /** The idle connections, each with the timer that closes it. */
     private readonly idle = new Map<MemoryTls, NodeJS.Timeout>();
 
-    constructor(private readonly agent: Options["agent"]) {
+    constructor(private readonly agent: RequestOptions["agent"]) {
         const destroy = agent.destroy.bind(agent);
         agent.destroy = () => {
             destroy();
@@ -76,7 +79,7 @@ class Pool {
         this.idle.set(socket, setTimeout(() => socket.destroy(), this.agent.options.timeout).unref());
     }
 
-    dial(done: (socket: MemoryTls | Duplex) => void, fail: (error: Error) => void): void {
+    connect(onConnect: (socket: MemoryTls | Duplex) => void, fail: (error: Error) => void): void {
         this.agent.createConnection({}, (error, socket: MemoryTls | Duplex) => {
             if (error) return fail(error);
             if (socket instanceof MemoryTls) {
@@ -86,7 +89,7 @@ class Pool {
                     this.removeFromIdle(socket);
                 });
             } else this.usesRealTls = true;
-            done(socket);
+            onConnect(socket);
         });
     }
 
@@ -96,13 +99,14 @@ class Pool {
     }
 }
 
+/** Replaces the part of `http.ClientRequest` that the provider's Kubernetes transport uses. */
 class MemoryRequest extends EventEmitter {
     reusedSocket = false;
 
     constructor(
         private readonly pool: Pool,
-        private readonly options: Options,
-        private readonly onResponse: (response: object) => void,
+        private readonly options: RequestOptions,
+        private readonly onResponse: ResponseListener,
     ) {
         super();
     }
@@ -111,10 +115,10 @@ class MemoryRequest extends EventEmitter {
         const idle = this.pool.takeIdle();
         this.reusedSocket = idle !== undefined;
         if (idle !== undefined) return this.exchange(idle, content);
-        this.pool.dial((socket) => {
+        this.pool.connect((socket) => {
             if (socket instanceof MemoryTls) return this.exchange(socket, content);
             const options = { ...this.options, agent: undefined, createConnection: () => socket };
-            request(options, this.onResponse).on("error", this.fail).end(content);
+            realRequest(options, this.onResponse).on("error", this.fail).end(content);
         }, this.fail);
     }
 
@@ -135,13 +139,8 @@ class MemoryRequest extends EventEmitter {
         const contentType = headers["Content-Type"] ?? headers["content-type"];
         const serve = async (): Promise<void> => {
             if (!channel.peer.writable) return;
-            const response = await service.answer({
-                method,
-                url,
-                contentType,
-                body: String(content ?? ""),
-                isAuthorized: true,
-            });
+            const request = { method, url, contentType, body: String(content ?? ""), isAuthorized: true };
+            const response = await service.respond(request);
             if (response === undefined) channel.peer.destroy();
             else channel.peer.send(() => receive(response));
         };

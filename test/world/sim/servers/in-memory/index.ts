@@ -18,7 +18,7 @@ import { connectTls, createContext } from "./tls";
 
 export type Transport = "wire" | "memory";
 
-const { connect } = net;
+const realConnect = net.connect;
 
 const REPLACEMENTS = [
     replacement(net, { connect: connectToBastion }),
@@ -28,10 +28,10 @@ const REPLACEMENTS = [
     replacement(ConnectionPool.prototype, POOL_METHODS),
 ];
 
-let current: Transport = "wire";
+let selectedTransport: Transport = "wire";
 
 export function currentTransport(): Transport {
-    return current;
+    return selectedTransport;
 }
 
 /**
@@ -40,22 +40,17 @@ export function currentTransport(): Transport {
  */
 export function useTransport(transport: Transport): void {
     if (process.env["TEST_TRANSPORT"] === "wire") return;
-    current = transport;
-    for (const patch of REPLACEMENTS) Object.assign(patch.target, patch[transport]);
+    selectedTransport = transport;
+    for (const { target, members } of REPLACEMENTS) Object.assign(target, members[transport]);
 }
 
-function replacement<T extends object>(
-    target: T,
-    memory: Partial<Record<keyof T, unknown>>,
-): Record<Transport | "target", object> {
-    return {
-        target,
-        memory,
-        wire: Object.fromEntries(Object.keys(memory).map((key) => [key, target[key as keyof T]])),
-    };
+/** Pairs the in-memory members of a module or prototype with the original members that they replace. */
+function replacement<T extends object>(target: T, memory: Partial<Record<keyof T, unknown>>) {
+    const wire = Object.fromEntries(Object.keys(memory).map((key) => [key, target[key as keyof T]]));
+    return { target, members: { memory, wire } };
 }
 
 function connectToBastion(options: net.TcpNetConnectOpts, ...rest: []): object {
     const bastion = options.host === "127.0.0.1" ? Bastion.byPort.get(options.port) : undefined;
-    return bastion?.connectInMemory() ?? connect(options, ...rest);
+    return bastion?.connectInMemory() ?? realConnect(options, ...rest);
 }

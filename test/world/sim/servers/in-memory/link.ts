@@ -1,6 +1,6 @@
 /** The ordered, asynchronous message queue of an in-memory connection. */
 
-/** Runs each message at the other end of a connection, asynchronously and in order. */
+/** A connection or channel. A message is a callback, which runs at the other end, asynchronously and in order. */
 export interface Carrier {
     send(message: () => void): void;
 }
@@ -14,23 +14,24 @@ export class Link implements Carrier {
     static deliveries = 0;
 
     private readonly queue: (() => void)[] = [];
-    private isHeld = false;
+    private isPaused = false;
 
     send(message: () => void): void {
-        if (this.queue.push(message) === 1) setImmediate(this.deliver);
+        if (this.queue.length === 0) setImmediate(this.deliver);
+        this.queue.push(message);
     }
 
-    hold(): void {
-        this.isHeld = true;
+    pause(): void {
+        this.isPaused = true;
     }
 
-    release(): void {
-        this.isHeld = false;
+    resume(): void {
+        this.isPaused = false;
         setImmediate(this.deliver);
     }
 
     private readonly deliver = (): void => {
-        if (this.isHeld) return;
+        if (this.isPaused) return;
         Link.deliveries += 1;
         for (const message of this.queue.splice(0)) message();
     };

@@ -12,6 +12,8 @@ interface Config {
     readonly keepaliveCountMax: number;
 }
 
+/** A channel request that can also fail after the channel has opened, as a rejected command does. */
+type ExecRequest = ChannelRequest & { readonly fail: (error: Error) => void };
 type OpenCallback = (error: Error | undefined, channel?: ClientChannel) => void;
 
 /**
@@ -20,7 +22,7 @@ type OpenCallback = (error: Error | undefined, channel?: ClientChannel) => void;
  */
 export class MemoryClient extends Client {
     private stream: MemoryChannel | undefined;
-    private readonly pending = new Set<OpenCallback>();
+    private readonly pendingOpens = new Set<OpenCallback>();
 
     override connect(config: ConnectConfig): this {
         const { sock: stream } = config;
@@ -29,23 +31,32 @@ export class MemoryClient extends Client {
         stream.on("error", (error) => this.emit("error", Object.assign(error, { level: "client-socket" })));
         stream.resume().once("close", () => {
             this.emit("close");
-            for (const done of this.pending) done(new Error("No response from server"));
+            for (const callback of this.pendingOpens) callback(new Error("No response from server"));
         });
+        // The login takes one round trip.
         sendToServer(stream, (sshd) => stream.peer.send(() => this.logIn(stream, sshd, config as unknown as Config)));
         return this;
     }
 
     override exec(line: string, ...rest: readonly unknown[]): this {
         if (this.stream === undefined) return super.exec(line, ...(rest as [ClientCallback]));
-        return this.open(this.stream, rest.at(-1) as OpenCallback, (sshd, opening) => {
-            if (sshd.exec === undefined) opening.refuse(CONNECT_FAILED, "");
-            else sshd.exec(line, opening.accept, () => opening.fail(new Error("Unable to exec")));
+        return this.open(this.stream, rest.at(-1) as OpenCallback, (sshd, request) => {
+            if (sshd.exec === undefined) request.refuse(CONNECT_FAILED, "");
+            else sshd.exec(line, request.accept, () => request.fail(new Error("Unable to exec")));
         });
     }
 
-    override forwardOut(from: string, fromPort: number, address: string, port: number, done?: ClientCallback): this {
-        if (this.stream === undefined) return super.forwardOut(from, fromPort, address, port, done);
-        return this.open(this.stream, done as OpenCallback, (sshd, opening) => sshd.forward(address, port, opening));
+    override forwardOut(
+        sourceIp: string,
+        sourcePort: number,
+        address: string,
+        port: number,
+        callback?: ClientCallback,
+    ): this {
+        if (this.stream === undefined) return super.forwardOut(sourceIp, sourcePort, address, port, callback);
+        return this.open(this.stream, callback as OpenCallback, (sshd, request) =>
+            sshd.forward(address, port, request),
+        );
     }
 
     override end(): this {
@@ -69,10 +80,11 @@ export class MemoryClient extends Client {
     }
 
     private keepAlive(stream: MemoryChannel, { keepaliveInterval, keepaliveCountMax }: Config): void {
-        let unanswered = 0;
+        let missedReplies = 0;
         const timer = setInterval(() => {
-            unanswered += 1;
-            if (unanswered <= keepaliveCountMax) return stream.send(() => stream.peer.send(() => (unanswered = 0)));
+            missedReplies += 1;
+            if (missedReplies <= keepaliveCountMax)
+                return stream.send(() => stream.peer.send(() => (missedReplies = 0)));
             clearInterval(timer);
             this.fail("client-timeout", "Keepalive timeout");
         }, keepaliveInterval);
@@ -84,16 +96,21 @@ export class MemoryClient extends Client {
         this.stream?.destroy();
     }
 
-    private open(stream: MemoryChannel, done: OpenCallback, request: (sshd: Sshd, opening: Reply) => void): this {
+    /** Requests a channel. `serve` runs at the server's end, and `callback` gets the result at the client's end. */
+    private open(
+        stream: MemoryChannel,
+        callback: OpenCallback,
+        serve: (sshd: Sshd, request: ExecRequest) => void,
+    ): this {
         if (!stream.writable) throw new Error("Not connected");
-        this.pending.add(done);
+        this.pendingOpens.add(callback);
         const reply: OpenCallback = (...result) =>
             stream.peer.send(() => {
-                this.pending.delete(done);
-                done(...result);
+                this.pendingOpens.delete(callback);
+                callback(...result);
             });
         sendToServer(stream, (sshd) =>
-            request(sshd, {
+            serve(sshd, {
                 accept() {
                     const channel = new MemoryChannel(stream);
                     reply(undefined, channel as unknown as ClientChannel);
@@ -106,10 +123,6 @@ export class MemoryClient extends Client {
         );
         return this;
     }
-}
-
-interface Reply extends ChannelRequest {
-    readonly fail: (error: Error) => void;
 }
 
 /** Delivers a request to the sshd at the other end. Any other service never responds. */

@@ -5,7 +5,7 @@ import { type Identity, memoized, parseCertificate, trustEachOther } from "./cer
 import { MemoryChannel } from "./channel";
 import type { HttpsService } from "./http";
 
-const { connect, createSecureContext } = tls;
+const { connect: realConnect, createSecureContext: realCreateContext } = tls;
 const identities = new WeakMap<tls.SecureContext, Identity>();
 
 /** Replaces a TLS socket whose handshake would succeed. */
@@ -18,6 +18,7 @@ export class MemoryTls extends EventEmitter {
     ) {
         super();
         channel.resume().once("close", () => this.destroy());
+        // The handshake takes one round trip.
         channel.send(() => channel.peer.send(() => this.emit("secureConnect")));
     }
 
@@ -36,23 +37,24 @@ export class MemoryTls extends EventEmitter {
 /** Replaces `tls.connect`. A handshake that might fail is left to OpenSSL, so that the errors are real. */
 export function connectTls(options: tls.ConnectionOptions, ...rest: []): tls.TLSSocket | MemoryTls {
     const { socket, secureContext, rejectUnauthorized, servername = "" } = options;
-    if (!(socket instanceof MemoryChannel) || socket.peer.https === undefined) return connect(options, ...rest);
-    const [client, server] = [secureContext && identities.get(secureContext), socket.peer.https.identity];
-    const succeeds = client
+    if (!(socket instanceof MemoryChannel) || socket.peer.https === undefined) return realConnect(options, ...rest);
+    const client = secureContext && identities.get(secureContext);
+    const server = socket.peer.https.identity;
+    const wouldSucceed = client
         ? trustEachOther(client, server) && parseCertificate(server.cert).checkHost(servername) !== undefined
         : rejectUnauthorized === false;
-    return succeeds ? new MemoryTls(socket, socket.peer.https) : connect(options, ...rest);
+    return wouldSucceed ? new MemoryTls(socket, socket.peer.https) : realConnect(options, ...rest);
 }
 
 /** Replaces `tls.createSecureContext`, and caches one context per client identity. */
 export function createContext(options: tls.SecureContextOptions = {}): tls.SecureContext {
-    const { ca, cert, key, ...others } = options;
-    const isIdentity = isPem(ca) && isPem(cert) && isPem(key) && !Object.values(others).some(Boolean);
-    return isIdentity ? contextOf(ca.toString(), cert.toString(), key.toString()) : createSecureContext(options);
+    const { ca, cert, key, ...otherOptions } = options;
+    const isIdentity = isPem(ca) && isPem(cert) && isPem(key) && !Object.values(otherOptions).some(Boolean);
+    return isIdentity ? contextOf(ca.toString(), cert.toString(), key.toString()) : realCreateContext(options);
 }
 
 const contextOf = memoized((ca: string, cert: string, key: string) => {
-    const context = createSecureContext({ ca, cert, key });
+    const context = realCreateContext({ ca, cert, key });
     identities.set(context, { ca, cert, key });
     return context;
 });
