@@ -1,162 +1,144 @@
-/** Simulates the provider's scripts that read, write, upload and download files, and the script that runs hooks. */
+/** Simulates the provider's scripts that read, write, upload and download files. */
 import { sha256Hex } from "../model/checksum";
-import type { SimHost } from "../model/host";
-import { versionOfBinary } from "../model/k0s-binary";
 import { type FileSystem, parentOf } from "../model/file-system";
-import { type ScriptHandler, ScriptFailure } from "./handler";
+import { versionOfBinary } from "../model/k0s-binary";
+import { ScriptFailure, type ScriptHandlers } from "./handler";
 
 const UPLOAD_PREFIX = ".pulumi-mke-upload-";
 
-export const readFiles: ScriptHandler = ({ files }, values) => {
-    const limit = Number(values.get("LIMIT"));
-    const results = values.lines("FILES").map((path) => {
-        if (!files.exists(path)) return "absent";
-        const content = files.read(path);
-        if (content === undefined) return `failed ${path} is not a regular file`;
-        if (content.length > limit) return `failed ${path} has ${content.length} bytes; at most ${limit} are read`;
-        return `file ${content.length} ${content.toString("base64")}`;
-    });
-    return `${results.join("\n")}\n`;
-};
+export const FILE_SCRIPTS = {
+    "read-files"({ files }, args) {
+        const limit = Number(args.get("LIMIT"));
+        return args.lines("FILES").map((path) => {
+            if (!files.exists(path)) return "absent";
+            const content = files.read(path);
+            if (content === undefined) return `failed ${path} is not a regular file`;
+            if (content.length > limit) return `failed ${path} has ${content.length} bytes; at most ${limit} are read`;
+            return `file ${content.length} ${content.toString("base64")}`;
+        });
+    },
 
-export const writeFile: ScriptHandler = (host, values) => {
-    const path = values.get("FILE");
-    rejectDirectory(host, path);
-    const content = Buffer.from(values.get("CONTENT"), "base64");
-    if (content.length !== Number(values.get("SIZE"))) throw new ScriptFailure(`writing ${path} failed`);
-    host.files.write(path, content, parseInt(values.get("MODE"), 8));
-    return "";
-};
+    "write-file"({ files }, args): undefined {
+        const path = rejectDirectory(files, args.get("FILE"));
+        const content = Buffer.from(args.get("CONTENT"), "base64");
+        if (content.length !== Number(args.get("SIZE"))) throw new ScriptFailure(`writing ${path} failed`);
+        files.write(path, content, parseInt(args.get("MODE"), 8));
+    },
 
-export const moveFile: ScriptHandler = (host, values) => {
-    const [from, to] = [values.get("FROM"), values.get("FILE")];
-    rejectDirectory(host, to);
-    const content = host.files.read(from);
-    if (content === undefined) throw new ScriptFailure(`mv: cannot stat '${from}': No such file or directory`);
-    host.files.write(to, content, host.files.isExecutable(from) ? 0o755 : 0o600);
-    host.files.remove(from);
-    return "";
-};
+    "move-file"({ files }, args): undefined {
+        const source = args.get("FROM");
+        const destination = rejectDirectory(files, args.get("FILE"));
+        const content = files.read(source);
+        if (content === undefined) throw new ScriptFailure(`mv: cannot stat '${source}': No such file or directory`);
+        files.write(destination, content, files.isExecutable(source) ? 0o755 : 0o600);
+        files.remove(source);
+    },
 
-export const removeFiles: ScriptHandler = (host, values) => {
-    for (const path of values.lines("FILES")) {
-        rejectDirectory(host, path);
-        host.files.remove(path);
-    }
-    const directory = values.get("EMPTY_DIRECTORY");
-    if (directory !== "") host.files.rmdirIfEmpty(directory);
-    return "";
-};
+    "remove-files"({ files }, args): undefined {
+        for (const path of args.lines("FILES")) files.remove(rejectDirectory(files, path));
+        files.rmdirIfEmpty(args.get("EMPTY_DIRECTORY"));
+    },
 
-export const exists: ScriptHandler = ({ files }, values) => (files.exists(values.get("FILE")) ? "yes" : "no");
+    exists: ({ files }, args) => (files.exists(args.get("FILE")) ? "yes" : "no"),
 
-export const fileSize: ScriptHandler = ({ files }, values) => {
-    const path = values.get("FILE");
-    if (files.isDirectory(path)) throw new ScriptFailure(`${path} is not a regular file`);
-    const content = files.read(path);
-    return content === undefined ? "absent" : String(content.length);
-};
+    "file-size"({ files }, args) {
+        const path = args.get("FILE");
+        if (files.isDirectory(path)) throw new ScriptFailure(`${path} is not a regular file`);
+        return String(files.read(path)?.length ?? "absent");
+    },
 
-export const sha256: ScriptHandler = ({ files }, values) => {
-    const content = files.read(values.get("FILE"));
-    return content === undefined ? "absent" : `${sha256Hex(content)}\n`;
-};
+    sha256({ files }, args) {
+        const content = files.read(args.get("FILE"));
+        return content === undefined ? "absent" : [sha256Hex(content)];
+    },
 
-/** Creates an empty temporary file and prints its path. The provider streams the content into that file. */
-export const uploadBegin: ScriptHandler = (host, values) => {
-    const path = values.get("FILE");
-    rejectDirectory(host, path);
-    const partial = `${parentOf(path)}/.pulumi-mke-partial`;
-    const directory = host.files.isDirectory(partial) ? partial : parentOf(path);
-    for (const parent of [parentOf(path), directory]) removeUploads(host.files, parent);
-    const temporary = `${directory}/${UPLOAD_PREFIX}${host.world.random.word(6)}`;
-    host.files.write(temporary, "", 0o600);
-    return temporary;
-};
+    /** Creates an empty temporary file and prints its path. The provider streams the content into that file. */
+    "upload-begin"({ files, world }, args) {
+        const parent = parentOf(rejectDirectory(files, args.get("FILE")));
+        const stagingDirectory = `${parent}/.pulumi-mke-partial`;
+        removeUploads(files, parent);
+        removeUploads(files, stagingDirectory);
+        const directory = files.isDirectory(stagingDirectory) ? stagingDirectory : parent;
+        const temporaryPath = `${directory}/${UPLOAD_PREFIX}${world.random.word(6)}`;
+        files.write(temporaryPath, "", 0o600);
+        return temporaryPath;
+    },
 
+    /** Verifies the temporary file of an upload and moves that file to its destination. */
+    "upload-finish"({ files, users }, args) {
+        const content = files.read(args.get("TEMPORARY")) ?? Buffer.alloc(0);
+        files.remove(args.get("TEMPORARY"));
+        if (content.length !== Number(args.get("SIZE")))
+            throw new ScriptFailure(`${content.length} of ${args.get("SIZE")} bytes arrived`);
+        if (sha256Hex(content) !== args.get("SHA256"))
+            throw new ScriptFailure(`sha256 of the upload is ${sha256Hex(content)}, not ${args.get("SHA256")}`);
+        const path = args.get("FILE");
+        if (args.get("NEW") === "yes" && files.exists(path))
+            throw new ScriptFailure(`${path} was created by another process during the upload`);
+        const rootId = "0";
+        const [user = "", group = ""] = args.get("OWNER").split(":");
+        if ([user, group].some((name) => name !== rootId && !users.has(name)))
+            throw new ScriptFailure(`chown: invalid user: '${args.get("OWNER")}'`);
+        const mode = parseInt(args.get("MODE"), 8);
+        files.write(path, content, mode);
+        if (user !== rootId) files.setOwner(path, { user, group, mode });
+        return files.sizeAndMtime(path);
+    },
+
+    download({ files, world }, args): undefined {
+        const path = rejectDirectory(files, args.get("FILE"));
+        const content = world.downloads.get(args.get("URL"));
+        if (content === undefined) throw new ScriptFailure("curl: (22) The requested URL returned error: 404", 22);
+        const expected = args.get("SHA256");
+        if (expected !== "" && sha256Hex(content) !== expected)
+            throw new ScriptFailure(`sha256 of the download is ${sha256Hex(content)}, not ${expected}`);
+        files.write(path, content, 0o755);
+    },
+
+    /** Replaces the binary `FILE` with `STAGED`, and keeps the original as `PREVIOUS`. */
+    "swap-binary"({ files }, args): undefined {
+        const [path, stagedPath, previousPath] = [args.get("FILE"), args.get("STAGED"), args.get("PREVIOUS")];
+        const content = files.read(stagedPath);
+        if (content === undefined) throw new ScriptFailure(`${stagedPath} is missing or not executable`);
+        if (!files.exists(previousPath)) files.write(previousPath, files.read(path) ?? "", 0o755);
+        files.write(path, content, 0o755);
+        files.remove(stagedPath);
+    },
+
+    "k0s-version"({ files }, args) {
+        const version = k0sVersionAt(files, args.get("K0S"));
+        return version === undefined ? [] : [version];
+    },
+} satisfies ScriptHandlers;
+
+/** Returns undefined unless the path is an executable k0s binary. */
+export function k0sVersionAt(files: FileSystem, path: string): string | undefined {
+    return files.isExecutable(path) ? versionOfBinary(files.read(path)) : undefined;
+}
+
+/** Returns the path, or fails like a shell if the path is not an executable k0s binary. */
+export function requireK0sBinary(files: FileSystem, path: string): string {
+    if (k0sVersionAt(files, path) === undefined) throw new ScriptFailure(`sh: ${path}: not found`, 127);
+    return path;
+}
+
+/** Removes the temporary files of interrupted uploads. */
 export function removeUploads(files: FileSystem, directory: string): void {
     for (const name of files.list(directory)) if (name.startsWith(UPLOAD_PREFIX)) files.remove(`${directory}/${name}`);
 }
 
-/** Verifies the temporary file of an upload and moves it to its destination. */
-export const uploadFinish: ScriptHandler = (host, values) => {
-    const temporary = values.get("TEMPORARY");
-    const content = host.files.read(temporary) ?? Buffer.alloc(0);
-    host.files.remove(temporary);
-    if (content.length !== Number(values.get("SIZE"))) {
-        throw new ScriptFailure(`${content.length} of ${values.get("SIZE")} bytes arrived`);
-    }
-    if (sha256Hex(content) !== values.get("SHA256")) {
-        throw new ScriptFailure(`sha256 of the upload is ${sha256Hex(content)}, not ${values.get("SHA256")}`);
-    }
-    const path = values.get("FILE");
-    if (values.get("NEW") === "yes" && host.files.exists(path))
-        throw new ScriptFailure(`${path} was created by another process during the upload`);
-    const [user = "", group = ""] = values.get("OWNER").split(":");
-    if ([user, group].some((name) => name !== "0" && !host.users.has(name))) {
-        throw new ScriptFailure(`chown: invalid user: '${values.get("OWNER")}'`);
-    }
-    const mode = parseInt(values.get("MODE"), 8);
-    host.files.write(path, content, mode);
-    if (user !== "0") host.files.setOwner(path, { user, group, mode });
-    return host.files.sizeAndMtime(path);
-};
+/** Returns the full paths of a directory's entries. */
+export function pathsIn(files: FileSystem, directory: string): string[] {
+    return files.list(directory).map((name) => `${directory}/${name}`);
+}
 
-export const download: ScriptHandler = (host, values) => {
-    const path = values.get("FILE");
-    rejectDirectory(host, path);
-    const content = host.world.downloads.get(values.get("URL"));
-    if (content === undefined) throw new ScriptFailure("curl: (22) The requested URL returned error: 404", 22);
-    const expected = values.get("SHA256");
-    if (expected !== "" && sha256Hex(content) !== expected) {
-        throw new ScriptFailure(`sha256 of the download is ${sha256Hex(content)}, not ${expected}`);
-    }
-    host.files.write(path, content, 0o755);
-    return "";
-};
+/** Returns the path if it is a file, and otherwise all files below it, at any depth. */
+export function filesBelow(files: FileSystem, path: string): string[] {
+    return files.isFile(path) ? [path] : pathsIn(files, path).flatMap((entry) => filesBelow(files, entry));
+}
 
-/**
- * Runs a user's hook command, and prints its exit code and output, or `busy` while an earlier command is still running.
- * Supports only the commands that tests use: `echo`, a single `touch`, `exit`, `sleep`, and `iptables -I` or `-D` for a
- * port.
- */
-export const runCommand: ScriptHandler = (host, values) => {
-    const { files, world } = host;
-    if (world.clock.now < host.commandRunsUntil) return "busy";
-    const [command, ...rest] = values.get("COMMAND").split(" ");
-    const text = rest.join(" ");
-    if (command === "exit") return `${text}\nit failed\n`;
-    if (command === "sleep") {
-        host.commandRunsUntil = world.clock.now + Number(text);
-        return world.clock.wait(Number(text)).then(() => "0\n\n");
-    }
-    if (command === "iptables" && (rest[0] === "-I" || rest[0] === "-D")) {
-        const port = Number(rest[rest.indexOf("--dport") + 1]);
-        host.rejectedPorts = [
-            ...host.rejectedPorts.filter((other) => other !== port),
-            ...(rest[0] === "-I" ? [port] : []),
-        ];
-    }
-    if (command === "touch") files.write(text, files.read(text) ?? "", 0o644);
-    return `0\n${command === "echo" ? text : ""}\n`;
-};
-
-export const swapBinary: ScriptHandler = ({ files }, values) => {
-    const [path, staged, previous] = [values.get("FILE"), values.get("STAGED"), values.get("PREVIOUS")];
-    const content = files.read(staged);
-    if (content === undefined) throw new ScriptFailure(`${staged} is missing or not executable`);
-    if (!files.exists(previous)) files.write(previous, files.read(path) ?? "", 0o755);
-    files.write(path, content, 0o755);
-    files.remove(staged);
-    return "";
-};
-
-export const k0sVersion: ScriptHandler = ({ files }, values) => {
-    const path = values.get("K0S");
-    const version = files.isExecutable(path) ? versionOfBinary(files.read(path)) : undefined;
-    return version === undefined ? "" : `${version}\n`;
-};
-
-function rejectDirectory({ files }: SimHost, path: string): void {
+/** Returns the path, or fails if the path is a directory. */
+function rejectDirectory(files: FileSystem, path: string): string {
     if (files.isDirectory(path)) throw new ScriptFailure(`${path} is a directory`);
+    return path;
 }

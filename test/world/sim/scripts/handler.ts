@@ -1,32 +1,34 @@
 /** The types shared by the functions that simulate the provider's host scripts. */
+import type { ScriptName } from "../../../../provider/adapters/host/script-protocol";
 import type { SimHost } from "../model/host";
 
 export interface ScriptOutput {
     readonly exitCode: number;
-    readonly stdout: string | Buffer;
+    readonly stdout: string;
     readonly stderr: string;
 }
 
-/** Simulates one script of `provider/adapters/host/scripts`, and returns the script's standard output. */
-export type ScriptHandler = (host: SimHost, values: ScriptArguments) => string | Buffer | Promise<string | Buffer>;
+/** A script's standard output: the exact text, a list of lines that each get a newline, or nothing. */
+type Stdout = string | readonly string[] | undefined;
 
-/** The variables passed to a script. Reading a missing variable throws, because that is a bug in the simulation or the adapter. */
+/** Simulates one script of `provider/adapters/host/scripts`. The header of each real script describes its contract. */
+export type ScriptHandler = (host: SimHost, args: ScriptArguments) => Stdout | Promise<Stdout>;
+export type ScriptHandlers = Partial<Record<ScriptName, ScriptHandler>>;
+
+/** The shell variables that the provider passes to a script. */
 export class ScriptArguments {
-    constructor(
-        private readonly scriptName: string,
-        readonly all: Readonly<Record<string, string>>,
-    ) {}
+    constructor(readonly all: Readonly<Record<string, string>>) {}
 
+    /** Throws if the variable is missing, because that is a bug in the simulation or the provider. */
     get(name: string): string {
         const value = this.all[name];
-        if (value === undefined) throw new Error(`the script ${this.scriptName} needs ${name}`);
+        if (value === undefined) throw new Error(`the script needs the variable ${name}`);
         return value;
     }
 
+    /** Returns the variable's non-empty lines. */
     lines(name: string): string[] {
-        return this.get(name)
-            .split("\n")
-            .filter((line) => line !== "");
+        return this.get(name).split("\n").filter(Boolean);
     }
 }
 
@@ -38,4 +40,8 @@ export class ScriptFailure extends Error {
     ) {
         super(message);
     }
+}
+
+export function joinLines(lines: readonly string[]): string {
+    return lines.map((line) => `${line}\n`).join("");
 }

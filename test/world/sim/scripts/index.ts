@@ -2,93 +2,59 @@
 import type { ScriptName } from "../../../../provider/adapters/host/script-protocol";
 import type { SimHost } from "../model/host";
 import type { DecodedScript } from "../servers/command-decoder";
-import * as files from "./files";
-import { withoutGuardVariables, checkMachineIdentity } from "./guard";
-import * as k0s from "./k0s";
-import * as managedFiles from "./managed-files";
+import { FILE_SCRIPTS } from "./files";
+import { checkMachineIdentity, GUARD_VARIABLES } from "./guard";
+import { joinLines, ScriptArguments, ScriptFailure, type ScriptHandler, type ScriptOutput } from "./handler";
+import { K0S_SCRIPTS } from "./k0s";
+import { MANAGED_FILE_SCRIPTS } from "./managed-files";
 import { checkReset } from "./preserve";
 import { probe } from "./probe";
-import { type ScriptHandler, ScriptFailure, type ScriptOutput, ScriptArguments } from "./handler";
-import * as restore from "./restore";
-import * as service from "./service";
+import { fence, restore } from "./restore";
+import { SERVICE_SCRIPTS } from "./service";
 
 const HANDLERS: Readonly<Record<ScriptName, ScriptHandler>> = {
-    probe,
-    "read-files": files.readFiles,
-    "write-file": files.writeFile,
-    "move-file": files.moveFile,
-    "remove-files": files.removeFiles,
-    exists: files.exists,
-    "file-size": files.fileSize,
-    sha256: files.sha256,
-    "upload-begin": files.uploadBegin,
-    "upload-finish": files.uploadFinish,
-    download: files.download,
-    "swap-binary": files.swapBinary,
-    "k0s-version": files.k0sVersion,
-    "token-create": k0s.tokenCreate,
-    "token-invalidate": k0s.tokenInvalidate,
-    "install-service": service.installService,
-    "check-flags": service.checkFlags,
-    service: service.service,
-    "service-state": service.serviceState,
-    journal: service.journal,
-    backup: k0s.backup,
-    restore: restore.restore,
-    fence: restore.fence,
-    reset: k0s.reset,
+    ...FILE_SCRIPTS,
+    ...K0S_SCRIPTS,
+    ...MANAGED_FILE_SCRIPTS,
+    ...SERVICE_SCRIPTS,
     "check-reset": checkReset,
-    "clean-up": k0s.cleanUp,
-    "describe-files": managedFiles.describeFiles,
-    "list-files": managedFiles.listFiles,
-    "list-images": managedFiles.listImages,
-    "list-listeners": service.listListeners,
-    "make-directories": managedFiles.makeDirectories,
-    "own-files": managedFiles.ownFiles,
-    "unknown-names": managedFiles.unknownNames,
-    "remove-material": managedFiles.removeMaterial,
-    "selinux-rules": managedFiles.selinuxRules,
-    "selinux-label": managedFiles.selinuxLabel,
-    "find-units": managedFiles.findUnits,
-    unit: managedFiles.unit,
-    resolve: managedFiles.resolve,
-    "run-command": files.runCommand,
-    "reboot-required": service.rebootRequired,
-    reboot: service.reboot,
-    "reject-connections": service.rejectConnections,
-    "release-pod-addresses": k0s.releasePodAddresses,
-    "delete-pod-routes": k0s.deletePodRoutes,
+    probe,
+    restore,
+    fence,
 };
 
-/** Variables with secrets or bulk data, which the event log omits. */
-const NOT_LOGGED = new Set(["CONTENT", "URL"]);
+/** The event log omits variables with secrets or bulk data, and those that every mutating script has. */
+const UNLOGGED_VARIABLES = new Set(["CONTENT", "URL", ...GUARD_VARIABLES]);
 
 /** Applies a script's effect to the simulated host. An unknown script is logged as an invariant violation. */
-export async function runScript(host: SimHost, decoded: DecodedScript): Promise<ScriptOutput> {
-    const { name, values } = decoded;
+export async function runScript(host: SimHost, script: DecodedScript): Promise<ScriptOutput> {
+    const { name, values } = script;
     const { events } = host.world;
-    const handler = Object.hasOwn(HANDLERS, name) ? HANDLERS[name as ScriptName] : undefined;
-    if (handler === undefined) {
-        events.add("problem", `the simulation does not know the script ${name}`, { host: host.name });
-        return { exitCode: 127, stdout: "", stderr: `the simulation does not know the script ${name}\n` };
+    if (!Object.hasOwn(HANDLERS, name)) {
+        const message = `the simulation does not know the script ${name}`;
+        events.add("problem", message, { host: host.name });
+        return failure(127, message);
     }
-    const refusal = checkMachineIdentity(host, decoded);
+    const refusal = checkMachineIdentity(host, script);
     if (refusal !== undefined) {
         events.add("refused", name, { host: host.name });
         return refusal;
     }
-    const logged = withoutGuardVariables(values).filter(([key]) => !NOT_LOGGED.has(key));
-    events.add("program", name, { host: host.name, values: Object.fromEntries(logged) });
+    const loggedValues = Object.entries(values).filter(([key]) => !UNLOGGED_VARIABLES.has(key));
+    events.add("program", name, { host: host.name, values: Object.fromEntries(loggedValues) });
     const injectedError = host.failingScripts.get(name);
-    if (injectedError !== undefined) return { exitCode: 1, stdout: "", stderr: `${injectedError}\n` };
+    if (injectedError !== undefined) return failure(1, injectedError);
     try {
-        const stdout = await host.world.runAtomically(() => handler(host, new ScriptArguments(name, values)));
-        return { exitCode: 0, stdout, stderr: "" };
+        const handler = HANDLERS[name as ScriptName];
+        const stdout = (await host.world.runAtomically(() => handler(host, new ScriptArguments(values)))) ?? "";
+        return { exitCode: 0, stdout: typeof stdout === "string" ? stdout : joinLines(stdout), stderr: "" };
     } catch (error) {
-        if (error instanceof ScriptFailure) {
-            return { exitCode: error.exitCode, stdout: "", stderr: `${error.message}\n` };
-        }
+        if (error instanceof ScriptFailure) return failure(error.exitCode, error.message);
         events.add("problem", `the simulated ${name} failed: ${(error as Error).stack}`, { host: host.name });
-        return { exitCode: 126, stdout: "", stderr: `${(error as Error).message}\n` };
+        return failure(126, (error as Error).message);
     }
+}
+
+function failure(exitCode: number, message: string): ScriptOutput {
+    return { exitCode, stdout: "", stderr: `${message}\n` };
 }

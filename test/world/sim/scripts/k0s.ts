@@ -5,125 +5,107 @@ import { ControllerDaemon } from "../k0s/controller";
 import { tokenServer } from "../k0s/node-config";
 import type { TokenRole } from "../k0s/token";
 import { sha256Hex } from "../model/checksum";
-import { EtcdError } from "../model/etcd";
+import { EtcdError, GRPC } from "../model/etcd";
 import type { SimHost } from "../model/host";
-import { preserveFiles } from "./preserve";
+import { k0sVersionAt, pathsIn, requireK0sBinary } from "./files";
+import { type ScriptArguments, ScriptFailure, type ScriptHandlers } from "./handler";
+import { kubeletRootDirOf, preserveFiles } from "./preserve";
 import { createArchive } from "./restore";
-import { type ScriptHandler, ScriptFailure } from "./handler";
-import { K0S_USERS, requireK0sBinary } from "./service";
+import { K0S_USERS } from "./service";
 
-const UNIT_NAMES = ["k0scontroller", "k0sworker"] as const;
 /** Every `k0s reset` prints this line on stderr. */
 const REBOOT_ADVICE = 'level=warning msg="To ensure a full reset, a node reboot is recommended."';
 const CNI_FILES = ["10-kuberouter.conflist", "10-calico.conflist", "calico-kubeconfig"];
 
-export const tokenCreate: ScriptHandler = async (host, values) => {
-    requireK0sBinary(host, values.get("K0S"));
-    const daemon = await requireHealthyController(host);
-    const { cluster, config } = daemon;
-    if (cluster === undefined) throw new ScriptFailure("Error: failed to get k0s status");
-    const role = values.get("ROLE") as TokenRole;
-    return `${cluster.createToken(role, tokenServer(config, role), Number(values.get("EXPIRY")))}\n`;
-};
+export const K0S_SCRIPTS = {
+    async "token-create"(host, args) {
+        const { cluster, config } = await requireHealthyController(host, args);
+        if (cluster === undefined) throw new ScriptFailure("Error: failed to get k0s status");
+        const role = args.get("ROLE") as TokenRole;
+        return [cluster.createToken(role, tokenServer(config, role), Number(args.get("EXPIRY")))];
+    },
 
-export const tokenInvalidate: ScriptHandler = async (host, values) => {
-    requireK0sBinary(host, values.get("K0S"));
-    const { cluster } = await requireHealthyController(host);
-    cluster?.invalidateToken(values.get("ID"));
-    return `token ${values.get("ID")} deleted successfully\n`;
-};
+    async "token-invalidate"(host, args) {
+        const { cluster } = await requireHealthyController(host, args);
+        cluster?.invalidateToken(args.get("ID"));
+        return [`token ${args.get("ID")} deleted successfully`];
+    },
 
-/** Keeps the newest `KEEP` archives and the archive `SPARE`. With a `KEEP` of 0, the archive is only for download. */
-export const backup: ScriptHandler = async (host, values) => {
-    requireK0sBinary(host, values.get("K0S"));
-    const daemon = await requireHealthyController(host);
-    const directory = values.get("DIRECTORY");
-    const keep = Number(values.get("KEEP"));
-    const content = createArchive(daemon, values);
-    const time = new Date().toISOString().replace(/\.\d+/, "").replace(/[-:]/g, "");
-    const name = keep === 0 ? ".outgoing-1" : `${time}-${values.get("NAME")}.tar.gz`;
-    host.files.write(`${directory}/${name}`, content, 0o600);
-    const older = host.files.list(directory).filter((file) => file !== name && /-(add|remove)\.tar\.gz$/.test(file));
-    const expired =
-        keep === 0
-            ? []
-            : older
-                  .reverse()
-                  .slice(keep - 1)
-                  .map((old) => `${directory}/${old}`);
-    for (const path of expired) if (path !== values.get("SPARE")) host.files.remove(path);
-    const missing = values.lines("FILES").filter((path) => !host.files.isFile(path));
-    return [
-        ...missing.map((path) => `without ${path}\n`),
-        `archive ${directory}/${name}\nsize ${content.length}\nsha256 ${sha256Hex(content)}\n`,
-    ].join("");
-};
+    /** Keeps the newest `KEEP` archives and the archive `SPARE`. With a `KEEP` of 0, the archive is only for download. */
+    async backup(host, args) {
+        const content = createArchive(await requireHealthyController(host, args), args);
+        const { files } = host;
+        const directory = args.get("DIRECTORY");
+        const keep = Number(args.get("KEEP"));
+        const timestamp = new Date().toISOString().replace(/\.\d+|[-:]/g, "");
+        const archive =
+            keep === 0 ? `${directory}/.outgoing-1` : `${directory}/${timestamp}-${args.get("NAME")}.tar.gz`;
+        files.write(archive, content, 0o600);
+        const older = pathsIn(files, directory).filter(
+            (path) => path !== archive && /-(add|remove)\.tar\.gz$/.test(path),
+        );
+        const expired = keep === 0 ? [] : older.reverse().slice(keep - 1);
+        for (const path of expired) if (path !== args.get("SPARE")) files.remove(path);
+        const missing = args.lines("FILES").filter((path) => !files.isFile(path));
+        const summary = [`archive ${archive}`, `size ${content.length}`, `sha256 ${sha256Hex(content)}`];
+        return [...missing.map((path) => `without ${path}`), ...summary];
+    },
 
-/** Prints the report of preserved files, a line with the exit code of `k0s reset`, and the output of that command. */
-export const reset: ScriptHandler = (host, values) => {
-    if (host.units.daemon !== undefined) throw new ScriptFailure("k0s is still running");
-    const report = preserveFiles(host, values);
-    try {
-        requireK0sBinary(host, values.get("K0S"));
-    } catch (error) {
-        if (error instanceof ScriptFailure) return `${report}${error.exitCode}\n${error.message}`;
-        throw error;
-    }
-    resetHost(host, values.get("DATA_DIR"), values.get("KUBELET_ROOT_DIR") || `${values.get("DATA_DIR")}/kubelet`);
-    return `${report}0\n${REBOOT_ADVICE}`;
-};
+    /** Prints the report of preserved files, a line with the exit code of `k0s reset`, and the output of that command. */
+    reset(host, args) {
+        if (host.units.daemon !== undefined) throw new ScriptFailure("k0s is still running");
+        const report = preserveFiles(host, args);
+        const k0sPath = args.get("K0S");
+        if (k0sVersionAt(host.files, k0sPath) === undefined) return `${report}127\nsh: ${k0sPath}: not found`;
+        resetHost(host, args.get("DATA_DIR"), kubeletRootDirOf(args));
+        return `${report}0\n${REBOOT_ADVICE}`;
+    },
 
-/** Resets the host without `k0s reset`, and also removes the configuration and logs that a reset leaves behind. */
-export const cleanUp: ScriptHandler = (host, values) => {
-    if (host.units.daemon !== undefined) throw new ScriptFailure("k0s is still running");
-    const { files } = host;
-    const report = preserveFiles(host, values);
-    resetHost(host, values.get("DATA_DIR"), values.get("KUBELET_ROOT_DIR") || `${values.get("DATA_DIR")}/kubelet`);
-    for (const path of ["/etc/k0s/k0s.yaml", "/etc/k0s/k0stoken", "/etc/k0s/containerd.toml"]) files.remove(path);
-    files.remove(JOIN_GUARD_PATH);
-    files.rmdirIfEmpty(posix.dirname(JOIN_GUARD_PATH));
-    files.rmdirIfEmpty("/etc/k0s/containerd.d");
-    files.rmdirIfEmpty("/etc/k0s");
-    for (const path of ["/var/log/containers", "/var/log/pods", "/var/lib/kubelet/device-plugins"])
-        files.removeTree(path);
-    files.rmdirIfEmpty("/var/lib/kubelet");
-    if (values.get("K0S") !== "") files.remove(values.get("K0S"));
-    return report;
-};
+    /** Resets the host without `k0s reset`, and also removes the configuration and logs that a reset leaves behind. */
+    "clean-up"(host, args) {
+        if (host.units.daemon !== undefined) throw new ScriptFailure("k0s is still running");
+        const { files } = host;
+        const report = preserveFiles(host, args);
+        resetHost(host, args.get("DATA_DIR"), kubeletRootDirOf(args));
+        for (const path of ["/etc/k0s/k0s.yaml", "/etc/k0s/k0stoken", "/etc/k0s/containerd.toml", JOIN_GUARD_PATH])
+            files.remove(path);
+        for (const path of ["/var/log/containers", "/var/log/pods", "/var/lib/kubelet/device-plugins"])
+            files.removeTree(path);
+        for (const path of [posix.dirname(JOIN_GUARD_PATH), "/etc/k0s/containerd.d", "/etc/k0s", "/var/lib/kubelet"])
+            files.rmdirIfEmpty(path);
+        if (args.get("K0S") !== "") files.remove(args.get("K0S"));
+        return report;
+    },
 
-export const releasePodAddresses: ScriptHandler = (host, values) => {
-    host.gateways = host.gateways.filter((gateway) => !values.lines("GATEWAYS").includes(gateway));
-    return "";
-};
+    "release-pod-addresses"(host, args): undefined {
+        host.gateways = host.gateways.filter((gateway) => !args.lines("GATEWAYS").includes(gateway));
+    },
 
-export const deletePodRoutes: ScriptHandler = (host, values) => {
-    host.routes = host.routes.filter((cidr) => !values.lines("CIDRS").includes(cidr));
-    return "";
-};
+    "delete-pod-routes"(host, args): undefined {
+        host.routes = host.routes.filter((cidr) => !args.lines("CIDRS").includes(cidr));
+    },
+} satisfies ScriptHandlers;
 
 /** Removes everything that `k0s reset` removes. A mount point is emptied but remains. */
 export function resetHost(host: SimHost, dataDir: string, kubeletRootDir: string): void {
-    for (const directory of [kubeletRootDir, dataDir]) removeDirectory(host, directory);
-    removeRuntimeState(host);
-}
-
-function removeDirectory({ files, mounts }: SimHost, directory: string): void {
-    if (mounts.includes(directory)) files.removeContent(directory);
-    else files.removeTree(directory);
-}
-
-function removeRuntimeState(host: SimHost): void {
     const { files } = host;
+    for (const directory of [kubeletRootDir, dataDir]) {
+        if (host.mounts.includes(directory)) files.removeContent(directory);
+        else files.removeTree(directory);
+    }
     host.kubeletName = undefined;
     host.gateways = [];
     files.removeTree("/run/k0s");
-    for (const name of UNIT_NAMES) host.units.remove(name);
+    host.units.remove("k0scontroller");
+    host.units.remove("k0sworker");
     for (const name of CNI_FILES) files.remove(`/etc/cni/net.d/${name}`);
     for (const user of K0S_USERS) host.users.delete(user);
     host.recordEvent("reset");
 }
 
-async function requireHealthyController(host: SimHost): Promise<ControllerDaemon> {
+/** Fails as the `k0s` command does unless the host runs a controller whose etcd member can commit a write. */
+async function requireHealthyController(host: SimHost, args: ScriptArguments): Promise<ControllerDaemon> {
+    requireK0sBinary(host.files, args.get("K0S"));
     const { daemon } = host.units;
     if (!(daemon instanceof ControllerDaemon) || !daemon.isStatusAvailable || daemon.member === undefined) {
         throw new ScriptFailure(
@@ -131,11 +113,10 @@ async function requireHealthyController(host: SimHost): Promise<ControllerDaemon
         );
     }
     try {
-        if (!daemon.alive) throw new EtcdError(14, "request timed out");
+        if (!daemon.alive) throw new EtcdError(GRPC.unavailable, "request timed out");
         await daemon.cluster?.etcd.waitForCommit(daemon.member.id);
     } catch (error) {
-        if (error instanceof EtcdError) throw new ScriptFailure(`Error: ${error.message}`);
-        throw error;
+        throw error instanceof EtcdError ? new ScriptFailure(`Error: ${error.message}`) : error;
     }
     return daemon;
 }

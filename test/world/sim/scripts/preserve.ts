@@ -1,56 +1,54 @@
 /** Simulates `lib-preserve.sh`, which saves files before a reset, on a file system without links or mounts. */
 import type { SimHost } from "../model/host";
-import type { ScriptHandler, ScriptArguments } from "./handler";
+import { filesBelow } from "./files";
+import { joinLines, type ScriptArguments, type ScriptHandler } from "./handler";
+
+/** Reports the paths that a reset would save, and whether saving them is impossible. */
+export const checkReset: ScriptHandler = (host, args) => {
+    const report = pathsToPreserve(host, args).map((path) => `preserved\t${path}`);
+    const preserveDir = args.get("PRESERVE_DIR");
+    if (report.length > 0 && host.files.isFile(preserveDir))
+        report.push(`unpreservable\t${preserveDir} is not a directory`);
+    return report;
+};
+
+/**
+ * Moves the files below `PRESERVE_DIR` and returns the report. Keys are only copied, so that k0s can still start if the
+ * reset is interrupted.
+ */
+export function preserveFiles(host: SimHost, args: ScriptArguments): string {
+    const { files } = host;
+    const paths = pathsToPreserve(host, args);
+    if (paths.length === 0) return "";
+    const preserveDir = args.get("PRESERVE_DIR");
+    const destination = `${preserveDir}/${files.list(preserveDir).length + 1}`;
+    for (const file of paths.flatMap((path) => filesBelow(files, path)))
+        files.write(destination + file, files.read(file) ?? "", files.mode(file));
+    for (const path of paths) if (!args.lines("KEYS").includes(path)) files.removeTree(path);
+    return joinLines([`destination\t${destination}`, ...paths.map((path) => `preserved\t${path}`)]);
+}
+
+export function kubeletRootDirOf(args: ScriptArguments): string {
+    return args.get("KUBELET_ROOT_DIR") || `${args.get("DATA_DIR")}/kubelet`;
+}
 
 /**
  * Returns the paths to save: the encryption keys (`KEYS`), and each entry of the data and kubelet directories that
  * neither k0s nor the kubelet created (`DATA_ENTRIES`, `KUBELET_ENTRIES`) and that is not `DISPOSABLE`.
  */
-function pathsToPreserve({ files }: SimHost, values: ScriptArguments): string[] {
-    const data = values.get("DATA_DIR");
-    const kubelet = values.get("KUBELET_ROOT_DIR") || `${data}/kubelet`;
-    const disposable = values.lines("DISPOSABLE");
-    const unknownIn = (directory: string, known: readonly string[]): string[] =>
+function pathsToPreserve({ files }: SimHost, args: ScriptArguments): string[] {
+    const kubeletDir = kubeletRootDirOf(args);
+    const excludedPaths = [...args.lines("DISPOSABLE"), kubeletDir];
+    const foreignPathsIn = (directory: string, knownNames: readonly string[]): string[] =>
         files.list(directory).flatMap((name) => {
             const path = `${directory}/${name}`;
-            if (path === kubelet || known.includes(name) || name.startsWith(".pulumi-mke-")) return [];
-            const holdsDisposable = [...disposable, kubelet].some((other) => `${other}/`.startsWith(`${path}/`));
-            return holdsDisposable ? unknownIn(path, []) : [path];
+            if (path === kubeletDir || knownNames.includes(name) || name.startsWith(".pulumi-mke-")) return [];
+            const containsExcludedPath = excludedPaths.some((excluded) => `${excluded}/`.startsWith(`${path}/`));
+            return containsExcludedPath ? foreignPathsIn(path, []) : [path];
         });
     return [
-        ...values.lines("KEYS").filter((key) => files.isFile(key)),
-        ...unknownIn(data, values.lines("DATA_ENTRIES")),
-        ...unknownIn(kubelet, values.lines("KUBELET_ENTRIES")),
+        ...args.lines("KEYS").filter((key) => files.isFile(key)),
+        ...foreignPathsIn(args.get("DATA_DIR"), args.lines("DATA_ENTRIES")),
+        ...foreignPathsIn(kubeletDir, args.lines("KUBELET_ENTRIES")),
     ];
-}
-
-function reportOf(paths: readonly string[]): string {
-    return paths.map((path) => `preserved\t${path}\n`).join("");
-}
-
-export const checkReset: ScriptHandler = (host, values) => {
-    const paths = pathsToPreserve(host, values);
-    const store = values.get("PRESERVE_DIR");
-    const isBlocked = paths.length > 0 && host.files.isFile(store);
-    return reportOf(paths) + (isBlocked ? `unpreservable\t${store} is not a directory\n` : "");
-};
-
-/**
- * Moves the files below `PRESERVE_DIR` and returns the report lines. Keys are only copied, so that k0s can still start
- * if the reset is interrupted.
- */
-export function preserveFiles(host: SimHost, values: ScriptArguments): string {
-    const { files } = host;
-    const paths = pathsToPreserve(host, values);
-    if (paths.length === 0) return "";
-    const store = values.get("PRESERVE_DIR");
-    const destination = `${store}/${files.list(store).length + 1}`;
-    const copy = (path: string): void => {
-        const content = files.read(path);
-        if (content !== undefined) files.write(destination + path, content, files.mode(path));
-        for (const name of files.list(path)) copy(`${path}/${name}`);
-    };
-    paths.forEach(copy);
-    for (const path of paths) if (!values.lines("KEYS").includes(path)) files.removeTree(path);
-    return `destination\t${destination}\n${reportOf(paths)}`;
 }

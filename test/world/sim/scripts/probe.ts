@@ -1,223 +1,183 @@
 /** Simulates `probe.sh`, the script that collects a host's facts. */
-import { createHash } from "node:crypto";
+import { parse } from "yaml";
 import { ControllerDaemon } from "../k0s/controller";
-import { databasePath, etcdLogPath } from "../k0s/pki-files";
 import { K0sDaemon } from "../k0s/daemon";
+import { databasePath, etcdLogPath } from "../k0s/pki-files";
 import { ROUTER_CONFIG } from "../k0s/pod-network";
 import { NLLB_KUBECONFIG } from "../k0s/worker";
+import { sha256Hex } from "../model/checksum";
 import type { SimHost } from "../model/host";
-import { versionOfBinary } from "../model/k0s-binary";
-import { parse } from "yaml";
-import type { ScriptHandler, ScriptArguments } from "./handler";
+import { k0sVersionAt, pathsIn } from "./files";
+import type { ScriptHandler } from "./handler";
 
-const MACHINES = { amd64: "x86_64", arm64: "aarch64", arm: "armv7l" } as const;
-const LOCK_FILES = ["/run/lock/k0sctl", "/tmp/k0sctl.lock"];
+/** The output of `uname -m` for each of Go's architecture names. */
+const UNAME_MACHINES = { amd64: "x86_64", arm64: "aarch64", arm: "armv7l" };
+/** A simulated lock file of k0sctl starts with its age in seconds, followed by a space. */
+const K0SCTL_LOCK_FILES = ["/run/lock/k0sctl", "/tmp/k0sctl.lock"];
+const ENVIRONMENT_FILE = "/etc/pulumi-mke/k0s.env";
+const ARBITRARY_OWNER_ID = 7;
 
-type Line = readonly [key: string, value: string | number];
+/** Each fact is printed as a line `<key>\t<value>`. An array gives one line per item, and undefined gives no line. */
+type Facts = Record<string, FactValue | readonly FactValue[]>;
+type FactValue = string | number | undefined;
 
-/**
- * Returns the output that `probe.sh` would print on the host. `MARKER` is the path of the JSON file in which the
- * provider records the host's node and the files that it has uploaded.
- */
-export const probe: ScriptHandler = (host, values) => {
-    const lines: Line[] = [
-        ["format", 1],
-        ...machine(host, values),
-        ...unit(host, "controller"),
-        ...unit(host, "worker"),
-        ...status(host),
-        ...binary(host, values),
-        ["run-lock", host.units.daemon === undefined ? "free" : "held"],
-        ...certificates(host, values),
-        ...data(host, values),
-        ["token-file", tokenFile(host)],
-        ...file(host, "marker-b64", values.get("MARKER")),
-        ...environment(host),
-        ...managedFiles(host, values.get("MARKER")),
-        ...file(host, "router-config-b64", ROUTER_CONFIG),
-        ...host.gateways.map((gateway): Line => ["router-gateway", gateway]),
-        ...host.routes.map((cidr): Line => ["router-route", cidr]),
-        ...(host.runsCloudInit ? [["cloud-init", "running"] as Line] : []),
-        ...(host.hasCloudInitFailed ? [["cloud-init", "failed"] as Line] : []),
-        ...dropIns(host),
-        ...publicAddresses(host),
-        ...lock(host),
-        ["end", ""],
-    ];
-    return lines.map(([key, value]) => `${key}\t${value}\n`).join("");
+/** `MARKER` is the path of the JSON file in which the provider records the host's node and the uploaded files. */
+export const probe: ScriptHandler = (host, args) => {
+    const { files } = host;
+    const dataDir = args.get("DATA_DIR");
+    const cloudMetadata = files.text("/run/cloud-init/instance-data.json") ?? "";
+    const facts: Facts = {
+        format: 1,
+        ...machineFacts(host, dataDir),
+        ...unitFacts(host, "controller"),
+        ...unitFacts(host, "worker"),
+        ...statusFacts(host),
+        ...binaryFacts(host, args.get("K0S")),
+        "run-lock": host.units.daemon === undefined ? "free" : "held",
+        ...dataDirFacts(host, dataDir),
+        "kubelet-entries-b64": listingBase64(host, args.get("KUBELET_ROOT_DIR")),
+        "token-file": tokenFileState(host),
+        "marker-b64": fileBase64(host, args.get("MARKER")),
+        environment: environmentChecksum(host),
+        file: describeUploadedFiles(host, args.get("MARKER")),
+        "router-config-b64": fileBase64(host, ROUTER_CONFIG),
+        "router-gateway": host.gateways,
+        "router-route": host.routes,
+        "cloud-init": [host.runsCloudInit ? "running" : undefined, host.hasCloudInitFailed ? "failed" : undefined],
+        "drop-in": pathsIn(files, "/etc/k0s/containerd.d").filter((path) => path.endsWith(".toml")),
+        "public-address": [...cloudMetadata.matchAll(/"public-(?:ipv4|hostname)": "(.+)"/g)].map(([, name]) => name),
+        "k0sctl-lock": K0SCTL_LOCK_FILES.map((path) => files.text(path)?.trim()),
+        end: "",
+    };
+    return Object.entries(facts).flatMap(([key, values]) =>
+        [values].flat().flatMap((value) => (value === undefined ? [] : [`${key}\t${value}`])),
+    );
 };
 
-function dropIns({ files }: SimHost): Line[] {
-    const names = files.list("/etc/k0s/containerd.d").filter((name) => name.endsWith(".toml"));
-    return names.map((name) => ["drop-in", `/etc/k0s/containerd.d/${name}`]);
-}
-
-function publicAddresses({ files }: SimHost): Line[] {
-    const data = files.text("/run/cloud-init/instance-data.json") ?? "";
-    return [...data.matchAll(/"public-(?:ipv4|hostname)": "(.+)"/g)].map(([, name = ""]) => ["public-address", name]);
-}
-
-function environment({ files, units }: SimHost): Line[] {
-    const content = files.read("/etc/pulumi-mke/k0s.env");
-    const dropIn = `/etc/systemd/system/${units.installed?.name}.service.d/pulumi-mke.conf`;
-    if (content === undefined || files.text(dropIn)?.includes("/etc/pulumi-mke/k0s.env") !== true) return [];
-    return [["environment", createHash("sha256").update(content).digest("hex")]];
-}
-
-/** Reports each uploaded file. The recorded checksum is reused if the file's size and mtime match the record. */
-function managedFiles({ files }: SimHost, marker: string): Line[] {
-    const { files: recorded = {} } = JSON.parse(files.text(marker) ?? "{}") as { files?: Record<string, string> };
-    return Object.entries(recorded).flatMap(([path, line]): Line[] => {
-        const content = files.read(path);
-        if (content === undefined) return [];
-        const [sum = "", size] = line.split(" ");
-        const matchesRecord = line === `${sum} ${files.sizeAndMtime(path)}`;
-        const found = matchesRecord ? sum : createHash("sha256").update(content).digest("hex");
-        const { mode, user, group } = files.owner(path);
-        // Each 7 is an arbitrary numeric ID of the user or group.
-        const access = `${mode.toString(8)} ${user} 7 ${group} 7`;
-        return [["file", `${Number(size) === content.length ? found : "changed"} ${access} ${path}`]];
-    });
-}
-
-function machine(host: SimHost, values: ScriptArguments): Line[] {
+function machineFacts(host: SimHost, dataDir: string): Facts {
     const { arch = "amd64", cpus = 4, memoryMiB = 8192, diskFreeMiB = 100_000 } = host.options;
     const { cgroup = 2, selinux = "disabled", init = "systemd", clockSkew = 0 } = host.options;
-    return [
-        ["machine-id", host.machineId],
-        ["boot-id", `${host.machineId}-${host.bootCount}`],
-        ["host-name", host.hostName],
-        ...host.addresses.map((address): Line => ["address", address]),
-        ...file(host, "os-release-b64", "/etc/os-release"),
-        ["arch", MACHINES[arch]],
-        ["cpus", cpus],
-        ["memory-kib", memoryMiB * 1024],
-        ["cgroup", cgroup],
-        ["disk-free-kib", (host.volumes.get(values.get("DATA_DIR")) ?? diskFreeMiB) * 1024],
-        ["clock", Math.floor(Date.now() / 1000) + host.world.clockSkew + clockSkew],
-        ["selinux", selinux],
-        ...(selinux === "disabled" ? [] : [["selinux-tool-missing", "semanage"] as const]),
-        ["init", init],
-    ];
+    return {
+        "machine-id": host.machineId,
+        "boot-id": `${host.machineId}-${host.bootCount}`,
+        "host-name": host.hostName,
+        address: host.addresses,
+        "os-release-b64": fileBase64(host, "/etc/os-release"),
+        arch: UNAME_MACHINES[arch],
+        cpus,
+        "memory-kib": memoryMiB * 1024,
+        cgroup,
+        "disk-free-kib": (host.volumes.get(dataDir) ?? diskFreeMiB) * 1024,
+        clock: Math.floor(Date.now() / 1000) + host.world.clockSkew + clockSkew,
+        selinux,
+        "selinux-tool-missing": selinux === "disabled" ? undefined : "semanage",
+        init,
+    };
 }
 
-function unit(host: SimHost, role: "controller" | "worker"): Line[] {
-    const found = host.units.get(`k0s${role}`);
-    if (found === undefined) return [];
-    const { enabled, active, subState: sub, restarts, command } = found;
-    return [
-        [`unit-${role}`, `${enabled ? "yes" : "no"} ${active} ${sub} ${restarts}`],
-        [`unit-${role}-command-b64`, base64(command)],
-    ];
+function unitFacts({ units }: SimHost, role: "controller" | "worker"): Facts {
+    const unit = units.get(`k0s${role}`);
+    if (unit === undefined) return {};
+    return {
+        [`unit-${role}`]: `${yesOrNo(unit.enabled)} ${unit.active} ${unit.subState} ${unit.restarts}`,
+        [`unit-${role}-command-b64`]: Buffer.from(unit.command).toString("base64"),
+    };
 }
 
-function status(host: SimHost): Line[] {
-    const { daemon } = host.units;
-    if (!(daemon instanceof K0sDaemon) || !daemon.isStatusAvailable) {
-        return [["status-silent", "no socket /run/k0s/status.sock"]];
-    }
+/** Returns the facts from `k0s status`. */
+function statusFacts({ units: { daemon } }: SimHost): Facts {
+    if (!(daemon instanceof K0sDaemon) || !daemon.isStatusAvailable)
+        return { "status-silent": "no socket /run/k0s/status.sock" };
     const { config } = daemon;
-    return [
-        ["status-role", daemon instanceof ControllerDaemon ? "controller" : "worker"],
-        ["status-workloads", String(config.enableWorker)],
-        ["status-single-node", String(config.args.includes("--single=true"))],
-        ["status-version", config.version],
-        ["status-data-dir", config.dataDir],
-        ["status-kubelet-root-dir", config.kubeletRootDir],
-        ["status-invocation-id", daemon.invocationId],
-    ];
+    return {
+        "status-role": daemon instanceof ControllerDaemon ? "controller" : "worker",
+        "status-workloads": String(config.enableWorker),
+        "status-single-node": String(config.args.includes("--single=true")),
+        "status-version": config.version,
+        "status-data-dir": config.dataDir,
+        "status-kubelet-root-dir": config.kubeletRootDir,
+        "status-invocation-id": daemon.invocationId,
+    };
 }
 
-function binary(host: SimHost, values: ScriptArguments): Line[] {
-    const serviceBinary = host.units.installed?.args[0];
-    const path = [values.get("K0S"), serviceBinary].find((one) => one !== undefined && host.files.isExecutable(one));
-    if (path === undefined) return [];
-    const { daemon } = host.units;
-    const isVersionInStatus = daemon instanceof K0sDaemon && daemon.isStatusAvailable && path === serviceBinary;
-    const version = versionOfBinary(host.files.read(path)) ?? "";
-    return [["binary-path", path], ...(isVersionInStatus ? [] : [["binary-version", version] as const])];
+function binaryFacts({ files, units }: SimHost, requestedPath: string): Facts {
+    const servicePath = units.installed?.args[0] ?? "";
+    const path = [requestedPath, servicePath].find((candidate) => files.isExecutable(candidate));
+    if (path === undefined) return {};
+    const isVersionInStatus = units.daemon?.isStatusAvailable === true && path === servicePath;
+    return { "binary-path": path, "binary-version": isVersionInStatus ? undefined : (k0sVersionAt(files, path) ?? "") };
 }
 
-function certificates(host: SimHost, values: ScriptArguments): Line[] {
-    const dataDir = values.get("DATA_DIR");
-    const inKubeconfig = kubeconfigCluster(host, dataDir)?.["certificate-authority-data"];
-    return [
-        ...file(host, "ca-pki-b64", `${dataDir}/pki/ca.crt`),
-        ...file(host, "ca-etcd-b64", `${dataDir}/pki/etcd/ca.crt`),
-        ...file(host, "server-cert-b64", `${dataDir}/pki/server.crt`),
-        ...(inKubeconfig !== undefined
-            ? [["ca-kubelet-b64", inKubeconfig] as const]
-            : file(host, "ca-kubelet-b64", "/run/k0s/kubelet/ca.crt")),
-    ];
+function dataDirFacts(host: SimHost, dataDir: string): Facts {
+    const { files, units } = host;
+    const hasDatabase = files.isFile(databasePath(dataDir));
+    const configPath = units.installed?.flag("config") ?? "/etc/k0s/k0s.yaml";
+    const hasKubeletConf = files.isFile(`${dataDir}/kubelet.conf`);
+    const kubeletCluster = kubeconfigCluster(host, `${dataDir}/kubelet.conf`);
+    // With node-local load balancing (NLLB), the kubelet uses a kubeconfig that points to the local balancer.
+    const apiServer = (kubeconfigCluster(host, NLLB_KUBECONFIG) ?? kubeletCluster)?.["server"] ?? "";
+    return {
+        "ca-pki-b64": fileBase64(host, `${dataDir}/pki/ca.crt`),
+        "ca-etcd-b64": fileBase64(host, `${dataDir}/pki/etcd/ca.crt`),
+        "server-cert-b64": fileBase64(host, `${dataDir}/pki/server.crt`),
+        "ca-kubelet-b64": kubeletCluster?.["certificate-authority-data"] ?? fileBase64(host, "/run/k0s/kubelet/ca.crt"),
+        "data-dir": yesOrNo(files.isDirectory(dataDir)),
+        pki: yesOrNo(files.isDirectory(`${dataDir}/pki`)),
+        "etcd-member": yesOrNo(files.isDirectory(`${dataDir}/etcd/member`)),
+        "etcd-database": yesOrNo(hasDatabase),
+        "k0s-config-b64": hasDatabase ? undefined : fileBase64(host, configPath),
+        "etcd-log-b64": fileBase64(host, etcdLogPath(dataDir)),
+        "kubelet-conf": yesOrNo(hasKubeletConf),
+        "api-server": hasKubeletConf ? apiServer : undefined,
+        "data-entries-b64": listingBase64(host, dataDir),
+    };
 }
 
-function data(host: SimHost, values: ScriptArguments): Line[] {
-    const { files } = host;
-    const dataDir = values.get("DATA_DIR");
-    const yesNo = (key: string, yes: boolean): Line => [key, yes ? "yes" : "no"];
-    const entries = files.list(dataDir);
-    const hasConf = files.isFile(`${dataDir}/kubelet.conf`);
-    return [
-        yesNo("data-dir", files.isDirectory(dataDir)),
-        yesNo("pki", files.isDirectory(`${dataDir}/pki`)),
-        yesNo("etcd-member", files.isDirectory(`${dataDir}/etcd/member`)),
-        yesNo("etcd-database", files.isFile(databasePath(dataDir))),
-        ...(files.isFile(databasePath(dataDir)) ? [] : file(host, "k0s-config-b64", configPath(host))),
-        ...file(host, "etcd-log-b64", etcdLogPath(dataDir)),
-        yesNo("kubelet-conf", hasConf),
-        ...(hasConf ? [["api-server", apiServer(host, dataDir)] as const] : []),
-        ...(files.isDirectory(dataDir) ? [["data-entries-b64", base64(entries.join("\n"))] as const] : []),
-        ...kubeletEntries(host, values.get("KUBELET_ROOT_DIR")),
-    ];
+/** Returns undefined unless the k0s service loads the provider's environment file. */
+function environmentChecksum({ files, units }: SimHost): string | undefined {
+    const content = files.read(ENVIRONMENT_FILE);
+    const dropIn = files.text(`/etc/systemd/system/${units.installed?.name}.service.d/pulumi-mke.conf`) ?? "";
+    return content !== undefined && dropIn.includes(ENVIRONMENT_FILE) ? sha256Hex(content) : undefined;
 }
 
-function configPath({ units }: SimHost): string {
-    const flag = "--config=";
-    return units.installed?.args.find((arg) => arg.startsWith(flag))?.slice(flag.length) ?? "/etc/k0s/k0s.yaml";
-}
-
-function kubeletEntries({ files }: SimHost, directory: string): Line[] {
-    if (directory === "" || !files.isDirectory(directory)) return [];
-    return [["kubelet-entries-b64", base64(files.list(directory).join("\n"))]];
-}
-
-function apiServer(host: SimHost, dataDir: string): string {
-    const nodeLocal = clusterOf(host, NLLB_KUBECONFIG);
-    return (nodeLocal ?? kubeconfigCluster(host, dataDir))?.["server"] ?? "";
-}
-
-function kubeconfigCluster(host: SimHost, dataDir: string): Readonly<Record<string, string>> | undefined {
-    return clusterOf(host, `${dataDir}/kubelet.conf`);
-}
-
-function clusterOf(host: SimHost, kubeconfig: string): Readonly<Record<string, string>> | undefined {
-    const text = host.files.text(kubeconfig);
-    if (text === undefined) return undefined;
-    const config = parse(text) as { clusters?: { cluster?: Record<string, string> }[] } | null;
-    return config?.clusters?.[0]?.cluster;
-}
-
-function tokenFile(host: SimHost): "absent" | "blank" | "token" {
-    const path = host.units.installed?.flag("token-file");
-    const texts = [path, "/etc/k0s/k0stoken"].map((one) => (one === undefined ? undefined : host.files.text(one)));
-    const found = texts.filter((text) => text !== undefined);
-    if (found.length === 0) return "absent";
-    return found.some((text) => text.split("\n").some((line) => !/^\s*(#.*)?$/.test(line))) ? "token" : "blank";
-}
-
-/** Reports k0sctl's lock files. A simulated lock file starts with its age in seconds, followed by a space. */
-function lock({ files }: SimHost): Line[] {
-    return LOCK_FILES.flatMap((path): Line[] => {
-        const text = files.text(path);
-        return text === undefined ? [] : [["k0sctl-lock", text.trim()]];
+/** The marker records each file as `<checksum> <size> <mtime>`. The checksum is reused if the size and mtime match. */
+function describeUploadedFiles({ files }: SimHost, markerPath: string): FactValue[] {
+    const marker = JSON.parse(files.text(markerPath) ?? "{}") as { files?: Record<string, string> };
+    return Object.entries(marker.files ?? {}).map(([path, record]) => {
+        const content = files.read(path);
+        if (content === undefined) return undefined;
+        const [recordedChecksum = "", recordedSize] = record.split(" ");
+        const isUnmodified = record === `${recordedChecksum} ${files.sizeAndMtime(path)}`;
+        const checksum = isUnmodified ? recordedChecksum : sha256Hex(content);
+        const { mode, user, group } = files.owner(path);
+        const access = `${mode.toString(8)} ${user} ${ARBITRARY_OWNER_ID} ${group} ${ARBITRARY_OWNER_ID}`;
+        return `${Number(recordedSize) === content.length ? checksum : "changed"} ${access} ${path}`;
     });
 }
 
-function file({ files }: SimHost, key: string, path: string): Line[] {
-    const content = files.read(path);
-    return content === undefined ? [] : [[key, content.toString("base64")]];
+function kubeconfigCluster({ files }: SimHost, path: string): Record<string, string> | undefined {
+    const text = files.text(path);
+    if (text === undefined) return undefined;
+    const kubeconfig = parse(text) as { clusters?: { cluster?: Record<string, string> }[] } | null;
+    return kubeconfig?.clusters?.[0]?.cluster;
 }
 
-function base64(text: string): string {
-    return Buffer.from(text).toString("base64");
+/** A join token file is blank if it has only comments and empty lines. */
+function tokenFileState({ files, units }: SimHost): "absent" | "blank" | "token" {
+    const paths = [units.installed?.flag("token-file") ?? "", "/etc/k0s/k0stoken"];
+    const lines = paths.flatMap((path) => files.text(path)?.split("\n") ?? []);
+    if (lines.length === 0) return "absent";
+    return lines.every((line) => /^\s*(#.*)?$/.test(line)) ? "blank" : "token";
+}
+
+function fileBase64({ files }: SimHost, path: string): string | undefined {
+    return files.read(path)?.toString("base64");
+}
+
+function listingBase64({ files }: SimHost, directory: string): string | undefined {
+    return files.isDirectory(directory) ? Buffer.from(files.list(directory).join("\n")).toString("base64") : undefined;
+}
+
+function yesOrNo(isTrue: boolean): string {
+    return isTrue ? "yes" : "no";
 }

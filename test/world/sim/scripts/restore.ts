@@ -11,96 +11,98 @@ import type { ControllerDaemon } from "../k0s/controller";
 import { readyCondition } from "../k0s/objects";
 import { writeEtcdData } from "../k0s/pki-files";
 import { sha256Hex } from "../model/checksum";
-import type { FileSystem } from "../model/file-system";
 import { RESOURCES } from "../model/store";
-import { type ScriptHandler, ScriptFailure, type ScriptArguments } from "./handler";
-import { requireK0sBinary } from "./service";
+import { filesBelow, requireK0sBinary } from "./files";
+import { joinLines, type ScriptArguments, ScriptFailure, type ScriptHandler } from "./handler";
 
 const MKE_CRD = "mkeconfigs.mke.mirantis.com";
 /** The Kubernetes objects stay in memory. This archive entry refers to them as `<etcd cluster ID> <index in cluster.backups>`. */
-const REFERENCE = "manifests/simulation";
+const OBJECTS_REFERENCE_PATH = "manifests/simulation";
 
 /** Creates a backup archive with the same layout as a real one. */
-export function createArchive({ host, cluster, config, unit }: ControllerDaemon, values: ScriptArguments): Buffer {
+export function createArchive(daemon: ControllerDaemon, args: ScriptArguments): Buffer {
+    const { host, cluster, config, unit } = daemon;
     if (cluster === undefined) throw new ScriptFailure("Error: failed to get k0s status");
     const { files } = host;
-    const entry = (path: string, content: string | Buffer | undefined, source = ""): TarEntry => {
-        return { path, ...files.owner(source), modified: new Date(), content: Buffer.from(content ?? "") };
+    const entry = (path: string, content: string | Buffer = "", sourcePath = ""): TarEntry => {
+        return { path, ...files.owner(sourcePath), modified: new Date(), content: Buffer.from(content) };
     };
-    const copy = (path: string, source: string): TarEntry => entry(path, files.read(source), source);
-    const dataFiles = (name: string): string[] => filesBelow(files, `${config.dataDir}/${name}`);
-    const omitsBundles = values.get("BUNDLES") === "omit";
-    const isNew = (path: string): boolean =>
-        values.all["NEW_BUNDLES"]?.includes(sha256Hex(files.read(path) ?? "")) === true;
-    const controlNode = JSON.stringify({ status: { k0sVersion: config.version } });
-    const keys: [string, string][] = [[`/registry/autopilot.k0sproject.io/controlnodes/${host.hostName}`, controlNode]];
-    if (cluster.store.get(RESOURCES.crds, MKE_CRD) !== undefined)
-        keys.push([`/registry/apiextensions.k8s.io/customresourcedefinitions/${MKE_CRD}`, "{}"]);
-    for (const { metadata } of cluster.store.list(RESOURCES.nodes))
-        keys.push([`/registry/minions/${metadata.name}`, "node"]);
-    const configuration = files.text(findEncryptionConfigPath(config.raw) ?? "") ?? "";
-    const key = keysForResource(parseEncryptionKeys(configuration), "secrets")[0]?.name ?? IDENTITY_PROVIDER;
-    const stored = key === IDENTITY_PROVIDER ? "k8s" : `k8s:enc:${key.replace(":", ":v1:")}:`;
-    for (const { metadata } of cluster.store.list(RESOURCES.secrets))
-        keys.push([`/registry/secrets/${metadata.namespace}/${metadata.name}`, stored]);
-    const reference = `${cluster.etcd.id} ${cluster.backups.push(cluster.store.copy()) - 1}`;
+    const copiedEntry = (path: string, sourcePath: string) => entry(path, files.read(sourcePath), sourcePath);
+
+    const bundles = filesBelow(files, `${config.dataDir}/images`);
+    const omitsBundles = args.get("BUNDLES") === "omit";
+    const omittedBundleLines = omitsBundles ? bundles.map((path) => `0 0 0 ${path}`) : [];
+    const isNewBundle = (path: string) => args.all["NEW_BUNDLES"]?.includes(sha256Hex(files.read(path) ?? "")) === true;
+    const includedBundles = omitsBundles ? [] : bundles.filter((path) => !isNewBundle(path));
+    const dataFiles = [...filesBelow(files, `${config.dataDir}/pki`), ...includedBundles];
+    const referencedFiles = args.lines("FILES").filter((path) => files.isFile(path));
+
+    const reference = `${cluster.etcd.id} ${cluster.backups.length}`;
+    cluster.backups.push(cluster.store.copy());
+    const keys = snapshotKeys(cluster, daemon);
     keys.push(["/simulation", reference]);
     const entries = [
-        entry("pulumi-mke/manifest.json", values.all["MANIFEST"]),
-        copy("pulumi-mke/k0scontroller.service", unit.file),
-        entry(
-            "pulumi-mke/image-bundles",
-            (omitsBundles ? dataFiles("images") : []).map((path) => `0 0 0 ${path}\n`).join(""),
-        ),
-        ...values.lines("FILES").flatMap((path) => (files.isFile(path) ? [copy(`pulumi-mke/files${path}`, path)] : [])),
+        entry("pulumi-mke/manifest.json", args.all["MANIFEST"]),
+        copiedEntry("pulumi-mke/k0scontroller.service", unit.file),
+        entry("pulumi-mke/image-bundles", joinLines(omittedBundleLines)),
+        ...referencedFiles.map((path) => copiedEntry(`pulumi-mke/files${path}`, path)),
         entry("etcd-snapshot.db", etcdSnapshot({ clusterId: cluster.id, members: cluster.etcd.members, keys })),
-        ...[...dataFiles("pki"), ...dataFiles("images").filter((path) => !omitsBundles && !isNew(path))].map((path) =>
-            copy(posix.relative(config.dataDir, path), path),
-        ),
-        entry(REFERENCE, reference),
+        ...dataFiles.map((path) => copiedEntry(posix.relative(config.dataDir, path), path)),
+        entry(OBJECTS_REFERENCE_PATH, reference),
         entry("k0s.yaml", JSON.stringify(config.raw)),
     ];
     return Buffer.concat([...packTarGz(entries)]);
 }
 
+/** Returns the etcd keys and values that the provider inspects in a snapshot. */
+function snapshotKeys({ store }: SimCluster, { host, config }: ControllerDaemon): [key: string, value: string][] {
+    const controlNode = JSON.stringify({ status: { k0sVersion: config.version } });
+    const values = new Map([[`/registry/autopilot.k0sproject.io/controlnodes/${host.hostName}`, controlNode]]);
+    if (store.get(RESOURCES.crds, MKE_CRD) !== undefined)
+        values.set(`/registry/apiextensions.k8s.io/customresourcedefinitions/${MKE_CRD}`, "{}");
+    for (const { metadata } of store.list(RESOURCES.nodes)) values.set(`/registry/minions/${metadata.name}`, "node");
+    // The prefix of a stored Secret names the key that encrypted the Secret.
+    const encryptionConfig = host.files.text(findEncryptionConfigPath(config.raw) ?? "") ?? "";
+    const keyName = keysForResource(parseEncryptionKeys(encryptionConfig), "secrets")[0]?.name ?? IDENTITY_PROVIDER;
+    const secretPrefix = keyName === IDENTITY_PROVIDER ? "k8s" : `k8s:enc:${keyName.replace(":", ":v1:")}:`;
+    for (const { metadata } of store.list(RESOURCES.secrets))
+        values.set(`/registry/secrets/${metadata.namespace}/${metadata.name}`, secretPrefix);
+    return [...values];
+}
+
 /** As in k0s, the restored cluster's only member gets its peer address from the k0s.yaml in the archive. */
-export const restore: ScriptHandler = async (host, values) => {
+export const restore: ScriptHandler = async (host, args): Promise<undefined> => {
     const { files, world } = host;
-    const dataDir = values.get("DATA_DIR");
-    requireK0sBinary(host, values.get("K0S"));
+    const dataDir = args.get("DATA_DIR");
+    requireK0sBinary(files, args.get("K0S"));
     if (files.exists(`${dataDir}/etcd/member`)) throw new ScriptFailure(`${dataDir}/etcd/member exists`);
-    const entries = await entriesOf(files.read(values.get("ARCHIVE")) ?? Buffer.alloc(0));
+    const entries = await entriesOf(files.read(args.get("ARCHIVE")) ?? Buffer.alloc(0));
     const textOf = (name: string): string => entries.find(({ path }) => path === name)?.content?.toString() ?? "";
-    const [etcdId, index] = textOf(REFERENCE).split(" ");
+    const [etcdId, backupIndex] = textOf(OBJECTS_REFERENCE_PATH).split(" ");
     const origin = world.clusters.find(({ etcd }) => String(etcd.id) === etcdId);
     if (origin === undefined) throw new Error("the archive does not belong to a simulated cluster");
     const { spec } = parse(textOf("k0s.yaml")) as { spec: { storage: { etcd: { peerAddress: string } } } };
     world.runAtomically(() => {
-        const cluster = new SimCluster(world, origin.pki, origin.backups[Number(index)]);
+        const cluster = new SimCluster(world, origin.pki, origin.backups[Number(backupIndex)]);
         for (const node of cluster.store.list(RESOURCES.nodes))
             node.status = { ...node.status, conditions: [readyCondition("unknown", cluster.now())] };
         const { id } = cluster.etcd.bootstrap(host.hostName, spec.storage.etcd.peerAddress);
         for (const { path, content = "", mode } of entries)
             if (path.startsWith("pki/")) files.write(`${dataDir}/${path}`, content, mode);
         writeEtcdData(host, dataDir, { clusterId: cluster.id, memberId: id.toString(16) }, cluster.etcd.id);
-        files.removeTree(posix.dirname(values.get("ARCHIVE")));
+        files.removeTree(posix.dirname(args.get("ARCHIVE")));
     });
-    return "";
 };
 
 /** Makes a stopped controller unable to serve its old cluster: removes the unit and moves the etcd data away. */
-export const fence: ScriptHandler = ({ files, units }, values) => {
+export const fence: ScriptHandler = ({ files, units }, args) => {
     if (units.daemon !== undefined) throw new ScriptFailure("k0s is still running");
     units.remove("k0scontroller");
-    const member = `${values.get("DATA_DIR")}/etcd/member`;
-    if (!files.exists(member)) return "";
-    const destination = `${values.get("DIRECTORY")}/${files.list(values.get("DIRECTORY")).length}-etcd`;
-    for (const path of filesBelow(files, member))
-        files.rename(path, `${destination}/member${path.slice(member.length)}`);
-    files.removeTree(member);
+    const memberDir = `${args.get("DATA_DIR")}/etcd/member`;
+    if (!files.exists(memberDir)) return "";
+    const destination = `${args.get("DIRECTORY")}/${files.list(args.get("DIRECTORY")).length}-etcd`;
+    for (const path of filesBelow(files, memberDir))
+        files.rename(path, `${destination}/member${path.slice(memberDir.length)}`);
+    files.removeTree(memberDir);
     return destination;
 };
-
-function filesBelow(files: FileSystem, path: string): string[] {
-    return files.isFile(path) ? [path] : files.list(path).flatMap((name) => filesBelow(files, `${path}/${name}`));
-}

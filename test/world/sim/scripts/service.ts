@@ -1,9 +1,9 @@
-/** Simulates the provider's scripts that install and control the k0s service, and that reboot a host. */
+/** Simulates the provider's scripts that install and control the k0s service, run hooks, close ports and reboot a host. */
 import { readConfig } from "../k0s/node-config";
 import type { SimHost } from "../model/host";
-import { versionOfBinary } from "../model/k0s-binary";
 import type { Unit, UnitName } from "../model/units";
-import { type ScriptHandler, ScriptFailure, type ScriptArguments } from "./handler";
+import { requireK0sBinary } from "./files";
+import { ScriptFailure, type ScriptHandlers } from "./handler";
 
 /** Boolean flags, which k0s 1.36 writes to the unit with an explicit value. */
 const BOOLEAN_FLAGS = new Set(["--enable-worker", "--no-taints", "--single", "--ignore-pre-flight-checks"]);
@@ -15,113 +15,136 @@ export const K0S_USERS = ["etcd", "kube-apiserver", "konnectivity-server", "kube
 const SECRET_LINE =
     /[A-Za-z0-9+/=]{200}|(^|[^a-z0-9])[a-z0-9]{6}\.[a-z0-9]{16}([^a-z0-9]|$)|password|private key|bearer /i;
 
+const SERVICE_ACTIONS: Readonly<Record<string, (unit: Unit) => void>> = {
+    start: (unit) => unit.start(),
+    stop: (unit) => unit.stop(),
+    // The real `end` also kills the API server of a controller that has left etcd, to stop sooner.
+    end: (unit) => unit.stop(),
+    restart(unit) {
+        unit.stop();
+        unit.start();
+    },
+    reread: (unit) => unit.reload(),
+    enable: (unit) => (unit.enabled = true),
+    disable: (unit) => (unit.enabled = false),
+};
+
+export const SERVICE_SCRIPTS = {
+    "check-flags": (_host, args) => flagError(args.lines("FLAGS")),
+
+    "install-service"(host, args): undefined {
+        const k0sPath = requireK0sBinary(host.files, args.get("K0S"));
+        const role = args.get("ROLE");
+        const name = `k0s${role}` as UnitName;
+        const flags = args.lines("FLAGS").map((flag) => (BOOLEAN_FLAGS.has(flag) ? `${flag}=true` : flag));
+        const error = flagError(flags);
+        if (error !== undefined) throw new ScriptFailure(error);
+        const configPath = flags.find((flag) => flag.startsWith("--config="))?.slice("--config=".length);
+        if (configPath !== undefined) checkConfig(host, configPath);
+        if (flags.includes("--force")) host.units.remove(name);
+        const existing = host.units.get(name);
+        if (existing !== undefined)
+            throw new ScriptFailure(`Error: failed to install ${role} service: Init already exists: ${existing.file}`);
+        // `--env` flags become the service's environment, not its arguments.
+        const serviceFlags = flags.filter((flag) => flag !== "--force" && !/^(--env|-e)=/.test(flag));
+        host.units.install(name, [k0sPath, role, ...serviceFlags]);
+        if (role === "controller") for (const user of K0S_USERS) host.users.add(user);
+        host.recordEvent(`${name} installed`);
+    },
+
+    service({ units }, args): undefined {
+        const action = args.get("ACTION");
+        const unit = units.get(args.get("SERVICE") as UnitName);
+        if (!Object.hasOwn(SERVICE_ACTIONS, action)) throw new ScriptFailure(`Unknown command verb ${action}.`);
+        if (unit !== undefined) SERVICE_ACTIONS[action]?.(unit);
+        else if (!["disable", "stop", "end"].includes(action))
+            throw new ScriptFailure(`there is no service ${args.get("SERVICE")}`);
+    },
+
+    "service-state"({ units }, args) {
+        const unit = units.get(args.get("SERVICE") as UnitName);
+        return unit === undefined ? "absent" : `${unit.active} ${unit.subState} ${unit.restarts}`;
+    },
+
+    journal({ units }, args) {
+        const lines = units.get(args.get("SERVICE") as UnitName)?.journal ?? [];
+        return lines.slice(-Number(args.get("LINES_WANTED"))).filter((line) => !SECRET_LINE.test(line));
+    },
+
+    /** Prints `<port in hexadecimal> <inode>` only for the kubelet, because the simulation runs no node-local balancer. */
+    "list-listeners"(host) {
+        const isLocalClient = true;
+        const isListening = host.listener(KUBELET_PORT, isLocalClient, "127.0.0.1") !== undefined;
+        return isListening ? [`${KUBELET_PORT.toString(16).toUpperCase()} 1`] : [];
+    },
+
+    "reboot-required"({ files, reportsReboots }, args) {
+        if (files.exists(args.get("FLAG_FILE"))) return "yes";
+        return reportsReboots ? "no" : "unknown";
+    },
+
+    reboot(host): undefined {
+        const { clock } = host.world;
+        clock.after(SHUTDOWN_SECONDS, () => {
+            host.powerOff();
+            host.files.remove("/run/reboot-required");
+            if (host.bootSeconds < Infinity) clock.after(host.bootSeconds, () => host.powerOn());
+        });
+    },
+
+    /**
+     * Runs a user's hook command, and prints its exit code and output, or `busy` while an earlier command is still
+     * running. Supports only the commands that tests use: `echo`, a single `touch`, `exit`, `sleep`, and `iptables -I`
+     * or `-D` for a port.
+     */
+    "run-command"(host, args) {
+        const { files, world } = host;
+        if (world.clock.now < host.commandRunsUntil) return "busy";
+        const [command, ...words] = args.get("COMMAND").split(" ");
+        const operand = words.join(" ");
+        if (command === "exit") return [operand, "it failed"];
+        if (command === "sleep") {
+            host.commandRunsUntil = world.clock.now + Number(operand);
+            return world.clock.wait(Number(operand)).then(() => ["0", ""]);
+        }
+        if (command === "iptables") {
+            const ports = [Number(words[words.indexOf("--dport") + 1])];
+            if (words[0] === "-I") closePorts(host, ports);
+            if (words[0] === "-D") openPorts(host, ports);
+        }
+        if (command === "touch") files.write(operand, files.read(operand) ?? "", 0o644);
+        return ["0", command === "echo" ? operand : ""];
+    },
+
+    /**
+     * Rejects new connections from other hosts to `PORTS` for `DURATION` seconds. A duration of 0 lifts the rules. The
+     * timer stands for the real script's background job, which a reboot ends but a later call does not.
+     */
+    "reject-connections"(host, args) {
+        const ports = args.get("PORTS").split(" ").map(Number);
+        const seconds = Number(args.get("DURATION"));
+        const { bootCount } = host;
+        if (seconds === 0) openPorts(host, ports);
+        else closePorts(host, ports);
+        host.world.clock.after(seconds, () => {
+            if (host.bootCount === bootCount) openPorts(host, ports);
+        });
+        return "yes";
+    },
+} satisfies ScriptHandlers;
+
+function closePorts(host: SimHost, ports: readonly number[]): void {
+    host.rejectedPorts = [...new Set([...host.rejectedPorts, ...ports])];
+}
+
+function openPorts(host: SimHost, ports: readonly number[]): void {
+    host.rejectedPorts = host.rejectedPorts.filter((port) => !ports.includes(port));
+}
+
 /** The simulated k0s accepts every flag that does not start with `--unknown`. */
 function flagError(flags: readonly string[]): string | undefined {
-    const unknown = flags.find((flag) => flag.startsWith("--unknown"));
-    return unknown && `Error: unknown flag: ${unknown}`;
-}
-
-export const checkFlags: ScriptHandler = (_, values) => flagError(values.lines("FLAGS")) ?? "";
-
-export const installService: ScriptHandler = (host, values) => {
-    const k0s = requireK0sBinary(host, values.get("K0S"));
-    const role = values.get("ROLE");
-    const name = `k0s${role}` as UnitName;
-    const flags = values.lines("FLAGS").map((flag) => (BOOLEAN_FLAGS.has(flag) ? `${flag}=true` : flag));
-    const error = flagError(flags);
-    if (error !== undefined) throw new ScriptFailure(error);
-    const config = flags.find((flag) => flag.startsWith("--config="))?.slice("--config=".length);
-    if (config !== undefined) checkConfig(host, config);
-    if (flags.includes("--force")) host.units.remove(name);
-    if (host.units.get(name) !== undefined) {
-        const file = `/etc/systemd/system/${name}.service`;
-        throw new ScriptFailure(`Error: failed to install ${role} service: Init already exists: ${file}`);
-    }
-    // `--env` flags become the service's environment, not its arguments.
-    const args = flags.filter((flag) => flag !== "--force" && !/^(--env|-e)=/.test(flag));
-    host.units.install(name, [k0s, role, ...args]);
-    if (role === "controller") for (const user of K0S_USERS) host.users.add(user);
-    host.recordEvent(`${name} installed`);
-    return "";
-};
-
-export const service: ScriptHandler = (host, values) => {
-    const action = values.get("ACTION");
-    const unit = unitOf(host, values);
-    if (unit === undefined) {
-        if (action === "disable" || action === "stop" || action === "end") return "";
-        throw new ScriptFailure(`there is no service ${values.get("SERVICE")}`);
-    }
-    applyAction(unit, action);
-    return "";
-};
-
-export const rebootRequired: ScriptHandler = ({ files, reportsReboots }, values) =>
-    files.exists(values.get("FLAG_FILE")) ? "yes" : reportsReboots ? "no" : "unknown";
-
-/** Lists only the kubelet's socket, because the simulation runs no node-local balancer. */
-export const listListeners: ScriptHandler = (host) =>
-    host.listener(KUBELET_PORT, true, "127.0.0.1") === undefined
-        ? ""
-        : `${KUBELET_PORT.toString(16).toUpperCase()} 1\n`;
-
-export const reboot: ScriptHandler = (host) => {
-    const { clock } = host.world;
-    clock.after(SHUTDOWN_SECONDS, () => {
-        host.powerOff();
-        host.files.remove("/run/reboot-required");
-        if (host.bootSeconds < Infinity) clock.after(host.bootSeconds, () => host.powerOn());
-    });
-    return "";
-};
-
-export const serviceState: ScriptHandler = (host, values) => {
-    const unit = unitOf(host, values);
-    return unit === undefined ? "absent" : `${unit.active} ${unit.subState} ${unit.restarts}`;
-};
-
-export const journal: ScriptHandler = (host, values) => {
-    const lines = unitOf(host, values)?.journal.slice(-Number(values.get("LINES_WANTED"))) ?? [];
-    return lines
-        .filter((line) => !SECRET_LINE.test(line))
-        .map((line) => `${line}\n`)
-        .join("");
-};
-
-/** Returns the path, or fails like a shell if no k0s binary exists there. */
-export function requireK0sBinary({ files }: SimHost, path: string): string {
-    if (!files.isExecutable(path) || versionOfBinary(files.read(path)) === undefined) {
-        throw new ScriptFailure(`sh: ${path}: not found`, 127);
-    }
-    return path;
-}
-
-function unitOf(host: SimHost, values: ScriptArguments): Unit | undefined {
-    return host.units.get(values.get("SERVICE") as UnitName);
-}
-
-function applyAction(unit: Unit, action: string): void {
-    switch (action) {
-        case "start":
-            return unit.start();
-        // The real `end` also kills the API server of a controller that has left etcd, to stop sooner.
-        case "stop":
-        case "end":
-            return unit.stop();
-        case "restart":
-            unit.stop();
-            return unit.start();
-        case "reread":
-            return unit.reload();
-        case "enable":
-            unit.enabled = true;
-            return;
-        case "disable":
-            unit.enabled = false;
-            return;
-        default:
-            throw new ScriptFailure(`Unknown command verb ${action}.`);
-    }
+    const unknownFlag = flags.find((flag) => flag.startsWith("--unknown"));
+    return unknownFlag && `Error: unknown flag: ${unknownFlag}`;
 }
 
 function checkConfig(host: SimHost, path: string): void {
@@ -133,10 +156,3 @@ function checkConfig(host: SimHost, path: string): void {
         throw new ScriptFailure(`Error: invalid node config: ${(error as Error).message}`);
     }
 }
-
-/** Rejects new connections from other hosts to `PORTS` for `DURATION` seconds. A duration of 0 lifts the rules. */
-export const rejectConnections: ScriptHandler = (host, values) => {
-    host.rejectedPorts = values.get("DURATION") === "0" ? [] : values.get("PORTS").split(" ").map(Number);
-    host.world.clock.after(Number(values.get("DURATION")), () => (host.rejectedPorts = []));
-    return "yes";
-};
