@@ -2,25 +2,17 @@
 import type { SimCluster } from "../k0s/cluster";
 import { isReady } from "../k0s/kubelet";
 import { type KubeObject, type Resource, RESOURCES } from "../model/store";
+import { omitUndefined } from "../../../../provider/basics/omit-undefined";
 import { Claims } from "./claims";
 import { defineResource, ensureParent } from "./custom-resources";
-import {
-    type AppOptions,
-    hasLabels,
-    isActive,
-    type Labels,
-    nodeOf,
-    ownedBy,
-    podSpec,
-    unschedulableStatus,
-    workloadSpec,
-} from "./manifests";
+import { type AppOptions, hasLabels, isActive, type Labels, nodeOf, ownedBy, podSpec, workloadSpec } from "./manifests";
 import { Operator } from "./operator";
 import { AppPod, setStatus } from "./pod";
+import { unschedulableStatus } from "./pod-status";
 import { schedule } from "./scheduler";
 import { volumeKindOf } from "./volume-kinds";
 
-const KINDS = {
+const WORKLOAD_RESOURCES = {
     Deployment: RESOURCES.deployments,
     StatefulSet: RESOURCES.statefulSets,
     DaemonSet: RESOURCES.daemonSets,
@@ -65,8 +57,8 @@ export class App {
     /** True if `reconcile` has nothing to do until one of the application's objects or Nodes changes. */
     get isSettled(): boolean {
         const { kind, runSeconds } = this.options;
-        const isPolled = kind === "DaemonSet" || kind === "Custom" || runSeconds !== undefined || this.isStuck;
-        return !isPolled && this.pods.every(({ isSettled }) => isSettled);
+        const needsEveryResync = kind === "DaemonSet" || kind === "Custom" || runSeconds !== undefined || this.isStuck;
+        return !needsEveryResync && this.pods.every(({ isSettled }) => isSettled);
     }
 
     /** The workload as `Kind namespace/name`. */
@@ -76,48 +68,43 @@ export class App {
 
     /** The number of pods that could respond to a request, regardless of the readiness that the API reports. */
     get serving(): number {
-        return this.pods.filter(({ isServing: serves }) => serves).length;
+        return this.pods.filter(({ isServing }) => isServing).length;
     }
 
     /** The sorted Node names of the pods, with "Pending" for an unscheduled pod. */
     get nodes(): string[] {
-        return this.active.map(({ object }) => nodeOf(object) ?? "Pending").sort();
+        return this.activePods.map(({ object }) => nodeOf(object) ?? "Pending").sort();
     }
 
     get replicas(): number {
-        return Number(this.object?.spec?.[this.replicasField] ?? this.active.length);
+        return Number(this.workload?.spec?.[this.replicasField] ?? this.activePods.length);
     }
 
     scale(replicas: number): void {
-        this.cluster.store.update(
-            this.resource,
-            this.options.name,
-            (workload) => (workload.spec = { ...workload.spec, [this.replicasField]: replicas }),
-            this.namespace,
-        );
+        const change = { [this.replicasField]: replicas };
+        const setReplicas = (workload: KubeObject) => (workload.spec = { ...workload.spec, ...change });
+        this.cluster.store.update(this.resource, this.options.name, setReplicas, this.namespace);
     }
 
     delete(): void {
         const { store } = this.cluster;
-        this.isDeleted = true;
         const { parent, owner, name } = this.options;
+        this.isDeleted = true;
         if (parent && owner?.operator === "newOwner")
             store.delete(defineResource(store, parent), parent.name ?? name, this.namespace);
-        for (const resource of [this.resource, RESOURCES.budgets])
-            store.delete(resource, this.options.name, this.namespace);
+        for (const resource of [this.resource, RESOURCES.budgets]) store.delete(resource, name, this.namespace);
         for (const { metadata } of this.replicaSets) store.delete(RESOURCES.replicaSets, metadata.name, this.namespace);
     }
 
     /** Starts a Deployment's rolling update, with `maxSurge: 1` and `maxUnavailable: 0`. */
     rollOut(): void {
-        const { object, namespace, cluster, options } = this;
-        if (object?.kind !== "Deployment") throw new Error(`${this.title} is not an existing Deployment`);
+        const { workload, namespace, cluster, options } = this;
+        if (workload?.kind !== "Deployment") throw new Error(`${this.title} is not an existing Deployment`);
         const hash = cluster.world.random.hex(9);
         const labels = { app: options.name, "pod-template-hash": hash };
-        const metadata = { name: `${options.name}-${hash}`, namespace, labels, ownerReferences: ownedBy(object) };
-        this.replicaSets.unshift(
-            cluster.store.create(RESOURCES.replicaSets, { metadata, spec: { selector: { matchLabels: labels } } }),
-        );
+        const metadata = { name: `${options.name}-${hash}`, namespace, labels, ownerReferences: ownedBy(workload) };
+        const spec = { selector: { matchLabels: labels } };
+        this.replicaSets.unshift(cluster.store.create(RESOURCES.replicaSets, { metadata, spec }));
     }
 
     /** Deletes a claim as an administrator would. The claim's pod gets an empty volume when it is next scheduled. */
@@ -141,33 +128,32 @@ export class App {
     evictionRefusal({ object, isHealthy }: AppPod): string | undefined {
         if (this.budget === undefined || !isActive(object) || object.status?.["phase"] === "Pending") return undefined;
         const { currentHealthy, desiredHealthy } = this.budgetCounts;
-        if (currentHealthy > desiredHealthy || (!isHealthy && currentHealthy === desiredHealthy && desiredHealthy > 0))
-            return undefined;
+        const isAtMinimum = currentHealthy === desiredHealthy && desiredHealthy > 0;
+        if (currentHealthy > desiredHealthy || (isAtMinimum && !isHealthy)) return undefined;
         return `The disruption budget ${this.options.name} needs ${desiredHealthy} healthy pods and has ${currentHealthy} currently`;
     }
 
     /** Runs the workload's controllers once. If `isInitial` is true, the pods start on `options.on` and are Ready immediately. */
-    reconcile(nodes: readonly KubeObject[], isInitial = false): void {
-        const { object, options } = this;
+    reconcile(nodes: readonly KubeObject[], { isInitial = false } = {}): void {
+        const { workload, options } = this;
         this.claims.sync(this.pods);
-        if (object === undefined) for (const pod of this.pods) pod.terminate();
-        else if (object.kind === "DaemonSet") this.syncDaemonSet(object, nodes);
-        else if (object.kind === "Deployment") this.syncDeployment();
-        else if (!this.isStuck && options.kind === "Custom") this.operator.sync(object, isInitial);
-        else if (!this.isStuck) this.syncStatefulSet(object, isInitial);
+        if (workload === undefined) for (const pod of this.pods) pod.terminate();
+        else if (workload.kind === "DaemonSet") this.syncDaemonSet(workload, nodes);
+        else if (workload.kind === "Deployment") this.syncDeployment();
+        else if (!this.isStuck) this.operator.sync(workload, isInitial);
         const startSeconds = isInitial ? 0 : (options.startSeconds ?? 5);
         for (const [index, pod] of this.pods.entries()) {
-            const pinned = isInitial ? options.on?.[index] : undefined;
-            if (nodeOf(pod.object) === undefined && isActive(pod.object)) this.schedulePod(pod, nodes, pinned);
+            const pinnedNode = isInitial ? options.on?.[index] : undefined;
+            if (nodeOf(pod.object) === undefined && isActive(pod.object)) this.schedulePod(pod, nodes, pinnedNode);
             pod.sync(options, startSeconds);
         }
         if (options.hasStandby === true) this.electLeader(startSeconds);
         this.minServing = Math.min(this.minServing, this.serving);
-        const current = this.object;
-        if (current !== undefined) this.publishStatus(current);
+        this.publishStatus();
     }
 
-    private get object(): KubeObject | undefined {
+    /** The Deployment, StatefulSet, DaemonSet or custom resource. */
+    private get workload(): KubeObject | undefined {
         return this.cluster.store.get(this.resource, this.options.name, this.namespace);
     }
 
@@ -178,8 +164,8 @@ export class App {
     /** True if the pods have random names and therefore share one claim, which no controller creates. */
     private get sharesClaim(): boolean {
         const { kind, owner, volume } = this.options;
-        const hasStableNames =
-            kind === "Custom" ? !["newOwner", "runOnce"].includes(owner?.operator ?? "") : kind === "StatefulSet";
+        const operatorUsesRandomNames = owner?.operator === "newOwner" || owner?.operator === "runOnce";
+        const hasStableNames = kind === "StatefulSet" || (kind === "Custom" && !operatorUsesRandomNames);
         return !hasStableNames && volume !== "ephemeral";
     }
 
@@ -187,7 +173,8 @@ export class App {
         return this.cluster.store.get(RESOURCES.budgets, this.options.name, this.namespace);
     }
 
-    private get active(): AppPod[] {
+    /** The pods that are not terminating. */
+    private get activePods(): AppPod[] {
         return this.pods.filter(({ object }) => isActive(object));
     }
 
@@ -198,61 +185,53 @@ export class App {
     }
 
     private podsOf({ metadata }: KubeObject): AppPod[] {
-        return this.active.filter(({ object }) => hasLabels(object, metadata.labels));
+        return this.activePods.filter(({ object }) => hasLabels(object, metadata.labels));
     }
 
     private createOwner(): void {
         const { cluster, options, namespace } = this;
         const parent = ensureParent(cluster.store, options);
-        const metadata = { name: options.name, namespace, labels: { app: options.name } };
-        cluster.store.create(this.resource, {
-            metadata: { ...metadata, ...(parent && { ownerReferences: ownedBy(parent) }) },
-            spec: workloadSpec(options),
+        const ownerReferences = parent && ownedBy(parent);
+        const metadata = omitUndefined({
+            name: options.name,
+            namespace,
+            labels: { app: options.name },
+            ownerReferences,
         });
+        cluster.store.create(this.resource, { metadata, spec: workloadSpec(options) });
     }
 
     private electLeader(startSeconds: number): void {
-        if (this.pods.some(({ isStandby, isRunning: runs }) => !isStandby && runs)) return;
+        if (this.pods.some(({ isStandby, isRunning }) => !isStandby && isRunning)) return;
         for (const pod of this.pods) pod.isStandby = true;
-        const leader = this.active.find(({ isRunning: runs }) => runs);
+        const leader = this.activePods.find(({ isRunning }) => isRunning);
         leader?.promote(startSeconds);
         leader?.sync(this.options, startSeconds);
     }
 
+    /** Creates pods of the newest ReplicaSet, and terminates an old pod for each new pod that is Ready. */
     private syncDeployment(): void {
-        const {
-            replicas,
-            replicaSets: [newest],
-        } = this;
+        const { replicas } = this;
+        const [newest] = this.replicaSets;
         if (newest === undefined) return;
-        while (this.podsOf(newest).length < replicas && this.active.length <= replicas) this.createPod(newest);
+        while (this.podsOf(newest).length < replicas && this.activePods.length <= replicas) this.createPod(newest);
         const updated = this.podsOf(newest).sort((a, b) => Number(b.isHealthy) - Number(a.isHealthy));
-        const outdated = this.active.filter((pod) => !updated.includes(pod));
-        const missing = Math.max(0, replicas - updated.filter(({ isHealthy }) => isHealthy).length);
-        for (const pod of [...updated.slice(replicas), ...outdated.slice(missing)]) pod.terminate();
-    }
-
-    /** A replica is recreated only after its pod is gone, and not while its claim is terminating. */
-    syncStatefulSet(owner: KubeObject, isInitial = false): void {
-        const names = Array.from({ length: this.replicas }, (_, index) => `${owner.metadata.name}-${index}`);
-        for (const pod of this.pods) if (!names.includes(pod.object.metadata.name)) pod.terminate();
-        for (const name of names) {
-            const pod = this.podNamed(name);
-            if (pod === undefined && !this.claims.isTerminating(this.claimNameOf(name))) this.createPod(owner, name);
-            if (pod?.object.status?.["phase"] === "Pending") this.claims.ensure(pod.claimName);
-            if (this.options.ordered === true && !isInitial && pod?.isHealthy !== true) return;
-        }
+        const outdated = this.activePods.filter((pod) => !updated.includes(pod));
+        const unavailable = Math.max(0, replicas - updated.filter(({ isHealthy }) => isHealthy).length);
+        for (const pod of [...updated.slice(replicas), ...outdated.slice(unavailable)]) pod.terminate();
     }
 
     private syncDaemonSet(owner: KubeObject, nodes: readonly KubeObject[]): void {
-        const missing = new Set(
-            nodes.filter((node) => hasLabels(node, this.options.nodeSelector)).map(({ metadata }) => metadata.name),
-        );
-        for (const pod of this.pods) if (!missing.delete(pod.daemonSetNode ?? "")) pod.terminate();
-        for (const name of missing) this.createPod(owner).daemonSetNode = name;
+        const selectedNodes = nodes.filter((node) => hasLabels(node, this.options.nodeSelector));
+        const nodesWithoutPod = new Set(selectedNodes.map(({ metadata }) => metadata.name));
+        for (const pod of this.pods) {
+            const isNeeded = nodesWithoutPod.delete(pod.daemonSetNode ?? "");
+            if (!isNeeded) pod.terminate();
+        }
+        for (const name of nodesWithoutPod) this.createPod(owner).daemonSetNode = name;
     }
 
-    private claimNameOf(podName: string): string {
+    claimNameOf(podName: string): string {
         const { name, volume, owner } = this.options;
         if (volume === "ephemeral") return `${podName}-data`;
         if (owner?.operator === "newNames") return podName;
@@ -264,11 +243,8 @@ export class App {
         const name = stableName ?? `${owner.metadata.name}-${cluster.world.random.word(5)}`;
         const claimName = this.claimNameOf(name);
         const metadata = { name, namespace, labels: { ...owner.metadata.labels }, ownerReferences: ownedBy(owner) };
-        const object = cluster.store.create(RESOURCES.pods, {
-            metadata,
-            spec: podSpec(options, claimName),
-            status: { phase: "Pending" },
-        });
+        const spec = podSpec(options, claimName);
+        const object = cluster.store.create(RESOURCES.pods, { metadata, spec, status: { phase: "Pending" } });
         const pod = new AppPod(cluster, object, claimName);
         pod.isStandby = options.hasStandby === true;
         this.pods.push(pod);
@@ -276,48 +252,45 @@ export class App {
         return pod;
     }
 
-    private schedulePod(pod: AppPod, nodes: readonly KubeObject[], pinned: string | undefined): void {
+    private schedulePod(pod: AppPod, nodes: readonly KubeObject[], pinnedNode: string | undefined): void {
         const { options, cluster } = this;
         // A DaemonSet's pod ignores cordons and taints, but still needs free CPU.
         const daemonNodes = nodes
             .filter(({ metadata }) => metadata.name === pod.daemonSetNode)
             .map((node) => ({ ...node, spec: {} }));
-        const kind = volumeKindOf(options);
-        const node =
-            nodes.find(({ metadata }) => metadata.name === pinned) ??
+        const volumeKind = volumeKindOf(options);
+        const nodeOrError =
+            nodes.find(({ metadata }) => metadata.name === pinnedNode) ??
             schedule({
                 options,
                 nodes: pod.daemonSetNode === undefined ? nodes : daemonNodes,
                 siblings: this.pods.map(({ object }) => object),
                 volumeAffinity: this.volumes.get(pod.claimName),
-                topologyKey: kind?.key,
+                topologyKey: volumeKind?.topologyKey,
                 claimError: this.claims.schedulingError(pod.claimName),
                 requestedCpu: (name) => cluster.apps.requestedCpu(name),
             });
-        if (typeof node === "string") return pod.setStatus(unschedulableStatus(node));
-        if (kind !== undefined) this.claims.bind(pod.claimName, node, kind.key);
-        pod.bind(node.metadata.name);
+        if (typeof nodeOrError === "string") return pod.setStatus(unschedulableStatus(nodeOrError));
+        if (volumeKind !== undefined) this.claims.bind(pod.claimName, nodeOrError, volumeKind);
+        pod.bind(nodeOrError.metadata.name);
     }
 
-    private publishStatus(object: KubeObject): void {
-        const { cluster, budget } = this;
+    /** Updates the status of the workload, its ReplicaSets and its disruption budget. */
+    private publishStatus(): void {
+        const { cluster, workload, budget } = this;
+        if (workload === undefined) return;
         // Unlike a ReplicaSet, a StatefulSet counts its terminating pods.
-        setStatus(
-            cluster,
-            this.resource,
-            object,
-            workloadStatus(object, object.kind === "StatefulSet" ? this.pods : this.active),
-        );
+        const countedPods = workload.kind === "StatefulSet" ? this.pods : this.activePods;
+        setStatus(cluster, this.resource, workload, workloadStatus(workload, countedPods));
         for (const { metadata } of this.replicaSets) {
-            let set = cluster.store.get(RESOURCES.replicaSets, metadata.name, this.namespace);
-            if (set === undefined) continue;
-            const pods = this.podsOf(set);
-            if (set.spec?.["replicas"] !== pods.length)
-                set = cluster.store.replace(RESOURCES.replicaSets, set, {
-                    ...set,
-                    spec: { ...set.spec, replicas: pods.length },
-                });
-            setStatus(cluster, RESOURCES.replicaSets, set, workloadStatus(set, pods));
+            let replicaSet = cluster.store.get(RESOURCES.replicaSets, metadata.name, this.namespace);
+            if (replicaSet === undefined) continue;
+            const pods = this.podsOf(replicaSet);
+            if (replicaSet.spec?.["replicas"] !== pods.length) {
+                const spec = { ...replicaSet.spec, replicas: pods.length };
+                replicaSet = cluster.store.replace(RESOURCES.replicaSets, replicaSet, { ...replicaSet, spec });
+            }
+            setStatus(cluster, RESOURCES.replicaSets, replicaSet, workloadStatus(replicaSet, pods));
         }
         if (budget === undefined) return;
         const counts = this.budgetCounts;
@@ -331,7 +304,7 @@ export class App {
 }
 
 function resourceOf({ store }: SimCluster, { name, kind = "Deployment", owner }: AppOptions): Resource {
-    if (kind !== "Custom") return KINDS[kind];
+    if (kind !== "Custom") return WORKLOAD_RESOURCES[kind];
     if (owner === undefined) throw new Error(`the Custom application ${name} needs an owner`);
     return defineResource(store, owner);
 }
@@ -342,9 +315,6 @@ function workloadStatus({ apiVersion, kind, metadata }: KubeObject, pods: readon
     const observedGeneration = metadata.generation;
     if (apiVersion !== "apps/v1") return { instances: pods.length, readyInstances: ready };
     if (kind === "DaemonSet") return { observedGeneration, desiredNumberScheduled: pods.length, numberReady: ready };
-    return {
-        observedGeneration,
-        replicas: pods.length,
-        ...(ready > 0 && { readyReplicas: ready, availableReplicas: ready }),
-    };
+    const readyCounts = ready > 0 ? { readyReplicas: ready, availableReplicas: ready } : {};
+    return { observedGeneration, replicas: pods.length, ...readyCounts };
 }

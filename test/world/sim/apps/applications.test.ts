@@ -1,58 +1,29 @@
 /** Tests the simulated scheduler, disruption budgets and workload controllers. */
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import {
-    type App,
-    type AppOptions,
-    HOSTNAME,
-    launchUnmanaged,
-    RESOURCES,
-    type Simulation,
-    startSimulation,
-    terminateUnmanaged,
-    ZONE,
-} from "..";
+import { type AppOptions, HOSTNAME, launchUnmanaged, RESOURCES, type Simulation, terminateUnmanaged, ZONE } from "..";
 import { isReady } from "../k0s/kubelet";
-import { serveObjects } from "../servers/api-objects";
-import { matcherOf, parseTarget } from "../servers/api-request";
+import { matcherOf } from "../servers/api-request";
+import { callApi, patchNodeSpec, startCluster } from "./test-support";
 
 describe("a simulated application", () => {
     let sim: Simulation;
 
     beforeEach(async () => {
-        sim = await startSimulation({ speed: 0 });
-        ["c1", "w1", "w2"].forEach((name, index) => sim.addHost(name, { address: `10.77.0.${11 + index}` }));
-        sim.bootstrapController("c1", {}, { role: "controller" });
-        for (const name of ["w1", "w2"]) {
-            sim.addJoinedNode(name, "worker");
-            sim.cluster.apps.label(name, { [ZONE]: name });
-        }
+        sim = await startCluster(["w1", "w2"]);
+        for (const name of ["w1", "w2"]) sim.cluster.apps.label(name, { [ZONE]: name });
     });
     afterEach(() => sim.close());
 
-    const add = (options: Partial<AppOptions>): App =>
+    const addApp = (options: Partial<AppOptions> = {}) =>
         sim.cluster.apps.add({ name: "web", on: ["w1", "w2"], ...options });
-
-    function request(method: string, path: string): string {
-        const target = parseTarget(sim.cluster, path) ?? assert.fail(path);
-        return JSON.stringify(
-            serveObjects(sim.cluster, target, {
-                method,
-                path,
-                query: new URLSearchParams(),
-                contentType: "",
-                body: {},
-            }),
-        );
-    }
+    const getJson = (path: string) => JSON.stringify(callApi(sim, "GET", path));
 
     /** Cordons the Node and evicts its Ready pods. */
     function drain(name: string): void {
-        const { store } = sim.cluster;
-        store.update(RESOURCES.nodes, name, (node) => (node.spec = { ...node.spec, unschedulable: true }));
-        for (const { metadata, spec, status } of store.list(RESOURCES.pods))
-            if (spec?.["nodeName"] === name && isReady(status))
-                request("POST", `/api/v1/namespaces/default/pods/${metadata.name}/eviction`);
+        patchNodeSpec(sim, name, { unschedulable: true });
+        for (const { metadata, status } of sim.cluster.store.podsOn(name))
+            if (isReady(status)) callApi(sim, "POST", `/api/v1/namespaces/default/pods/${metadata.name}/eviction`);
     }
 
     for (const [options, reason] of [
@@ -63,27 +34,27 @@ describe("a simulated application", () => {
         [{ kind: "StatefulSet", volume: "zonal" }, "node(s) didn't match PersistentVolume's node affinity"],
     ] as const) {
         it(`stays Pending after a drain with ${JSON.stringify(options)}`, () => {
-            const app = add(options);
+            const app = addApp(options);
             drain("w1");
             sim.advance(60);
             assert.deepEqual(app.nodes, ["Pending", "w2"]);
-            const pods = request("GET", "/api/v1/namespaces/default/pods");
+            const pods = getJson("/api/v1/namespaces/default/pods");
             assert.ok(pods.includes(`0/2 nodes are available: 1 ${reason}, 1 node(s) were unschedulable.`), pods);
         });
     }
 
     it("refuses a second eviction until the first pod's replacement is Ready", () => {
-        add({ startSeconds: 30, budget: { maxUnavailable: 1 } });
+        addApp({ startSeconds: 30, budget: { maxUnavailable: 1 } });
         drain("w1");
         sim.advance(29);
         assert.throws(() => drain("w2"), { status: 429 });
-        assert.match(request("GET", "/apis/apps/v1/namespaces/default/replicasets"), /"readyReplicas":1/);
+        assert.match(getJson("/apis/apps/v1/namespaces/default/replicasets"), /"readyReplicas":1/);
         sim.advance(2);
-        assert.match(request("GET", "/apis/policy/v1/poddisruptionbudgets"), /"disruptionsAllowed":1/);
+        assert.match(getJson("/apis/policy/v1/poddisruptionbudgets"), /"disruptionsAllowed":1/);
     });
 
     it("moves off a dead node after five minutes, or as a StatefulSet only after the Node is deleted", () => {
-        const [web, db] = [add({}), add({ name: "db", kind: "StatefulSet" })];
+        const [web, db] = [addApp(), addApp({ name: "db", kind: "StatefulSet" })];
         sim.getHost("w1").powerOff();
         sim.advance(300);
         assert.deepEqual([web.serving, db.serving], [1, 1]);
@@ -95,14 +66,13 @@ describe("a simulated application", () => {
     });
 
     it("keeps all replicas serving during a rollout, and can be scaled and deleted", () => {
-        const app = add({});
-        const before = [...app.pods];
+        const app = addApp();
+        const oldPods = [...app.pods];
         app.rollOut();
         sim.advance(60);
-        assert.deepEqual(
-            [app.minServing, app.pods.length, app.pods.some((pod) => before.includes(pod))],
-            [2, 2, false],
-        );
+        assert.equal(app.minServing, 2);
+        assert.equal(app.pods.length, 2);
+        assert.ok(!app.pods.some((pod) => oldPods.includes(pod)), "the rollout left an old pod");
         app.scale(1);
         sim.advance(20);
         assert.equal(app.serving, 1);
@@ -112,7 +82,7 @@ describe("a simulated application", () => {
     });
 
     it("runs a DaemonSet pod on an autoscaled Node for as long as the Node exists", () => {
-        const app = add({ kind: "DaemonSet" });
+        const app = addApp({ kind: "DaemonSet" });
         launchUnmanaged(sim, "auto");
         sim.advance(30);
         assert.equal(isReady(sim.cluster.store.get(RESOURCES.nodes, "auto")?.status), false);
@@ -124,12 +94,10 @@ describe("a simulated application", () => {
     });
 
     it("is selected by every form of label selector", () => {
-        const { object } = add({}).pods[0] ?? assert.fail();
+        const { object } = addApp().pods[0] ?? assert.fail();
         const matching = ["app=web", "app!=db", "app in (db, web),!tier", "tier notin (a)", "app"];
-        const all = [...matching, "app=db", "app notin (db,web)", "!app", "app,tier"];
-        assert.deepEqual(
-            all.filter((labelSelector) => matcherOf(new URLSearchParams({ labelSelector }))(object)),
-            matching,
-        );
+        const notMatching = ["app=db", "app notin (db,web)", "!app", "app,tier"];
+        const selectsPod = (labelSelector: string) => matcherOf(new URLSearchParams({ labelSelector }))(object);
+        assert.deepEqual([...matching, ...notMatching].filter(selectsPod), matching);
     });
 });

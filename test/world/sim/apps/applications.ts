@@ -23,9 +23,10 @@ export class Applications {
      */
     private readonly settled = new Map<App, readonly string[]>();
     private readonly byName = new Map<string, App[]>();
+    /** The fingerprint of each Node at the previous reconciliation. */
     private nodeStates = new Map<string, string>();
     private isStarted = false;
-    private isQueued = false;
+    private isReconcileQueued = false;
 
     constructor(private readonly cluster: SimCluster) {
         this.nodeMetadata = new NodeMetadata(cluster);
@@ -39,7 +40,7 @@ export class Applications {
             const app = new App(this.cluster, options);
             this.all.push(app);
             this.byName.set(options.name, [...(this.byName.get(options.name) ?? []), app]);
-            app.reconcile(this.cluster.store.list(RESOURCES.nodes), true);
+            app.reconcile(this.cluster.store.list(RESOURCES.nodes), { isInitial: true });
             return app;
         });
     }
@@ -51,8 +52,9 @@ export class Applications {
         this.reconcile();
     }
 
+    /** Returns the application that manages the pod, if any. */
     find({ metadata }: KubeObject): { readonly app: App; readonly pod: AppPod } | undefined {
-        for (const app of this.ownersOf(metadata)) {
+        for (const app of this.appsByLabel(metadata)) {
             const pod = app.pods.find(({ object }) => object.metadata.uid === metadata.uid);
             if (pod !== undefined) return { app, pod };
         }
@@ -81,15 +83,15 @@ export class Applications {
     }
 
     private onChange(resource: Resource, object: KubeObject, change: StoreChange): void {
-        for (const app of this.ownersOf(object.metadata)) this.settled.delete(app);
-        const found = resource === RESOURCES.pods ? this.find(object) : undefined;
-        if (found !== undefined) {
-            found.pod.object = object;
-            if (change === "deleted") found.app.pods = found.app.pods.filter((pod) => pod !== found.pod);
+        for (const app of this.appsByLabel(object.metadata)) this.settled.delete(app);
+        const managed = resource === RESOURCES.pods ? this.find(object) : undefined;
+        if (managed !== undefined) {
+            managed.pod.object = object;
+            if (change === "deleted") managed.app.pods = managed.app.pods.filter((pod) => pod !== managed.pod);
         }
         if (resource === RESOURCES.nodes && change === "deleted") this.finalizeNode(object);
-        if (this.isQueued || resource === RESOURCES.leases) return;
-        this.isQueued = true;
+        if (this.isReconcileQueued || resource === RESOURCES.leases) return;
+        this.isReconcileQueued = true;
         this.reconcileAfter(TIMING.controllerLag);
     }
 
@@ -97,16 +99,16 @@ export class Applications {
     private finalizeNode({ metadata }: KubeObject): void {
         if (metadata.finalizers?.includes(TOPOLVM_FINALIZER) !== true) return;
         for (const app of this.all.filter(({ options }) => options.volume === "topolvm"))
-            for (const [claim, disk] of app.claims.disks) if (disk === metadata.name) app.deleteClaim(claim);
+            for (const [claim, node] of app.claims.disks) if (node === metadata.name) app.deleteClaim(claim);
     }
 
     private reconcile(): void {
         const { store, etcd } = this.cluster;
-        this.isQueued = false;
+        this.isReconcileQueued = false;
         if (!etcd.isAvailable) return;
-        this.nodeMetadata.sync();
+        this.nodeMetadata.sync({ driverSeconds: this.driverSeconds });
         const nodes = store.list(RESOURCES.nodes);
-        this.wakeOnChanged(nodes);
+        this.wakeAppsOnChangedNodes(nodes);
         for (const app of this.all) {
             if (this.settled.has(app)) {
                 app.minServing = Math.min(app.minServing, app.pods.length);
@@ -118,29 +120,23 @@ export class Applications {
         }
     }
 
-    private wakeOnChanged(nodes: readonly KubeObject[]): void {
-        const before = this.nodeStates;
-        this.nodeStates = new Map(nodes.map((node) => [node.metadata.name, this.stateOf(node)]));
-        const changed = [...before.keys()].filter((name) => before.get(name) !== this.nodeStates.get(name));
+    private wakeAppsOnChangedNodes(nodes: readonly KubeObject[]): void {
+        const previous = this.nodeStates;
+        this.nodeStates = new Map(nodes.map((node) => [node.metadata.name, this.fingerprintOf(node)]));
+        const changed = [...previous.keys()].filter((name) => previous.get(name) !== this.nodeStates.get(name));
         if (changed.length === 0) return;
         for (const [app, names] of this.settled)
             if (names.some((name) => changed.includes(name))) this.settled.delete(app);
     }
 
     /** Returns a fingerprint of all Node and host state that a running pod depends on. */
-    private stateOf({ metadata }: KubeObject): string {
+    private fingerprintOf({ metadata }: KubeObject): string {
         const { running, host } = this.cluster.kubelets.get(metadata.name) ?? {};
-        return [
-            metadata.resourceVersion,
-            running,
-            host?.name,
-            host?.powered,
-            host?.bootCount,
-            host?.kubeletName,
-        ].join();
+        const hostState = [host?.name, host?.powered, host?.bootCount, host?.kubeletName];
+        return [metadata.resourceVersion, running, ...hostState].join();
     }
 
-    private ownersOf({ labels }: ObjectMeta): readonly App[] {
+    private appsByLabel({ labels }: ObjectMeta): readonly App[] {
         return this.byName.get(labels?.["app"] ?? "") ?? [];
     }
 }

@@ -5,7 +5,7 @@ import { TIMING } from "../timing";
 import { deleteClaim, PVC_PROTECTION } from "./deletion";
 import { type AppOptions, isActive, type Labels, nodeOf, ownedBy } from "./manifests";
 import type { AppPod } from "./pod";
-import { volumeKindOf, volumeSpec } from "./volume-kinds";
+import { type VolumeKind, volumeKindOf, volumeSpec } from "./volume-kinds";
 
 export class Claims {
     /** The Node labels that each bound claim requires. */
@@ -38,34 +38,34 @@ export class Claims {
     ensure(name: string, owner?: KubeObject): void {
         if (!this.isMissing(name)) return;
         this.names.add(name);
+        const { namespace, options } = this;
+        const metadata = { name, namespace, labels: { app: options.name }, finalizers: [PVC_PROTECTION] };
         this.cluster.store.create(RESOURCES.claims, {
-            metadata: {
-                name,
-                namespace: this.namespace,
-                labels: { app: this.options.name },
-                finalizers: [PVC_PROTECTION],
-                ...(owner && { ownerReferences: ownedBy(owner) }),
-            },
+            metadata: owner ? { ...metadata, ownerReferences: ownedBy(owner) } : metadata,
             spec: { accessModes: ["ReadWriteOnce"] },
             status: { phase: "Pending" },
         });
     }
 
-    /** Binds an unbound claim to a new volume that requires the Node's value of the label `key`. */
-    bind(name: string, { metadata }: KubeObject, key: string | undefined): void {
+    /** Binds an unbound claim to a new volume, which requires the Node's value of the label `topologyKey`. */
+    bind(name: string, { metadata: node }: KubeObject, { topologyKey, isLocal }: VolumeKind): void {
         const claim = this.get(name);
         if (claim === undefined || this.affinities.has(name)) return;
         const { store, world } = this.cluster;
-        const value = metadata.labels?.[key ?? ""];
-        if (key !== undefined && value === undefined)
-            throw new Error(`Node ${metadata.name} needs the label ${key}: see Applications.label`);
-        const affinity = key === undefined || value === undefined ? {} : { [key]: value };
-        const [volumeName, status] = [`pvc-${world.random.uuid()}`, { phase: "Bound" }];
+        const affinity: Record<string, string> = {};
+        if (topologyKey !== undefined) {
+            const value = node.labels?.[topologyKey];
+            if (value === undefined)
+                throw new Error(`Node ${node.name} needs the label ${topologyKey}: see Applications.label`);
+            affinity[topologyKey] = value;
+        }
+        const volumeName = `pvc-${world.random.uuid()}`;
+        const status = { phase: "Bound" };
         const spec = volumeSpec(this.options, claim, affinity);
         store.create(RESOURCES.volumes, { metadata: { name: volumeName }, spec, status });
         store.replace(RESOURCES.claims, claim, { ...claim, spec: { ...claim.spec, volumeName }, status });
         this.affinities.set(name, affinity);
-        if (volumeKindOf(this.options)?.isLocal === true) this.disks.set(name, metadata.name);
+        if (isLocal) this.disks.set(name, node.name);
     }
 
     requestDeletion(name: string): void {
@@ -80,10 +80,10 @@ export class Claims {
     sync(pods: readonly AppPod[]): void {
         for (const name of this.names) {
             const claim = this.get(name);
-            const users = pods.filter(({ claimName }) => claimName === name);
-            const isOrphaned = this.options.volume === "ephemeral" && users.length === 0;
-            const isHeld = users.some(({ object }) => nodeOf(object) !== undefined);
-            if (claim === undefined || isOrphaned || (!isActive(claim) && !isHeld)) this.remove(name);
+            const consumers = pods.filter(({ claimName }) => claimName === name);
+            const isOrphaned = this.options.volume === "ephemeral" && consumers.length === 0;
+            const isInUse = consumers.some(({ object }) => nodeOf(object) !== undefined);
+            if (claim === undefined || isOrphaned || (!isActive(claim) && !isInUse)) this.remove(name);
         }
     }
 
@@ -94,13 +94,14 @@ export class Claims {
     remove(name: string): void {
         const { store, kubelets, world } = this.cluster;
         const volumeName = String(this.get(name)?.spec?.["volumeName"]);
-        const disk = this.disks.get(name);
+        const diskNode = this.disks.get(name);
         store.delete(RESOURCES.claims, name, this.namespace);
         for (const collection of [this.names, this.affinities, this.disks]) collection.delete(name);
         store.update(RESOURCES.volumes, volumeName, (volume) => (volume.status = { phase: "Released" }));
         if (this.options.reclaimPolicy === "Retain") return;
         world.clock.after(TIMING.volumeDeleted, () => {
-            if (disk === undefined || kubelets.get(disk)?.running === true) store.delete(RESOURCES.volumes, volumeName);
+            const isReachable = diskNode === undefined || kubelets.get(diskNode)?.running === true;
+            if (isReachable) store.delete(RESOURCES.volumes, volumeName);
         });
     }
 

@@ -23,17 +23,13 @@ export const VIRTUAL_MACHINE = {
     readiness: "gate",
 } as const satisfies Preset;
 
-export const ARGO_WORKFLOW = batchOf("argoproj.io/v1alpha1", "Workflow");
-export const TEKTON_TASK = batchOf("tekton.dev/v1", "TaskRun");
-export const SPARK_APPLICATION = batchOf("sparkoperator.k8s.io/v1beta2", "SparkApplication");
+export const ARGO_WORKFLOW = batchJobPreset("argoproj.io/v1alpha1", "Workflow");
+export const TEKTON_TASK = batchJobPreset("tekton.dev/v1", "TaskRun");
+export const SPARK_APPLICATION = batchJobPreset("sparkoperator.k8s.io/v1beta2", "SparkApplication");
 
-function batchOf(apiVersion: string, kind: string): Preset {
-    return {
-        kind: "Custom",
-        owner: { apiVersion, kind, operator: "runOnce" },
-        restartPolicy: "Never",
-        runSeconds: 3600,
-    };
+function batchJobPreset(apiVersion: string, kind: string): Preset {
+    const owner = { apiVersion, kind, operator: "runOnce" } as const;
+    return { kind: "Custom", owner, restartPolicy: "Never", runSeconds: 3600 };
 }
 
 /** Creates the CustomResourceDefinition unless it exists. */
@@ -42,14 +38,10 @@ export function defineResource(store: ObjectStore, { apiVersion, kind, hasScale 
     const plural = `${kind.toLowerCase()}${kind.endsWith("ch") ? "es" : "s"}`;
     const name = `${plural}.${group}`;
     const scale = { specReplicasPath: ".spec.instances", statusReplicasPath: ".status.instances" };
-    const versions = [
-        { name: version, served: true, subresources: { status: {}, ...(hasScale === true && { scale }) } },
-    ];
-    if (store.get(RESOURCES.crds, name) === undefined)
-        store.create(RESOURCES.crds, {
-            metadata: { name },
-            spec: { group, names: { kind, plural }, scope: "Namespaced", versions },
-        });
+    const subresources = hasScale === true ? { status: {}, scale } : { status: {} };
+    const versions = [{ name: version, served: true, subresources }];
+    const spec = { group, names: { kind, plural }, scope: "Namespaced", versions };
+    if (store.get(RESOURCES.crds, name) === undefined) store.create(RESOURCES.crds, { metadata: { name }, spec });
     return { group, version, plural, kind, namespaced: true, custom: true };
 }
 
@@ -57,6 +49,7 @@ export function defineResource(store: ObjectStore, { apiVersion, kind, hasScale 
 export function ensureParent(store: ObjectStore, options: AppOptions): KubeObject | undefined {
     const { parent, namespace = "default" } = options;
     if (parent === undefined) return undefined;
-    const [resource, name] = [defineResource(store, parent), parent.name ?? options.name];
+    const resource = defineResource(store, parent);
+    const name = parent.name ?? options.name;
     return store.get(resource, name, namespace) ?? store.create(resource, { metadata: { name, namespace }, spec: {} });
 }

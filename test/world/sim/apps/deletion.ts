@@ -19,8 +19,8 @@ export function deleteClaim(cluster: SimCluster, claim: KubeObject): void {
 export function deletePod(cluster: SimCluster, pod: KubeObject, requestedGrace?: number): void {
     const { store, kubelets, world, apps } = cluster;
     const { name, namespace, uid, finalizers = [], deletionGracePeriodSeconds = Infinity } = pod.metadata;
-    const isIdle = nodeOf(pod) === undefined || ["Succeeded", "Failed"].includes(String(pod.status?.["phase"]));
-    const grace = isIdle ? 0 : (requestedGrace ?? graceOf(pod));
+    const hasNoContainer = nodeOf(pod) === undefined || ["Succeeded", "Failed"].includes(String(pod.status?.["phase"]));
+    const grace = hasNoContainer ? 0 : (requestedGrace ?? gracePeriodOf(pod));
     if (grace === 0 && finalizers.length === 0) return store.delete(RESOURCES.pods, name, namespace);
     if (grace < deletionGracePeriodSeconds) markTerminating(cluster, pod, grace);
     const finishDeletion = (): void => {
@@ -29,20 +29,19 @@ export function deletePod(cluster: SimCluster, pod: KubeObject, requestedGrace?:
         if (kubelets.get(nodeOf(pod) ?? "")?.running !== true) world.clock.after(TIMING.resync, finishDeletion);
         else if ((current.metadata.finalizers ?? []).length === 0) store.delete(RESOURCES.pods, name, namespace);
     };
-    world.clock.after(Math.min(grace, apps.find(pod)?.app.options.shutdownSeconds ?? graceOf(pod)), finishDeletion);
+    const shutdownSeconds = apps.find(pod)?.app.options.shutdownSeconds ?? gracePeriodOf(pod);
+    world.clock.after(Math.min(grace, shutdownSeconds), finishDeletion);
 }
 
 /** `deletionTimestamp` is the end of the grace period, which a later deletion can only shorten. */
-export function markTerminating(cluster: SimCluster, pod: KubeObject, grace = graceOf(pod)): void {
+export function markTerminating(cluster: SimCluster, pod: KubeObject, grace = gracePeriodOf(pod)): void {
     const { name, namespace, deletionTimestamp = cluster.now(), deletionGracePeriodSeconds = 0 } = pod.metadata;
-    const end = new Date(Date.parse(deletionTimestamp) + (grace - deletionGracePeriodSeconds) * 1000);
-    const deletion = {
-        deletionTimestamp: end.toISOString().replace(/\.\d+Z$/, "Z"),
-        deletionGracePeriodSeconds: grace,
-    };
+    const requestedAt = Date.parse(deletionTimestamp) - deletionGracePeriodSeconds * 1000;
+    const graceEnd = new Date(requestedAt + grace * 1000).toISOString().replace(/\.\d+Z$/, "Z");
+    const deletion = { deletionTimestamp: graceEnd, deletionGracePeriodSeconds: grace };
     cluster.store.update(RESOURCES.pods, name, ({ metadata }) => Object.assign(metadata, deletion), namespace);
 }
 
-export function graceOf({ spec }: KubeObject): number {
+export function gracePeriodOf({ spec }: KubeObject): number {
     return Number(spec?.["terminationGracePeriodSeconds"] ?? 0);
 }

@@ -1,4 +1,5 @@
-/** The options of a simulated application, and builders for its Kubernetes specs and statuses. */
+/** The options of a simulated application, and builders for its Kubernetes specs. */
+import { omitUndefined } from "../../../../provider/basics/omit-undefined";
 import type { KubeObject } from "../model/store";
 
 export const HOSTNAME = "kubernetes.io/hostname";
@@ -54,10 +55,7 @@ export interface AppOptions {
     readonly runSeconds?: number;
     /** The pod's `terminationGracePeriodSeconds`. Default: 2. */
     readonly graceSeconds?: number;
-    /**
-     * The time that the container needs to exit. The container is killed at the end of the grace period, which is also
-     * the default.
-     */
+    /** The time that the container needs to exit. The grace period is both the limit and the default. */
     readonly shutdownSeconds?: number;
     /** The requested CPU cores. Default: 0. A host has 2 cores by default. */
     readonly cpu?: number;
@@ -85,34 +83,29 @@ export interface AppOptions {
 export function podSpec(options: AppOptions, claimName: string): Record<string, unknown> {
     const { name, kind, cpu = 0, nodeSelector, tolerates = [], antiAffinity, spread, volume, readiness } = options;
     const labelSelector = { matchLabels: { app: name } };
-    const volumeMounts = [{ name: "data", mountPath: "/data" }];
-    const requiredDuringSchedulingIgnoredDuringExecution = [{ labelSelector, topologyKey: HOSTNAME }];
-    return {
-        containers: [
-            {
-                name: "main",
-                image: name,
-                resources: { requests: { cpu: `${cpu * 1000}m` } },
-                ...(volume && { volumeMounts }),
-                ...(readiness === "probe" && { readinessProbe: { httpGet: { path: "/readyz", port: 8000 } } }),
-            },
-        ],
+    const container = omitUndefined({
+        name: "main",
+        image: name,
+        resources: { requests: { cpu: `${cpu * 1000}m` } },
+        volumeMounts: volume && [{ name: "data", mountPath: "/data" }],
+        readinessProbe: readiness === "probe" ? { httpGet: { path: "/readyz", port: 8000 } } : undefined,
+    });
+    const tolerations = tolerates.map((key) => ({ key, operator: "Exists" }));
+    const onePodPerNode = {
+        requiredDuringSchedulingIgnoredDuringExecution: [{ labelSelector, topologyKey: HOSTNAME }],
+    };
+    const spreadConstraint = { labelSelector, topologyKey: spread, maxSkew: 1, whenUnsatisfiable: "DoNotSchedule" };
+    return omitUndefined({
+        containers: [container],
         restartPolicy: options.restartPolicy ?? "Always",
         terminationGracePeriodSeconds: options.graceSeconds ?? 2,
-        ...(readiness === "gate" && { readinessGates: [{ conditionType: "kubevirt.io/virtual-machine-unpaused" }] }),
-        tolerations:
-            kind === "DaemonSet" ? [{ operator: "Exists" }] : tolerates.map((key) => ({ key, operator: "Exists" })),
-        ...(nodeSelector && { nodeSelector }),
-        ...(volume && { volumes: [{ name: "data", ...volumeSource(options, claimName) }] }),
-        ...(antiAffinity === true && {
-            affinity: { podAntiAffinity: { requiredDuringSchedulingIgnoredDuringExecution } },
-        }),
-        ...(spread !== undefined && {
-            topologySpreadConstraints: [
-                { labelSelector, topologyKey: spread, maxSkew: 1, whenUnsatisfiable: "DoNotSchedule" },
-            ],
-        }),
-    };
+        readinessGates: readiness === "gate" ? [{ conditionType: "kubevirt.io/virtual-machine-unpaused" }] : undefined,
+        tolerations: kind === "DaemonSet" ? [{ operator: "Exists" }] : tolerations,
+        nodeSelector,
+        volumes: volume && [{ name: "data", ...volumeSource(options, claimName) }],
+        affinity: antiAffinity === true ? { podAntiAffinity: onePodPerNode } : undefined,
+        topologySpreadConstraints: spread === undefined ? undefined : [spreadConstraint],
+    });
 }
 
 function volumeSource({ name, volume }: AppOptions, claimName: string): Record<string, unknown> {
@@ -130,79 +123,26 @@ export function workloadSpec(options: AppOptions): Record<string, unknown> {
     const spec = podSpec(options, `data-${name}`);
     const hasClaimTemplate = kind === "StatefulSet" && ![undefined, "hostPath", "ephemeral"].includes(volume);
     if (hasClaimTemplate) delete spec["volumes"];
-    return {
+    const podManagementPolicy = ordered === true ? "OrderedReady" : "Parallel";
+    return omitUndefined({
         selector: { matchLabels: labels },
         template: { metadata: { labels }, spec },
-        ...(kind !== "DaemonSet" && { replicas }),
-        ...(kind === "StatefulSet" && { podManagementPolicy: ordered === true ? "OrderedReady" : "Parallel" }),
-        ...(hasClaimTemplate && { volumeClaimTemplates: [{ metadata: { name: "data" } }] }),
-    };
+        replicas: kind === "DaemonSet" ? undefined : replicas,
+        podManagementPolicy: kind === "StatefulSet" ? podManagementPolicy : undefined,
+        volumeClaimTemplates: hasClaimTemplate ? [{ metadata: { name: "data" } }] : undefined,
+    });
 }
 
+/** Returns the `ownerReferences` of an object that this owner controls. */
 export function ownedBy({ apiVersion, kind, metadata: { name, uid } }: KubeObject): Record<string, unknown>[] {
     return [{ apiVersion, kind, name, uid, controller: true, blockOwnerDeletion: true }];
-}
-
-export interface WaitingState {
-    readonly reason: string;
-    readonly message?: string;
-}
-
-export interface PodTimes {
-    /** When the kubelet accepted the pod. */
-    readonly startTime?: string;
-    /** When the container started. */
-    readonly startedAt?: string;
-    /** When the `Ready` condition last changed. */
-    readonly lastTransitionTime?: string;
-}
-
-export function scheduledStatus(ready: boolean, waiting?: WaitingState, times: PodTimes = {}): Record<string, unknown> {
-    const { startTime, startedAt, lastTransitionTime } = times;
-    const state = waiting ? { waiting } : { running: { ...(startedAt !== undefined && { startedAt }) } };
-    const unready = {
-        status: "False",
-        reason: "ContainersNotReady",
-        message: "containers with unready status: [main]",
-    };
-    return {
-        phase: waiting ? "Pending" : "Running",
-        ...(startTime !== undefined && { startTime }),
-        conditions: [
-            {
-                type: "Ready",
-                ...(ready ? { status: "True" } : unready),
-                ...(lastTransitionTime !== undefined && { lastTransitionTime }),
-            },
-            { type: "PodScheduled", status: "True" },
-        ],
-        containerStatuses: [{ name: "main", ready, restartCount: 0, state }],
-    };
-}
-
-export function succeededStatus(): Record<string, unknown> {
-    const state = { terminated: { exitCode: 0, reason: "Completed" } };
-    return {
-        phase: "Succeeded",
-        conditions: [
-            { type: "Ready", status: "False", reason: "PodCompleted" },
-            { type: "PodScheduled", status: "True" },
-        ],
-        containerStatuses: [{ name: "main", ready: false, restartCount: 0, state }],
-    };
-}
-
-export function unschedulableStatus(message: string): Record<string, unknown> {
-    return {
-        phase: "Pending",
-        conditions: [{ type: "PodScheduled", status: "False", reason: "Unschedulable", message }],
-    };
 }
 
 export function nodeOf({ spec }: KubeObject): string | undefined {
     return spec?.["nodeName"] as string | undefined;
 }
 
+/** Returns false if the object is terminating. */
 export function isActive({ metadata }: KubeObject): boolean {
     return metadata.deletionTimestamp === undefined;
 }

@@ -5,16 +5,11 @@ import { isReady } from "../k0s/kubelet";
 import type { SimHost } from "../model/host";
 import { type KubeObject, type Resource, RESOURCES } from "../model/store";
 import { TIMING } from "../timing";
-import { graceOf, markTerminating } from "./deletion";
-import {
-    type AppOptions,
-    isActive,
-    nodeOf,
-    type PodTimes,
-    scheduledStatus,
-    succeededStatus,
-    type WaitingState,
-} from "./manifests";
+import { gracePeriodOf, markTerminating } from "./deletion";
+import { type AppOptions, isActive, nodeOf } from "./manifests";
+import { type ContainerState, type PodTimes, scheduledStatus, SUCCEEDED_STATUS, type WaitingState } from "./pod-status";
+
+type Status = Record<string, unknown>;
 
 const CNI_PODS = ["kube-router", "calico-node"];
 
@@ -24,7 +19,7 @@ export class AppPod {
     /** A standby pod runs, but is not Ready until it becomes the leader. */
     isStandby = false;
     private times: PodTimes = {};
-    private container: { readonly host: SimHost; readonly boots: number; readonly readyAt: number } | undefined;
+    private container: { readonly host: SimHost; readonly bootCount: number; readyAt: number } | undefined;
     /** The simulated time since which each condition of `hasLasted` has held. */
     private readonly conditionStarts = new Map<string, number>();
 
@@ -41,7 +36,7 @@ export class AppPod {
     }
 
     get isServing(): boolean {
-        return isActive(this.object) && this.hasStarted;
+        return isActive(this.object) && this.isContainerReady;
     }
 
     get hasFinished(): boolean {
@@ -51,89 +46,84 @@ export class AppPod {
     /** True if `sync` has nothing to do until the pod, its Node or its host changes. */
     get isSettled(): boolean {
         const kubelet = this.cluster.kubelets.get(nodeOf(this.object) ?? "");
-        return (
-            this.isServing &&
-            this.isHealthy &&
-            this.conditionStarts.size === 0 &&
-            kubelet?.host === this.container?.host
-        );
+        const isOnSameHost = kubelet?.host === this.container?.host;
+        return this.isServing && this.isHealthy && this.conditionStarts.size === 0 && isOnSameHost;
     }
 
     /** A container outlives a restart of k0s, but not a reboot or a `k0s reset`, which clears `host.kubeletName`. */
     get isRunning(): boolean {
-        const { host, boots } = this.container ?? {};
-        return (
-            !this.hasFinished && host?.powered === true && host.bootCount === boots && host.kubeletName !== undefined
-        );
+        if (this.container === undefined || this.hasFinished) return false;
+        const { host, bootCount } = this.container;
+        return host.powered && host.bootCount === bootCount && host.kubeletName !== undefined;
     }
 
-    private get hasStarted(): boolean {
-        return (
-            this.isRunning && !this.isStandby && this.cluster.world.clock.now >= (this.container?.readyAt ?? Infinity)
-        );
+    private get isContainerReady(): boolean {
+        const readyAt = this.container?.readyAt ?? Infinity;
+        return this.isRunning && !this.isStandby && this.cluster.world.clock.now >= readyAt;
     }
 
+    /** Applies the next step of the pod's lifecycle. A new container becomes Ready after `startSeconds`. */
     sync({ name, kind, shutdownSeconds, runSeconds = Infinity }: AppOptions, startSeconds: number): void {
         const { store, kubelets, world, apps } = this.cluster;
         const nodeName = nodeOf(this.object);
-        if (nodeName === undefined) return isActive(this.object) ? undefined : this.delete();
-        const [node, kubelet] = [store.get(RESOURCES.nodes, nodeName), kubelets.get(nodeName)];
+        if (nodeName === undefined) return this.deleteIfTerminating();
+        const node = store.get(RESOURCES.nodes, nodeName);
         if (this.hasLasted("orphaned", node === undefined, TIMING.podGc)) return this.delete();
         if (node === undefined) return;
-        if (this.hasFinished) return isActive(this.object) ? undefined : this.delete();
-        if (this.hasLasted("unreachable", !isReady(node.status), TIMING.podToleration) && kind !== "DaemonSet")
-            this.terminate();
-        if (kubelet?.running !== true || !isReady(node.status))
-            return isReady(node.status) ? undefined : this.report(false);
+        if (this.hasFinished) return this.deleteIfTerminating();
+        const isNodeReady = isReady(node.status);
+        if (this.hasLasted("unreachable", !isNodeReady, TIMING.podToleration) && kind !== "DaemonSet") this.terminate();
+        if (!isNodeReady) return this.reportStatus({ ready: false });
+
+        // The remaining steps are the kubelet's.
+        const kubelet = kubelets.get(nodeName);
+        if (kubelet?.running !== true) return;
         const { deletionGracePeriodSeconds = Infinity } = this.object.metadata;
-        const shutdown = Math.min(deletionGracePeriodSeconds, shutdownSeconds ?? graceOf(this.object));
-        if (this.hasLasted("terminating", !isActive(this.object), shutdown)) return this.delete();
-        if (this.isRunning && world.clock.now >= (this.container?.readyAt ?? Infinity) + runSeconds)
-            return this.setStatus(succeededStatus());
+        const exitSeconds = Math.min(deletionGracePeriodSeconds, shutdownSeconds ?? gracePeriodOf(this.object));
+        if (this.hasLasted("terminating", !isActive(this.object), exitSeconds)) return this.delete();
+        const finishesAt = (this.container?.readyAt ?? Infinity) + runSeconds;
+        if (this.isRunning && world.clock.now >= finishesAt) return this.setStatus(SUCCEEDED_STATUS);
         const { host } = kubelet;
         const waiting = this.isRunning ? undefined : startFailure(host, name);
         if (!this.isRunning && waiting === undefined) {
-            this.container = { host, boots: host.bootCount, readyAt: world.clock.now + startSeconds };
+            this.container = { host, bootCount: host.bootCount, readyAt: world.clock.now + startSeconds };
             this.times = { ...this.times, startedAt: this.cluster.now() };
             apps.reconcileAfter(startSeconds);
         }
-        this.report(this.hasStarted, waiting);
+        this.reportStatus({ ready: this.isContainerReady, waiting });
     }
 
     /** Promotes a standby pod to leader. The pod becomes Ready after `seconds`. */
     promote(seconds: number): void {
         this.isStandby = false;
-        if (this.container) this.container = { ...this.container, readyAt: this.cluster.world.clock.now + seconds };
+        if (this.container) this.container.readyAt = this.cluster.world.clock.now + seconds;
         this.cluster.apps.reconcileAfter(seconds);
     }
 
     bind(nodeName: string): void {
-        this.update((pod) =>
-            Object.assign(pod, {
-                spec: { ...pod.spec, nodeName },
-                status: scheduledStatus(false, { reason: "ContainerCreating" }),
-            }),
-        );
+        const { object } = this;
+        const status = scheduledStatus({ ready: false, waiting: { reason: "ContainerCreating" } });
+        this.cluster.store.replace(RESOURCES.pods, object, { ...object, spec: { ...object.spec, nodeName }, status });
     }
 
     terminate(): void {
         if (isActive(this.object)) markTerminating(this.cluster, this.object);
     }
 
-    setStatus(status: Record<string, unknown>): void {
+    setStatus(status: Status): void {
         setStatus(this.cluster, RESOURCES.pods, this.object, status);
     }
 
-    private report(ready: boolean, waiting?: WaitingState): void {
-        if (this.times.startTime === undefined || ready !== isReady(this.object.status)) {
+    private reportStatus(state: ContainerState): void {
+        if (this.times.startTime === undefined || state.ready !== isReady(this.object.status)) {
             const now = this.cluster.now();
             this.times = { startTime: now, ...this.times, lastTransitionTime: now };
         }
-        this.setStatus(scheduledStatus(ready, waiting, this.times));
+        this.setStatus(scheduledStatus(state, this.times));
     }
 
-    private update(change: (pod: KubeObject) => void): void {
-        this.cluster.store.update(RESOURCES.pods, this.object.metadata.name, change, this.object.metadata.namespace);
+    private deleteIfTerminating(): void {
+        if (!isActive(this.object)) this.delete();
     }
 
     private delete(): void {
@@ -149,19 +139,15 @@ export class AppPod {
     }
 }
 
+/** Returns the reason why the host cannot start a container of this image, if there is one. */
 function startFailure({ cniError, missingImages }: SimHost, image: string): WaitingState | undefined {
     if (cniError !== undefined || CNI_PODS.some((name) => missingImages.has(name)))
         return { reason: "ContainerCreating" };
-    return missingImages.has(image)
-        ? { reason: "ImagePullBackOff", message: `Back-off pulling image "${image}"` }
-        : undefined;
+    if (!missingImages.has(image)) return undefined;
+    return { reason: "ImagePullBackOff", message: `Back-off pulling image "${image}"` };
 }
 
-export function setStatus(
-    { store }: SimCluster,
-    resource: Resource,
-    object: KubeObject,
-    status: Record<string, unknown>,
-): void {
+/** Writes the status only if it has changed, because every write triggers another reconciliation. */
+export function setStatus({ store }: SimCluster, resource: Resource, object: KubeObject, status: Status): void {
     if (!isDeepStrictEqual(object.status, status)) store.replace(resource, object, { ...object, status });
 }

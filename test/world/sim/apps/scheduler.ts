@@ -17,9 +17,11 @@ export interface SchedulingRequest {
     readonly requestedCpu: (nodeName: string) => number;
 }
 
+const FEASIBLE = "";
 const NO_CPU = "Insufficient cpu";
-const SKEWED = "node(s) didn't match pod topology spread constraints";
-const OCCUPIED = "node(s) didn't match pod anti-affinity rules";
+const SPREAD_VIOLATED = "node(s) didn't match pod topology spread constraints";
+const ANTI_AFFINITY_VIOLATED = "node(s) didn't match pod anti-affinity rules";
+const NO_VICTIMS = "No preemption victims found for incoming pod";
 const NO_PREEMPTION = "Preemption is not helpful for scheduling";
 
 /**
@@ -29,21 +31,24 @@ const NO_PREEMPTION = "Preemption is not helpful for scheduling";
 export function schedule(request: SchedulingRequest): KubeObject | string {
     const { nodes, siblings, claimError, options } = request;
     if (nodes.length === 0) return "no nodes available to schedule pods";
-    if (claimError !== undefined)
-        return `0/${nodes.length} nodes are available: ${claimError}. preemption: ${summarizeReasons(nodes.map(() => NO_PREEMPTION))}`;
-    const penalty = (node: KubeObject): number => untoleratedTaints(node, options).filter(isSoftTaint).length;
+    if (claimError !== undefined) {
+        const preemption = summarizeReasons(nodes.map(() => NO_PREEMPTION));
+        return `0/${nodes.length} nodes are available: ${claimError}. preemption: ${preemption}`;
+    }
+    const softTaintCount = (node: KubeObject) => untoleratedTaints(node, options).filter(isSoftTaint).length;
     const reasons = nodes.map((node) => rejectionReason(node, request));
-    const [best] = nodes
-        .filter((_, index) => reasons[index] === "")
-        .sort((a, b) => penalty(a) - penalty(b) || countOn([a], siblings) - countOn([b], siblings));
-    const preemption = reasons.map((reason) =>
-        [NO_CPU, SKEWED, OCCUPIED].includes(reason) ? "No preemption victims found for incoming pod" : NO_PREEMPTION,
-    );
-    return (
-        best ?? `${summarizeReasons(reasons)} no new claims to deallocate, preemption: ${summarizeReasons(preemption)}`
-    );
+    const [bestNode] = nodes
+        .filter((_, index) => reasons[index] === FEASIBLE)
+        .sort(
+            (a, b) => softTaintCount(a) - softTaintCount(b) || countPodsOn([a], siblings) - countPodsOn([b], siblings),
+        );
+    if (bestNode !== undefined) return bestNode;
+    const preemptable = [NO_CPU, SPREAD_VIOLATED, ANTI_AFFINITY_VIOLATED];
+    const preemption = reasons.map((reason) => (preemptable.includes(reason) ? NO_VICTIMS : NO_PREEMPTION));
+    return `${summarizeReasons(reasons)} no new claims to deallocate, preemption: ${summarizeReasons(preemption)}`;
 }
 
+/** Returns the message of the first filter that rejects the Node, or `FEASIBLE`. */
 function rejectionReason(node: KubeObject, request: SchedulingRequest): string {
     const { nodeSelector, cpu = 0, spread, antiAffinity } = request.options;
     const isTainted = !untoleratedTaints(node, request.options).every(isSoftTaint);
@@ -56,9 +61,9 @@ function rejectionReason(node: KubeObject, request: SchedulingRequest): string {
     if (request.topologyKey !== undefined && node.metadata.labels?.[request.topologyKey] === undefined)
         return "node(s) didn't find available persistent volumes to bind";
     if (spread !== undefined && node.metadata.labels?.[spread] === undefined)
-        return `${SKEWED} (missing required label)`;
-    if (spread !== undefined && isSkewed(node, spread, request)) return SKEWED;
-    return antiAffinity === true && countOn([node], request.siblings) > 0 ? OCCUPIED : "";
+        return `${SPREAD_VIOLATED} (missing required label)`;
+    if (spread !== undefined && isSkewed(node, spread, request)) return SPREAD_VIOLATED;
+    return antiAffinity === true && countPodsOn([node], request.siblings) > 0 ? ANTI_AFFINITY_VIOLATED : FEASIBLE;
 }
 
 interface Taint {
@@ -74,26 +79,24 @@ function isSoftTaint({ effect }: Taint): boolean {
     return effect === "PreferNoSchedule";
 }
 
-function isSkewed(node: KubeObject, key: string, { nodes, siblings, options }: SchedulingRequest): boolean {
-    const domainOf = ({ metadata }: KubeObject): string | undefined => metadata.labels?.[key];
-    const eligible = nodes.filter(
-        (candidate) => domainOf(candidate) !== undefined && hasLabels(candidate, options.nodeSelector),
-    );
-    const inDomainOf = (candidate: KubeObject): number =>
-        countOn(
-            eligible.filter((other) => domainOf(other) === domainOf(candidate)),
-            siblings.filter(isActive),
-        );
-    return inDomainOf(node) > Math.min(...eligible.map(inDomainOf));
+/** Returns true if the Node's topology domain already has more siblings than the emptiest domain. */
+function isSkewed(node: KubeObject, topologyKey: string, { nodes, siblings, options }: SchedulingRequest): boolean {
+    const domainOf = ({ metadata }: KubeObject) => metadata.labels?.[topologyKey];
+    const eligibleNodes = nodes.filter((candidate) => hasLabels(candidate, options.nodeSelector));
+    const siblingsIn = (domain: string | undefined) => {
+        const domainNodes = eligibleNodes.filter((candidate) => domainOf(candidate) === domain);
+        return countPodsOn(domainNodes, siblings.filter(isActive));
+    };
+    const domains = eligibleNodes.map(domainOf).filter((domain) => domain !== undefined);
+    return siblingsIn(domainOf(node)) > Math.min(...domains.map(siblingsIn));
 }
 
-function countOn(nodes: readonly KubeObject[], pods: readonly KubeObject[]): number {
+function countPodsOn(nodes: readonly KubeObject[], pods: readonly KubeObject[]): number {
     return pods.filter((pod) => nodes.some(({ metadata }) => metadata.name === nodeOf(pod))).length;
 }
 
 function summarizeReasons(reasons: readonly string[]): string {
-    const counts = [...new Set(reasons)].map(
-        (reason) => `${reasons.filter((other) => other === reason).length} ${reason}`,
-    );
+    const countOf = (reason: string) => reasons.filter((candidate) => candidate === reason).length;
+    const counts = [...new Set(reasons)].map((reason) => `${countOf(reason)} ${reason}`);
     return `0/${reasons.length} nodes are available: ${counts.sort().join(", ")}.`;
 }

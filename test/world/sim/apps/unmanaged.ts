@@ -7,7 +7,8 @@ import { nodeOf } from "./manifests";
 /** Creates a machine whose Node registers immediately and becomes Ready after `readyAfterSeconds`. */
 export function launchUnmanaged(sim: Simulation, name: string, readyAfterSeconds = 40): void {
     const { cluster, hosts, world } = sim;
-    const host = sim.addHost(name, { address: `10.200.${Math.floor(hosts.length / 250)}.${1 + (hosts.length % 250)}` });
+    const unusedAddress = `10.200.${Math.floor(hosts.length / 250)}.${1 + (hosts.length % 250)}`;
+    const host = sim.addHost(name, { address: unusedAddress });
     sim.addJoinedNode(name, "worker");
     const setReady = (ready: boolean): void => {
         const conditions = [readyCondition(ready, cluster.now())];
@@ -23,7 +24,8 @@ export function terminateUnmanaged(sim: Simulation, name: string, deleteAfterSec
     const { store, apps } = sim.cluster;
     const taints = [{ key: "ToBeDeletedByClusterAutoscaler", effect: "NoSchedule" }];
     store.update(RESOURCES.nodes, name, (node) => (node.spec = { ...node.spec, taints }));
-    for (const { object } of apps.all.flatMap(({ pods, options }) => (options.kind === "DaemonSet" ? [] : pods)))
+    const evictablePods = apps.all.filter(({ options }) => options.kind !== "DaemonSet").flatMap(({ pods }) => pods);
+    for (const { object } of evictablePods)
         if (nodeOf(object) === name) store.delete(RESOURCES.pods, object.metadata.name, object.metadata.namespace);
     sim.getHost(name).powerOff();
     sim.world.clock.after(deleteAfterSeconds, () => store.delete(RESOURCES.nodes, name));
