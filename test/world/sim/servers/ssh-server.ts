@@ -86,22 +86,28 @@ export class SshServer {
         if (task.kind === "program") {
             const text = (await stdin.readToEnd()).toString();
             // The client's deadline can expire between opening the channel and sending the script.
-            if (text === "") return exit(channel, 1);
+            if (text === "") {
+                exit(channel, 1);
+                return;
+            }
             const script = decodeScript(text);
             if (isUnguarded(script))
                 host.world.events.add("problem", `${script.name} has no machine identity check`, { host: host.name });
             const { exitCode, stdout, stderr } = await runScript(host, script);
             if (stderr !== "") channel.stderr.write(stderr);
             channel.write(encodeResult(exitCode, stdout));
-            return exit(channel, 0);
+            exit(channel, 0);
+            return;
         }
         host.world.events.add("stream", `${task.kind} ${task.path}`, { host: host.name });
         // `take` is an upload into a file that an earlier script has created. The remaining kind is a download.
         if (task.kind === "take") {
             const content = await stdin.readToEnd();
-            if (!host.files.isFile(task.path)) return exit(channel, 1);
-            host.world.runAtomically(() => host.files.write(task.path, content, host.files.mode(task.path)));
-            return exit(channel, 0);
+            const exists = host.files.isFile(task.path);
+            if (exists)
+                host.world.runAtomically(() => host.files.write(task.path, content, host.files.mode(task.path)));
+            exit(channel, exists ? 0 : 1);
+            return;
         }
         const content = host.files.read(task.path);
         if (content === undefined) channel.stderr.write(`cat: ${task.path}: No such file or directory\n`);
