@@ -3,11 +3,12 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
 import { JOIN_GUARD_PATH } from "../../../provider/adapters/k0s/join-guard";
+import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import type { HostMarker } from "../../../provider/model/host";
 import { K0S_VERSION, type SimEvent, type Simulation } from "../sim";
 import { publishRelease } from "../sim/release";
 import { differences } from "./convergence";
-import { atNth, isChange, subscribe } from "./events";
+import { isChange, subscribe } from "./events";
 import { markerText } from "./queries";
 import { register } from "./sdk-program";
 import { addStack, connectionVia, withSimulation } from "./setup";
@@ -15,7 +16,7 @@ import type { Outcome, Stack } from "./stack";
 
 /** The name of the resource whose random ID, the ticket, permits one bootstrap (see docs/safety.md 27). */
 export const TICKET = "cp-bootstrap";
-const MACHINES = ["c1", "c2", "c3", "c4", "c5", "c6"];
+const CONTROLLERS = ["c1", "c2", "c3", "c4", "c5", "c6"];
 const WORKERS = ["w1", "w2"];
 const SETTLE_SECONDS = 120;
 
@@ -24,9 +25,9 @@ export interface BootstrapUpOptions extends Partial<Omit<MkeControlPlaneArgs, "h
     /** Hosts of a pool that shares `k0s` and `upgrade` with the control plane. */
     readonly workers?: readonly string[];
     readonly pool?: Partial<MkeWorkerPoolArgs>;
-    /** The keys of the hosts. Default: their names. */
+    /** The keys of the controllers in the `hosts` input. Default: the names of their machines. */
     readonly keys?: readonly string[];
-    /** As `--target`, in a stack that has no other resources. */
+    /** Registers only these resources. In an otherwise empty stack, this has the effect of `--target`. */
     readonly only?: readonly string[];
 }
 
@@ -36,7 +37,7 @@ export class BootstrapFixture {
         readonly sim: Simulation,
         readonly stack: Stack,
     ) {
-        MACHINES.forEach((name, index) => sim.addHost(name, { address: `10.91.0.${11 + index}` }));
+        CONTROLLERS.forEach((name, index) => sim.addHost(name, { address: `10.91.0.${11 + index}` }));
         WORKERS.forEach((name, index) => sim.addHost(name, { address: `10.91.0.${21 + index}` }));
         publishRelease(sim, K0S_VERSION);
     }
@@ -60,7 +61,7 @@ export class BootstrapFixture {
                 connection: connectionVia(sim, stack.bastion),
                 k0s: args.k0s ?? { version: K0S_VERSION },
                 timeouts: { connect: 20 },
-                ...(args.upgrade !== undefined && { upgrade: args.upgrade }),
+                ...omitUndefined({ upgrade: args.upgrade }),
             };
             const { nodes, cluster } = new MkeControlPlane("cp", {
                 ...shared,
@@ -91,16 +92,13 @@ export class BootstrapFixture {
         shouldKill: (change: SimEvent, count: number) => boolean,
         options: BootstrapUpOptions = {},
     ): Promise<boolean> {
-        const { stack = this.stack } = options;
-        let [count, isKilled] = [0, false];
-        const kill = (): void => {
+        let changeCount = 0;
+        let isKilled = false;
+        const unsubscribe = subscribe(this.sim, (event) => {
+            if (isKilled || !isChange(event) || !shouldKill(event, ++changeCount)) return;
             isKilled = true;
-            stack.kill();
-        };
-        const unsubscribe = subscribe(
-            this.sim,
-            atNth(1, (event) => isChange(event) && shouldKill(event, ++count), kill),
-        );
+            (options.stack ?? this.stack).kill();
+        });
         await this.run(hosts, options);
         unsubscribe();
         return isKilled;
@@ -115,6 +113,7 @@ export class BootstrapFixture {
         assert.equal(errorsOf(await this.stack.refresh()), "");
     }
 
+    /** Lets the cluster settle. */
     wait(): Promise<void> {
         return sleep(SETTLE_SECONDS * 1000);
     }
@@ -143,8 +142,8 @@ export class BootstrapFixture {
             const { units, files } = this.sim.getHost(name);
             const { clusterId, operation } = this.markerOn(name) ?? {};
             assert.deepEqual([clusterId, operation], [this.sim.cluster.id, undefined], `marker of ${name}`);
-            // The token file (the seal) and a systemd drop-in (the join guard) keep k0s from creating a second cluster.
-            assert.ok(units.installed?.args.includes("--token-file=/etc/k0s/k0stoken"), `${name} is not sealed`);
+            // The token file and a systemd drop-in (the join guard) keep k0s from creating a second cluster.
+            assert.ok(units.installed?.args.includes("--token-file=/etc/k0s/k0stoken"), `${name} has no token file`);
             assert.ok(files.isFile(JOIN_GUARD_PATH), `${name} has no join guard`);
             assert.deepEqual(files.list("/usr/local/bin"), ["k0s"]);
         }

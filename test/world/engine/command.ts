@@ -5,6 +5,7 @@ import type { Patch } from "./simulated-process";
 
 /** The result of one step. A `check` or `diff` is listed only if it failed. */
 export interface Outcome {
+    /** The name of the resource. */
     readonly node: string;
     readonly what: "check" | "diff" | "create" | "read" | "update" | "delete";
     readonly error: Error | undefined;
@@ -36,12 +37,12 @@ export class Command {
     readonly process: ProviderProcess;
     readonly outcomes: Outcome[] = [];
     /** Resolves when the command is killed. */
-    readonly end: Promise<void>;
+    readonly killed: Promise<void>;
     isKilled = false;
     isCancelled = false;
     private readonly stepQueue: Queue | undefined;
-    private stop: () => void = () => undefined;
-    private planning: Promise<unknown> = Promise.resolve();
+    private resolveKilled: () => void = () => undefined;
+    private latestPlanning: Promise<unknown> = Promise.resolve();
 
     constructor(
         patches: readonly Patch[],
@@ -49,7 +50,7 @@ export class Command {
     ) {
         this.process = new ProviderProcess(patches, options.env, options.onOutput);
         this.stepQueue = options.parallel === undefined ? undefined : new Queue(options.parallel);
-        this.end = new Promise((resolve) => (this.stop = resolve));
+        this.killed = new Promise((resolve) => (this.resolveKilled = resolve));
     }
 
     /** Runs a create, read, update or delete within the limit of `parallel`. */
@@ -59,7 +60,7 @@ export class Command {
 
     kill(): void {
         this.isKilled = true;
-        this.stop();
+        this.resolveKilled();
     }
 
     isTargeted(name: string): boolean {
@@ -70,9 +71,9 @@ export class Command {
      * Queues a resource's `check` and `diff`, which the engine runs for one resource at a time while the steps of
      * others run. Returns undefined once the run is aborted.
      */
-    inTurn<T>(plan: () => Promise<T>): Promise<T | undefined> {
-        const result = this.planning.then(() => (this.isAborted ? undefined : plan()));
-        this.planning = result;
+    queuePlanning<T>(plan: () => Promise<T>): Promise<T | undefined> {
+        const result = this.latestPlanning.then(() => (this.isAborted ? undefined : plan()));
+        this.latestPlanning = result;
         return result;
     }
 
@@ -84,8 +85,7 @@ export class Command {
     get isAborted(): boolean {
         const { continueOnError = false, withoutMachine = [] } = this.options;
         if (this.isCancelled || (withoutMachine.length > 0 && !continueOnError)) return true;
-        return (
-            this.isKilled || this.failures.some(({ what }) => !continueOnError || what === "check" || what === "diff")
-        );
+        const abortsRun = ({ what }: Outcome): boolean => !continueOnError || what === "check" || what === "diff";
+        return this.isKilled || this.failures.some(abortsRun);
     }
 }

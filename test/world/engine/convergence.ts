@@ -2,38 +2,26 @@
 import { RESOURCES, type Simulation } from "../sim";
 import { isReady } from "../sim/k0s/kubelet";
 import type { KubeObject } from "../sim/model/store";
-import { isCordoned } from "./queries";
+import { isControllerName, isCordoned, runsKubelet } from "./queries";
 
-/** Lists the differences from a healthy cluster of exactly these machines. Controller names start with `c`. */
+/** Lists the differences from a healthy cluster of exactly these machines. */
 export function differences(sim: Simulation, machines: readonly string[]): string[] {
     const { etcd, store } = sim.cluster;
     const hosts = machines.map((name) => sim.getHost(name));
-    const controllers = hosts.filter(({ name }) => name.startsWith("c"));
-    const kubelets = hosts.filter(
-        (host) => !controllers.includes(host) || host.units.installed?.args.includes("--enable-worker=true") === true,
-    );
+    const controllers = hosts.filter(({ name }) => isControllerName(name));
+    const controllerAddresses = controllers.map(({ address }) => address);
+    const controllerNames = controllers.map(({ hostName }) => hostName);
+    const kubeletNames = hosts.filter(runsKubelet).map(({ hostName, kubeletName }) => kubeletName ?? hostName);
+    const memberAddresses = etcd.members.map(({ peerAddress }) => peerAddress);
+    const unhealthyMembers = etcd.members.filter(({ id, learner }) => learner || !etcd.isAlive(id));
     const nodes = store.list(RESOURCES.nodes);
-    const unusable = nodes.filter((node) => !isReady(node.status) || isCordoned(node));
+    const unusableNodes = nodes.filter((node) => !isReady(node.status) || isCordoned(node));
     return [
-        ...compare(
-            "etcd members",
-            etcd.members.map(({ peerAddress }) => peerAddress),
-            controllers.map(({ address }) => address),
-        ),
-        ...compare(
-            "EtcdMembers",
-            store.list(RESOURCES.etcdMembers).map(nameOf),
-            controllers.map(({ hostName }) => hostName),
-        ),
-        ...compare(
-            "Nodes",
-            nodes.map(nameOf),
-            kubelets.map(({ hostName, kubeletName }) => kubeletName ?? hostName),
-        ),
-        ...etcd.members
-            .filter(({ id, learner }) => learner || !etcd.isAlive(id))
-            .map(({ name }) => `member ${name} is not a healthy voter`),
-        ...unusable.map((node) => `Node ${nameOf(node)} is NotReady or cordoned`),
+        ...compare("etcd members", memberAddresses, controllerAddresses),
+        ...compare("EtcdMembers", store.list(RESOURCES.etcdMembers).map(nameOf), controllerNames),
+        ...compare("Nodes", nodes.map(nameOf), kubeletNames),
+        ...unhealthyMembers.map(({ name }) => `member ${name} is not a healthy voter`),
+        ...unusableNodes.map((node) => `Node ${nameOf(node)} is NotReady or cordoned`),
     ];
 }
 
@@ -41,7 +29,7 @@ function nameOf({ metadata }: KubeObject): string {
     return metadata.name;
 }
 
-function compare(what: string, found: readonly string[], expected: readonly string[]): string[] {
+function compare(subject: string, found: readonly string[], expected: readonly string[]): string[] {
     const [actual, wanted] = [found, expected].map((names) => names.toSorted().join(" "));
-    return actual === wanted ? [] : [`${what} are [${actual}], expected [${wanted}]`];
+    return actual === wanted ? [] : [`${subject} are [${actual}], expected [${wanted}]`];
 }

@@ -12,10 +12,11 @@ const listeners = new WeakMap<Simulation, Set<Listener>>();
  * listeners.
  */
 export function subscribe(sim: Simulation, listener: Listener): () => void {
-    const all = listeners.get(sim) ?? new Set();
-    listeners.set(sim, all.add(listener));
-    sim.onEvent((event) => [...all].forEach((each) => each(event)));
-    return () => void all.delete(listener);
+    const subscribed = listeners.get(sim) ?? new Set();
+    listeners.set(sim, subscribed.add(listener));
+    // The set is copied, because a listener may add or remove listeners.
+    sim.onEvent((event) => [...subscribed].forEach((notify) => notify(event)));
+    return () => void subscribed.delete(listener);
 }
 
 /** Returns a listener that runs the action once, at the nth matching event. The count starts at 1. */
@@ -26,10 +27,10 @@ export function atNth(count: number, matches: Matcher, action: Listener): Listen
     };
 }
 
-/** Matches the start of a hook or a maintenance command. */
-export function ran(command: string, name?: string): Matcher {
+/** Matches the start of a hook or a maintenance command, on the named host or on any host. */
+export function ran(command: string, hostName?: string): Matcher {
     return ({ detail, host, values }) =>
-        detail === "run-command" && values?.["COMMAND"] === command && host === (name ?? host);
+        detail === "run-command" && values?.["COMMAND"] === command && (hostName === undefined || host === hostName);
 }
 
 /** Matches the start of any of these remote scripts. */
@@ -37,22 +38,21 @@ export function isScript(...names: readonly string[]): Matcher {
     return ({ kind, detail }) => kind === "program" && names.includes(detail);
 }
 
-export const isReset: Matcher = isScript("reset");
-
-export function isCordon({ values }: SimEvent): boolean {
-    return values?.["body"]?.includes('"unschedulable":true') === true;
-}
-
-export function isEviction({ detail }: SimEvent): boolean {
-    return detail.endsWith("/eviction");
-}
-
+/** Matches the start of the script that resets a host. */
+export const isReset = isScript("reset");
+/** Matches the moment at which a reset erases k0s from a host. */
+export const isErasure: Matcher = ({ kind, detail }) => kind === "host" && detail === "reset";
+export const isCordon: Matcher = ({ values }) => values?.["body"]?.includes('"unschedulable":true') === true;
+export const isEviction: Matcher = ({ detail }) => detail.endsWith("/eviction");
 /** Matches a remote script that may change its host. */
-export function isHostChange({ kind, detail }: SimEvent): boolean {
-    return kind === "program" && !READ_ONLY_SCRIPTS.has(detail);
-}
+export const isHostChange: Matcher = ({ kind, detail }) => kind === "program" && !READ_ONLY_SCRIPTS.has(detail);
 
 /** Matches a change to a host, to a Kubernetes object or to etcd. */
 export function isChange(event: SimEvent): boolean {
     return event.kind === "api-write" || event.kind === "etcd-write" || isHostChange(event);
+}
+
+/** Returns what a script does to the k0s service, such as "start" or "stop", or "" for any other event. */
+export function serviceActionOf(event: SimEvent): string {
+    return isScript("service")(event) ? (event.values?.["ACTION"] ?? "") : "";
 }

@@ -14,10 +14,8 @@ export class ForkedCases {
             this.child = fork(this.runner, { stdio: ["ignore", "ignore", "inherit", "ipc"] });
         const child = this.child.removeAllListeners("exit").removeAllListeners("message");
         const failure = await new Promise<string>((resolve) => {
-            child
-                .once("message", resolve)
-                .once("exit", () => resolve("the runner exited"))
-                .send(index);
+            child.once("message", resolve).once("exit", () => resolve("the runner exited"));
+            child.send(index);
         });
         if (failure !== "") throw new Error(failure);
     }

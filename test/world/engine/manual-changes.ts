@@ -1,11 +1,11 @@
 /** Changes that an administrator makes to hosts and to the cluster without the provider. */
 import { RESOURCES, type SimHost, type Simulation } from "../sim";
+import { startEstablishedNode } from "../sim/cluster-setup";
 import type { SimCluster } from "../sim/k0s/cluster";
 import { ControllerDaemon } from "../sim/k0s/controller";
 import type { KubeObject, Resource } from "../sim/model/store";
 import { resetHost } from "../sim/scripts/k0s";
-import { startEstablishedNode } from "../sim/cluster-setup";
-import { dataDirOf, hasLiveMember, memberAt } from "./queries";
+import { dataDirOf, hasLiveMember, isControllerName, memberAt } from "./queries";
 
 /** A node that no stack owns. */
 export interface ForeignNode {
@@ -35,13 +35,14 @@ export function replaceWithForeignNode(host: SimHost, sim: Simulation): ForeignN
 
 /** Starts to join a blank machine, with the configuration of a running controller. */
 export function joinManually(host: SimHost, sim: Simulation): ForeignNode {
-    const via = sim.hosts.find((other) => hasLiveMember(other, sim));
-    if (via !== undefined) {
-        const config = (via.files.text("/etc/k0s/k0s.yaml") ?? "").replaceAll(via.address, host.address);
-        sim.startJoin(host.name, roleOf(host), via.name, config);
+    const controller = sim.hosts.find((candidate) => hasLiveMember(candidate, sim));
+    if (controller !== undefined) {
+        const config = (controller.files.text("/etc/k0s/k0s.yaml") ?? "").replaceAll(controller.address, host.address);
+        sim.startJoin(host.name, roleOf(host), controller.name, config);
     }
     return {
         isInCluster: true,
+        // The member exists only once the join has progressed.
         get memberId() {
             return memberAt(host, sim)?.id;
         },
@@ -81,9 +82,9 @@ export function resetK0s(host: SimHost): void {
 }
 
 /** Stops k0s and deletes etcd's data. */
-export function loseData({ units, files }: SimHost): void {
-    units.installed?.stop();
-    files.removeTree(`${dataDirOf({ units })}/etcd`);
+export function loseData(host: SimHost): void {
+    host.units.installed?.stop();
+    host.files.removeTree(`${dataDirOf(host)}/etcd`);
 }
 
 /** Starts a controller without etcd's data and without a join token, so that it creates a second cluster with the same CA. */
@@ -108,16 +109,13 @@ export function createPlan({ cluster: { store } }: Simulation): KubeObject {
 }
 
 function roleOf({ name }: SimHost): "controller+worker" | "worker" {
-    return name.startsWith("c") ? "controller+worker" : "worker";
+    return isControllerName(name) ? "controller+worker" : "worker";
 }
 
+/** Returns an unrelated cluster, whose only controller is the machine x1. The first call creates that cluster. */
 function otherCluster({ address }: SimHost, sim: Simulation): SimCluster {
-    const known = sim.hosts.find(({ name }) => name === "x1")?.units.daemon;
-    if (known instanceof ControllerDaemon && known.cluster !== undefined) return known.cluster;
-    return startEstablishedNode(
-        sim.addHost("x1", { address: address.replace(/\d+$/, "200") }),
-        "controller",
-        undefined,
-        {},
-    );
+    const daemon = sim.hosts.find(({ name }) => name === "x1")?.units.daemon;
+    if (daemon instanceof ControllerDaemon && daemon.cluster !== undefined) return daemon.cluster;
+    const controller = sim.addHost("x1", { address: address.replace(/\d+$/, "200") });
+    return startEstablishedNode(controller, "controller", undefined, {});
 }

@@ -18,12 +18,13 @@ export class ProviderProcess extends SimulatedProcess {
     constructor(patches: readonly Patch[], variables: NodeJS.ProcessEnv = {}, onOutput?: (text: string) => void) {
         const env = { ...process.env, ...variables };
         const stdout = onOutput ? { write: onOutput, on: () => undefined } : process.stdout;
-        super({ patches, process: { env, stdout }, shortestSleep: SHORTEST_POLL_MS });
+        super({ patches, process: { env, stdout }, shortestSleepMs: SHORTEST_POLL_MS });
         const { createNodeProvider } = this.load("node-provider") as typeof import("../../../provider/node-provider");
-        const run = (this.run = new (this.load("run/run") as { Run: new () => Run }).Run());
+        const { Run } = this.load("run/run") as typeof import("../../../provider/run/run");
+        this.run = new Run();
         this.providers = {
-            controller: createNodeProvider("controller", run),
-            worker: createNodeProvider("worker", run),
+            controller: createNodeProvider("controller", this.run),
+            worker: createNodeProvider("worker", this.run),
         };
     }
 

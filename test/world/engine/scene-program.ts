@@ -13,14 +13,17 @@ export type SharedInputs = Partial<Omit<MkeControlPlaneArgs & MkeWorkerPoolArgs,
  * key in the `hosts` input (`n1`, `n2`, …), and `-` leaves a key unused.
  */
 export interface SceneProgram {
+    /** The hosts of the control plane. */
     readonly cp: string;
+    /** The hosts of each worker pool, by the pool's name. */
     readonly pools?: Readonly<Record<string, string>>;
-    /** Inputs for every component. */
+    /** The inputs of every component. */
     readonly all?: SharedInputs;
+    /** The inputs of the control plane. */
     readonly plane?: Partial<MkeControlPlaneArgs>;
-    /** Inputs by pool. */
+    /** The inputs of each worker pool, by the pool's name. */
     readonly args?: Readonly<Record<string, Partial<MkeWorkerPoolArgs>>>;
-    /** Inputs by host. */
+    /** The inputs of single hosts, by the host's name. */
     readonly per?: Readonly<Record<string, SharedInputs>>;
 }
 
@@ -42,19 +45,17 @@ export function registerProgram(sim: Simulation, stack: Stack, program: ScenePro
         const host = sim.getHost(name).address;
         return per?.[name] ? { host, ...per[name] } : host;
     };
-    const keyed = (hosts: string): Record<string, string | { host: string }> =>
-        Object.fromEntries(namesIn(hosts).map((name) => [`n${hosts.split(" ").indexOf(name) + 1}`, entryOf(name)]));
+    const hostsInput = (hosts: string) => {
+        const keyOf = (name: string): string => `n${hosts.split(" ").indexOf(name) + 1}`;
+        return Object.fromEntries(namesIn(hosts).map((name) => [keyOf(name), entryOf(name)]));
+    };
     return register(stack.name, () => {
         const shared = { connection: connectionVia(sim, stack.bastion), ...all };
-        const controlPlane = new MkeControlPlane("cp", { ...shared, hosts: keyed(cp), ...plane });
+        const controlPlane = new MkeControlPlane("cp", { ...shared, hosts: hostsInput(cp), ...plane });
+        const { cluster } = controlPlane;
         const workerPools = Object.entries(pools).map(
             ([name, hosts]) =>
-                new MkeWorkerPool(name, {
-                    ...shared,
-                    cluster: controlPlane.cluster,
-                    hosts: keyed(hosts),
-                    ...args?.[name],
-                }),
+                new MkeWorkerPool(name, { ...shared, cluster, hosts: hostsInput(hosts), ...args?.[name] }),
         );
         return [controlPlane, ...workerPools].flatMap(({ nodes }) => Object.values<CustomResource>(nodes));
     });

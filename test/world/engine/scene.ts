@@ -17,9 +17,9 @@ export { isCordon, isEviction, isReset, ran } from "./events";
 export const ADDRESS = "192.0.2.200";
 // These commands block and unblock k0s's join API, the port that the balancer's health checks probe.
 export const CLOSE = "iptables -I INPUT -p tcp --dport 9443 -j REJECT";
-export const OPEN = "iptables -D INPUT -p tcp --dport 9443 -j REJECT";
+const UNBLOCK_JOIN_PORT = "iptables -D INPUT -p tcp --dport 9443 -j REJECT";
 /** As in the EC2 example: a controller fails the balancer's health checks before it stops. */
-export const HOOKS = { beforeStop: [CLOSE, "sleep 30"], afterStart: [OPEN] };
+export const HOOKS = { beforeStop: [CLOSE, "sleep 30"], afterStart: [UNBLOCK_JOIN_PORT] };
 
 const CONTROLLERS = "c1 c2 c3 c4 c5 c6 c7";
 const WORKERS = "w1 w2 w3 w4 w5 w6";
@@ -27,11 +27,11 @@ const TIMEOUTS = { ready: 60, api: 70 };
 
 export interface SceneStart extends SceneProgram {
     /**
-     * Default: node-local load balancing. `nlb` has health checks; with `nlb-no-hairpin`, a target cannot reach itself
-     * through it. `spread` is round-robin, and `failover` uses the first open target. A function sets up another
-     * balancer and returns the external address.
+     * The load balancer in front of the controllers. `nlb` is a network load balancer with health checks, and `spread`
+     * is round-robin without them. A function sets up a custom balancer and returns its address. Default: node-local
+     * load balancing.
      */
-    readonly balancer?: "nlb" | "nlb-no-hairpin" | "failover" | "spread" | "none" | ((sim: Simulation) => string);
+    readonly balancer?: "nlb" | "spread" | "none" | ((sim: Simulation) => string);
     /** The balancer's targets. Default: c1 to c7. */
     readonly targets?: string;
     readonly role?: "controller" | "controller+worker";
@@ -79,6 +79,7 @@ export class Scene {
 
     /** The controllers that respond at the external address. */
     get served(): string[] {
+        // One connection per host is enough for a round-robin balancer to reach each of its targets.
         const routes = this.sim.hosts.map(() => this.sim.world.network.route(undefined, this.address, 6443));
         return [...new Set(routes.flatMap((route) => (route.verdict === "open" ? route.host.name : [])))].sort();
     }
@@ -101,7 +102,7 @@ export class Scene {
             all: { timeouts: TIMEOUTS, ...start.all, ...changes.all },
             plane: { ...(start.role && { role: start.role }), ...start.plane, ...changes.plane },
         });
-        return this.command((logged) => stack.up(program, logged), { ...options, dependencies });
+        return this.runCommand((withLogging) => stack.up(program, withLogging), { ...options, dependencies });
     }
 
     async up(changes?: Partial<SceneProgram>, options?: UpOptions): Promise<void> {
@@ -110,12 +111,12 @@ export class Scene {
 
     /** Returns the errors, or "". */
     refresh(): Promise<string> {
-        return this.command((logged) => this.stack.refresh(logged));
+        return this.runCommand((withLogging) => this.stack.refresh(withLogging));
     }
 
     /** Returns the errors, or "". */
     destroy(options?: UpOptions): Promise<string> {
-        return this.command((logged) => this.stack.up(new Map(), logged), options);
+        return this.runCommand((withLogging) => this.stack.up(new Map(), withLogging), options);
     }
 
     /** Kills the engine and the provider. The command returns the errors that it had until then. */
@@ -133,6 +134,7 @@ export class Scene {
         return subscribe(this.sim, listener);
     }
 
+    /** Runs the action at the first matching event. Returns a function that cancels the action. */
     once(matches: Matcher, action: Listener): () => void {
         return this.on(atNth(1, matches, action));
     }
@@ -147,7 +149,7 @@ export class Scene {
         const { network } = this.sim.world;
         const hosts = namesIn(names).map((name) => this.sim.getHost(name));
         const group = network.targetGroups.get(ADDRESS);
-        if (group === undefined) return network.addLoadBalancer(ADDRESS, hosts, {}, this.start.balancer === "failover");
+        if (group === undefined) return network.addLoadBalancer(ADDRESS, hosts);
         group.deregister(...group.targets.filter((host) => !hosts.includes(host)));
         group.register(...hosts.filter((host) => !group.targets.includes(host)));
     }
@@ -156,8 +158,7 @@ export class Scene {
         const { sim, start } = this;
         const { balancer, targets = CONTROLLERS, role = "controller+worker" } = start;
         for (const name of namesIn(`${CONTROLLERS} ${WORKERS}`)) this.addMachine(name);
-        if (balancer === "nlb" || balancer === "nlb-no-hairpin")
-            sim.addNetworkLoadBalancer(ADDRESS, balancer === "nlb");
+        if (balancer === "nlb") sim.addNetworkLoadBalancer(ADDRESS);
         if (typeof balancer === "function") this.address = balancer(sim);
         else this.retarget(targets);
         const spec =
@@ -165,21 +166,23 @@ export class Scene {
                 ? { network: { nodeLocalLoadBalancing: { enabled: true } } }
                 : { api: { externalAddress: this.address } };
         const config = balancer === "none" ? {} : { spec };
-        const [first = "c1", ...others] = namesIn(start.cp);
-        sim.bootstrapController(first, config, { role });
+        const [firstController = "c1", ...joiningControllers] = namesIn(start.cp);
+        sim.bootstrapController(firstController, config, { role });
         // A balancer needs two health checks to admit a target.
         sim.advance(30);
-        for (const name of others) sim.addJoinedNode(name, role, config);
+        for (const name of joiningControllers) sim.addJoinedNode(name, role, config);
         for (const name of workersOf(start)) sim.addJoinedNode(name, "worker");
         sim.advance(30);
         addSystemPods(sim);
     }
 
-    private async command(
+    /** Runs a command and records its log and outcomes. Returns the errors, or "". */
+    private async runCommand(
         run: (options: UpOptions) => Promise<readonly Outcome[]>,
         options: UpOptions = {},
     ): Promise<string> {
-        const log: string[] = (this.log = []);
+        const log: string[] = [];
+        this.log = log;
         const onOutput = (text: string): void => {
             log.push(text.trimEnd());
             if (process.env["SCENE_TRACE"] !== undefined) process.stderr.write(`${this.sim.now.toFixed(0)} s ${text}`);

@@ -1,7 +1,8 @@
 /** Runs a Pulumi program against the real SDK classes, and records what they register with the engine. */
 import * as pulumi from "@pulumi/pulumi";
-import { type RawObject, objectOrEmpty, isObject } from "../../../provider/model/raw-object";
-import { isMarkedSecret, resolveOutput, recordOptions } from "../support/mocks";
+import { omitUndefined } from "../../../provider/basics/omit-undefined";
+import { isObject, objectOrEmpty, type RawObject } from "../../../provider/model/raw-object";
+import { isMarkedSecret, recordOptions, resolveOutput } from "../support/mocks";
 import type { Program, UpOptions } from "./stack";
 
 export interface Registrations extends Required<Pick<UpOptions, "dependencies">>, Pick<UpOptions, "programError"> {
@@ -9,7 +10,7 @@ export interface Registrations extends Required<Pick<UpOptions, "dependencies">>
 }
 
 /** The SDK's mocks are global, so programs run one at a time. */
-let queue: Promise<unknown> = Promise.resolve();
+let previousProgram: Promise<unknown> = Promise.resolve();
 
 /** Returns the resources that the program registers. `declare` creates the resources and returns the nodes. */
 export async function register(
@@ -28,15 +29,17 @@ export function tryRegister(
     declare: () => Iterable<pulumi.Resource>,
     project = "project",
 ): Promise<Registrations> {
-    const result = queue.then(async () => {
+    const result = previousProgram.then(async () => {
         const program = new Map<string, RawObject>();
         const newResource: pulumi.runtime.Mocks["newResource"] = ({ name, type, custom, inputs }) => {
-            const plain = objectOrEmpty(withoutSecrets(inputs));
-            if (custom === true)
-                program.set(name, { ...plain, ...(type.endsWith("WorkerNode") && { role: "worker" }) });
-            return { id: name, state: plain };
+            const state = objectOrEmpty(withoutSecrets(inputs));
+            // The simulated engine selects a resource's provider by `role`, which a worker's inputs lack.
+            const role = type.endsWith("WorkerNode") ? { role: "worker" } : {};
+            if (custom === true) program.set(name, { ...state, ...role });
+            return { id: name, state };
         };
-        await pulumi.runtime.setMocks({ newResource, call: () => ({}) }, project, stack, false, "organization");
+        const isPreview = false;
+        await pulumi.runtime.setMocks({ newResource, call: () => ({}) }, project, stack, isPreview, "organization");
         const registered = recordOptions();
         const nodes: pulumi.Resource[] = [];
         let programError: Error | undefined;
@@ -47,9 +50,9 @@ export function tryRegister(
         }
         await Promise.all(nodes.map(({ urn }) => resolveOutput(urn)));
         const dependencies = new Map([...registered].map(([name, { waitsFor }]) => [name, waitsFor]));
-        return { program, dependencies, ...(programError !== undefined && { programError }) };
+        return { program, dependencies, ...omitUndefined({ programError }) };
     });
-    queue = result;
+    previousProgram = result;
     return result;
 }
 

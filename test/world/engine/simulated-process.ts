@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, sep } from "node:path";
+import type { TimerOptions } from "node:timers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { Script } from "node:vm";
@@ -35,10 +36,10 @@ interface Options {
     /** Replaces properties of `process`. */
     readonly process: object;
     readonly console?: Console;
-    /** Replaces modules, by the name in `require`. */
+    /** Replaces modules, by the name that is passed to `require`. */
     readonly modules?: Readonly<Record<string, unknown>>;
     /** Shorter sleeps are extended to this many milliseconds. */
-    readonly shortestSleep?: number;
+    readonly shortestSleepMs?: number;
 }
 
 export class SimulatedProcess {
@@ -49,7 +50,7 @@ export class SimulatedProcess {
 
     constructor(private readonly options: Options) {
         this.process = new Proxy(process, {
-            get: (real, key): unknown => Reflect.get(key in options.process ? options.process : real, key),
+            get: (original, key): unknown => Reflect.get(key in options.process ? options.process : original, key),
         });
     }
 
@@ -64,50 +65,43 @@ export class SimulatedProcess {
         for (const action of deferred) action();
     }
 
+    /** Returns the exports of a compiled file, which is loaded once per simulated process. */
     moduleAt(path: string): unknown {
-        const known = this.modules.get(path);
-        if (known !== undefined) return known.exports;
+        const cached = this.modules.get(path);
+        if (cached !== undefined) return cached.exports;
         const loading: { exports: unknown } = { exports: {} };
         this.modules.set(path, loading);
         const importOf = (id: string): Promise<unknown> =>
             import(id.startsWith(".") ? pathToFileURL(join(dirname(path), id)).href : id);
+        const wrapper = compile(path, this.options.patches ?? []);
+        const commonJs = [loading.exports, this.requireFor(path), loading, path, dirname(path), importOf];
         const timers = [this.suspendableTimer("setTimeout"), this.suspendableTimer("setInterval")];
-        codeOf(path, this.options.patches ?? [])(
-            loading.exports,
-            this.requireFor(path),
-            loading,
-            path,
-            dirname(path),
-            importOf,
-            this.process,
-            this.options.console ?? console,
-            ...timers,
-        );
+        wrapper(...commonJs, this.process, this.options.console ?? console, ...timers);
         return loading.exports;
     }
 
+    /** Returns the `require` function of the module at this path. */
     requireFor(path: string): (id: string) => unknown {
-        const real = createRequire(path);
+        const original = createRequire(path);
         const load = (id: string): unknown => {
             if (this.options.modules?.[id] !== undefined) return this.options.modules[id];
             if (id === "node:timers/promises") return { setTimeout: this.sleep };
             if (id === "node:async_hooks") return { AsyncLocalStorage: LocalStorage };
-            if (id === "ssh2") return this.suspendable(real(id) as typeof Ssh2);
+            if (id === "ssh2") return this.suspendableSsh(original(id) as typeof Ssh2);
             const key = `${path} ${id}`;
-            const found = resolved.get(key) ?? real.resolve(id);
-            resolved.set(key, found);
-            return (found.startsWith(PROVIDER) || found.startsWith(SDK)) && found.endsWith(".js")
-                ? this.moduleAt(found)
-                : (real(found) as unknown);
+            const file = resolved.get(key) ?? original.resolve(id);
+            resolved.set(key, file);
+            const isOwnModule = (file.startsWith(PROVIDER) || file.startsWith(SDK)) && file.endsWith(".js");
+            return isOwnModule ? this.moduleAt(file) : original(file);
         };
-        return Object.assign(load, { resolve: real.resolve });
+        return Object.assign(load, { resolve: original.resolve });
     }
 
     /**
      * ssh2's own keepalive timers still fire during a suspension, so the provider may reconnect. The new connection's
      * `ready` event is deferred until the process resumes, so that the provider cannot use the connection.
      */
-    private suspendable(ssh2: typeof Ssh2): typeof Ssh2 {
+    private suspendableSsh(ssh2: typeof Ssh2): typeof Ssh2 {
         const whenRunning = this.whenRunning.bind(this);
         class Client extends ssh2.Client {
             override emit(event: string | symbol, ...args: unknown[]): boolean {
@@ -119,11 +113,8 @@ export class SimulatedProcess {
         return { ...ssh2, Client };
     }
 
-    private readonly sleep = async (milliseconds = 0, ...rest: readonly unknown[]): Promise<unknown> => {
-        const value = await (sleep as (...args: readonly unknown[]) => Promise<unknown>)(
-            Math.max(milliseconds, this.options.shortestSleep ?? 0),
-            ...rest,
-        );
+    private readonly sleep = async (milliseconds = 0, result?: unknown, options?: TimerOptions): Promise<unknown> => {
+        const value = await sleep(Math.max(milliseconds, this.options.shortestSleepMs ?? 0), result, options);
         await new Promise<void>((resolve) => this.whenRunning(resolve));
         return value;
     };
@@ -140,14 +131,13 @@ export class SimulatedProcess {
     }
 }
 
-function codeOf(path: string, patches: readonly Patch[]): ModuleWrapper {
+function compile(path: string, patches: readonly Patch[]): ModuleWrapper {
     const key = JSON.stringify([path, ...patchesFor(path, patches).map(({ from, to }) => [String(from), to])]);
-    const known = compiled.get(key);
-    if (known !== undefined) return known;
+    const cached = compiled.get(key);
+    if (cached !== undefined) return cached;
     const text = patchedCode(path, patches).replace(/\bimport\(/g, "importOf(");
-    const code = new Script(`(function (${WRAPPER_PARAMETERS}) {${text}\n})`, {
-        filename: path,
-    }).runInThisContext() as ModuleWrapper;
+    const script = new Script(`(function (${WRAPPER_PARAMETERS}) {${text}\n})`, { filename: path });
+    const code = script.runInThisContext() as ModuleWrapper;
     compiled.set(key, code);
     return code;
 }
@@ -163,11 +153,11 @@ function patchesFor(path: string, patches: readonly Patch[]): Patch[] {
 
 /** Throws if a patch no longer matches the provider's code. */
 export function requirePatches(patches: readonly Patch[]): void {
-    for (const { file } of patches) codeOf(join(PROVIDER, `${file}.js`), patches);
+    for (const { file } of patches) compile(join(PROVIDER, `${file}.js`), patches);
 }
 
 function applyPatch(text: string, { file, from, to }: Patch): string {
-    const after = text.replace(from, to);
-    if (after === text) throw new Error(`${file} has no ${String(from)}`);
-    return after;
+    const patched = text.replace(from, to);
+    if (patched === text) throw new Error(`${file} has no ${String(from)}`);
+    return patched;
 }

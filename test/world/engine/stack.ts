@@ -1,6 +1,6 @@
 /** Simulates the Pulumi engine: the same provider calls in the same order, and the state that the engine stores. */
-import { type RawObject, objectOrEmpty, stringify, UNKNOWN } from "../../../provider/model/raw-object";
 import { nodeKindOf } from "../../../provider/model/inputs";
+import { objectOrEmpty, type RawObject, stringify, UNKNOWN } from "../../../provider/model/raw-object";
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { Bastion } from "../sim/servers/bastion";
 import { withoutSecretMarks } from "../support/stored-failure";
@@ -21,15 +21,23 @@ interface StoredResource {
     readonly isPendingReplacement?: boolean;
 }
 
-type Resource = [name: string, stored: StoredResource];
+type NamedResource = [name: string, stored: StoredResource];
 
 /** The inputs of each resource that a Pulumi program declares, by resource name. */
 export type Program = ReadonlyMap<string, RawObject>;
 
 /** What the engine has decided for a registered resource. */
 interface Plan {
+    /** What the engine stores for the resource, apart from the provider's ID and outputs. */
     readonly goal: Pick<StoredResource, "inputs" | "dependsOn" | "isUnfinished">;
     readonly action: "none" | "update" | "create" | "delete and create";
+}
+
+/** A call of the provider that may change the state. */
+interface Step extends Pick<Outcome, "node" | "what"> {
+    /** The resource's state before the step. */
+    readonly before?: StoredResource;
+    readonly goal?: Plan["goal"];
 }
 
 export class Stack {
@@ -50,13 +58,17 @@ export class Stack {
     up(program: Program, options: UpOptions = {}): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
             const snapshot = this.resources();
+            /** Each promise resolves to whether the resource's step has succeeded. */
             const steps = new Map<string, Promise<boolean>>();
             for (const [name, args] of program) {
                 if (!command.isTargeted(name)) continue;
                 const dependsOn = options.dependencies?.get(name) ?? [];
-                const step = Promise.all(dependsOn.flatMap((other) => steps.get(other) ?? [])).then(async (results) => {
-                    if (options.withoutMachine?.includes(name) === true || !results.every(Boolean)) return false;
-                    const plan = await command.inTurn(() => this.plan(command, name, this.withTicket(args), dependsOn));
+                const prerequisites = Promise.all(dependsOn.flatMap((dependency) => steps.get(dependency) ?? []));
+                const step = prerequisites.then(async (successes) => {
+                    if (options.withoutMachine?.includes(name) === true || successes.includes(false)) return false;
+                    const plan = await command.queuePlanning(() =>
+                        this.plan(command, name, this.withTicket(args), dependsOn),
+                    );
                     return plan !== undefined && !command.isAborted && this.apply(command, name, plan);
                 });
                 steps.set(name, step);
@@ -66,7 +78,7 @@ export class Stack {
             // are skipped, the SDK delivers the manifest through an extra resource, which this loop stands in for.
             for (const name of options.withoutMachine ?? [])
                 command.process.run.program.recordManifest(objectOrEmpty(program.get(name)?.["intent"]));
-            if (options.programError === undefined) await this.removeAll(command, program, snapshot);
+            if (options.programError === undefined) await this.deleteObsolete(command, program, snapshot);
         }, options);
     }
 
@@ -78,24 +90,22 @@ export class Stack {
         return this.run(async (command) => {
             const stored = this.state.get(name);
             if (stored === undefined) throw new Error(`the stack has no resource ${name}`);
-            await providerOf(command, name, stored.outs).diff(stored.id, stored.outs, {
-                ...stored.inputs,
-                host: UNKNOWN,
-            });
-            if (await this.remove(command, name, stored))
+            const { id, outs, inputs } = stored;
+            await providerOf(command, name, outs).diff(id, outs, { ...inputs, host: UNKNOWN });
+            if (await this.deleteResource(command, name, stored))
                 this.state.set(name, { ...stored, isPendingReplacement: true });
         });
     }
 
     refresh(options?: UpOptions): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
-            const readOne = ([node, stored]: Resource): Promise<boolean> =>
-                this.step(command, { node, what: "read", before: stored }, async () => {
+            const read = ([node, stored]: NamedResource): Promise<boolean> =>
+                this.runStep(command, { node, what: "read", before: stored }, async () => {
                     const { id, props } = await providerOf(command, node, stored.outs).read(stored.id, stored.outs);
                     return id === undefined || props === undefined ? undefined : { ...stored, id, outs: props };
                 });
             const existing = this.resources().filter(([, stored]) => stored.isPendingReplacement !== true);
-            await Promise.all(existing.map(readOne));
+            await Promise.all(existing.map(read));
         }, options);
     }
 
@@ -113,7 +123,8 @@ export class Stack {
     /** Simulates Ctrl-C: the engine notifies the provider, starts no further step, and waits for the running steps. */
     cancel(): void {
         if (this.command === undefined) return;
-        this.command.isCancelled = this.command.process.run.isCancelled = true;
+        this.command.isCancelled = true;
+        this.command.process.run.isCancelled = true;
     }
 
     /** Kills the engine and freezes the provider. Returns a function that resumes the orphaned provider. */
@@ -123,18 +134,15 @@ export class Stack {
         return resume;
     }
 
-    private async run(
-        action: (command: Command) => Promise<void>,
-        options: UpOptions = {},
-    ): Promise<readonly Outcome[]> {
+    private async run(action: (command: Command) => Promise<void>, options: UpOptions = {}) {
         const command = new Command(this.patches, options);
         this.command = command;
-        await Promise.race([action(command), command.end]);
+        await Promise.race([action(command), command.killed]);
         return command.outcomes;
     }
 
-    private resources(): Resource[] {
-        return [...this.state, ...[...this.replaced].map(([stored, name]): Resource => [name, stored])];
+    private resources(): NamedResource[] {
+        return [...this.state, ...[...this.replaced].map(([stored, name]): NamedResource => [name, stored])];
     }
 
     /**
@@ -144,9 +152,9 @@ export class Stack {
     private withTicket(args: RawObject): RawObject {
         const intent = objectOrEmpty(args["intent"]);
         const { id, urn } = objectOrEmpty(intent["ticket"]);
-        return id === undefined
-            ? args
-            : { ...args, intent: { ...intent, ticket: { id: this.state.get(stringify(id))?.id, urn } } };
+        if (id === undefined) return args;
+        const ticket = { id: this.state.get(stringify(id))?.id, urn };
+        return { ...args, intent: { ...intent, ticket } };
     }
 
     /** Calls `check` and `diff`. Returns undefined if one of them fails, which aborts the run. */
@@ -180,31 +188,34 @@ export class Stack {
         }
     }
 
+    /** Carries out a plan, and returns whether it succeeded. */
     private async apply(command: Command, node: string, { goal, action }: Plan): Promise<boolean> {
         const provider = providerOf(command, node, goal.inputs);
         const stored = this.state.get(node);
         const create = async (): Promise<StoredResource> => ({ ...goal, ...(await provider.create(goal.inputs)) });
         if (stored === undefined || action === "create")
-            return this.step(command, { node, what: "create", goal }, create);
+            return this.runStep(command, { node, what: "create", goal }, create);
         if (action === "delete and create") {
-            if (stored.isPendingReplacement !== true && !(await this.remove(command, node, stored))) return false;
+            if (stored.isPendingReplacement !== true && !(await this.deleteResource(command, node, stored)))
+                return false;
             const before = { ...stored, isPendingReplacement: true };
             this.state.set(node, before);
-            return !command.isAborted && this.step(command, { node, what: "create", before, goal }, create);
+            return !command.isAborted && this.runStep(command, { node, what: "create", before, goal }, create);
         }
         if (action === "none") {
             this.state.set(node, { ...stored, ...goal });
             return true;
         }
-        return this.step(command, { node, what: "update", before: stored, goal }, async () => {
+        return this.runStep(command, { node, what: "update", before: stored, goal }, async () => {
             const { outs } = await provider.update(stored.id, stored.outs, goal.inputs);
             return { ...goal, id: stored.id, outs: withoutSecretMarks(outs) };
         });
     }
 
     /** Deletes in batches, each resource after its dependents. `snapshot` is the state before the run. */
-    private async removeAll(command: Command, program: Program, snapshot: readonly Resource[]): Promise<void> {
+    private async deleteObsolete(command: Command, program: Program, snapshot: NamedResource[]): Promise<void> {
         const failed = new Set(command.failures.map(({ node }) => node));
+        /** The resources whose delete has been tried, or that a failed resource depends on. */
         const skipped = new Set<StoredResource>();
         const skipDependencies = ({ dependsOn }: StoredResource): void => {
             for (const [name, stored] of snapshot) {
@@ -214,32 +225,28 @@ export class Stack {
             }
         };
         for (const [name, stored] of snapshot) if (failed.has(name)) skipDependencies(stored);
+        const isObsolete = ([name, stored]: NamedResource): boolean => !program.has(name) || this.replaced.has(stored);
         while (!command.isAborted) {
-            const left = this.resources().filter(([name, stored]) => !program.has(name) || this.replaced.has(stored));
-            const needed = new Set(left.flatMap(([, { dependsOn }]) => dependsOn));
-            const batch = left.filter(
-                ([name, stored]) => command.isTargeted(name) && !needed.has(name) && !skipped.has(stored),
-            );
+            const obsolete = this.resources().filter(isObsolete);
+            const stillNeeded = new Set(obsolete.flatMap(([, { dependsOn }]) => dependsOn));
+            const deletable = obsolete.filter(([name, stored]) => !stillNeeded.has(name) && !skipped.has(stored));
+            const batch = deletable.filter(([name]) => command.isTargeted(name));
             if (batch.length === 0) return;
             for (const [, stored] of batch) skipped.add(stored);
-            await Promise.all(batch.map(([name, stored]) => this.remove(command, name, stored)));
+            await Promise.all(batch.map(([name, stored]) => this.deleteResource(command, name, stored)));
         }
     }
 
-    private async remove(command: Command, node: string, before: StoredResource): Promise<boolean> {
+    private async deleteResource(command: Command, node: string, before: StoredResource): Promise<boolean> {
         if (before.isPendingReplacement === true && !this.replaced.has(before)) return this.state.delete(node);
-        return this.step(command, { node, what: "delete", before }, async () => {
+        return this.runStep(command, { node, what: "delete", before }, async () => {
             await providerOf(command, node, before.outs).delete(before.id, before.outs);
             return undefined;
         });
     }
 
     /** Returns whether the action succeeded. Stores its result, or the partial state that its error carries. */
-    private async step(
-        command: Command,
-        step: Step,
-        action: () => Promise<StoredResource | undefined>,
-    ): Promise<boolean> {
+    private async runStep(command: Command, step: Step, action: () => Promise<StoredResource | undefined>) {
         const { node, what, before, goal } = step;
         let error: Error | undefined;
         let after = before;
@@ -260,6 +267,7 @@ export class Stack {
         return error === undefined;
     }
 
+    /** Writes a step's result to the state. A create moves the resource that it replaces to `replaced`. */
     private store({ node, what, before }: Step, after: StoredResource | undefined): void {
         if (before !== undefined && this.replaced.delete(before)) {
             if (after !== undefined) this.replaced.set(after, node);
@@ -270,11 +278,6 @@ export class Stack {
         if (after === undefined) this.state.delete(node);
         else this.state.set(node, after);
     }
-}
-
-interface Step extends Omit<Outcome, "error"> {
-    readonly before?: StoredResource;
-    readonly goal?: Plan["goal"];
 }
 
 function providerOf({ process }: Command, name: string, { role }: RawObject): NodeProvider {

@@ -24,29 +24,20 @@ export function useVirtualTime(): void {
     const { nodeTiming } = realPerformance;
     // grpc-js does not set TCP_NODELAY, so a response in two segments would wait 40 ms for a delayed ACK.
     subscribe("net.server.socket", (message) => void (message as { readonly socket: Socket }).socket.setNoDelay(true));
-    const pendingCrypto = countCalls(webcrypto.subtle, [
-        "sign",
-        "verify",
-        "digest",
-        "generateKey",
-        "importKey",
-        "exportKey",
-    ]);
+    const pendingCrypto = countPendingCrypto();
     const clock = install({
         now: Date.now() - DAYS_AGO * 24 * 3600 * 1000,
         toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "Date", "performance"],
     });
+    const hasPendingWork = (): boolean =>
+        pendingCrypto() > 0 || !process.getActiveResourcesInfo().every((resource) => IDLE_RESOURCE.test(resource));
     let lastEvents = 0;
     let idleTurns = 0;
     const poll = (): void => {
         const events = nodeTiming.uvMetricsInfo.events + Link.deliveries;
         idleTurns = events === lastEvents ? idleTurns + 1 : 0;
         lastEvents = events;
-        if (
-            idleTurns >= IDLE_TURNS &&
-            pendingCrypto() === 0 &&
-            process.getActiveResourcesInfo().every((resource) => IDLE_RESOURCE.test(resource))
-        ) {
+        if (idleTurns >= IDLE_TURNS && !hasPendingWork()) {
             idleTurns = 0;
             clock.next();
         }
@@ -55,20 +46,17 @@ export function useVirtualTime(): void {
     setImmediate(poll);
 }
 
-/** Returns a function that counts the pending calls of these methods. Node.js does not list them as active resources. */
-function countCalls<T extends object>(target: T, names: readonly (keyof T)[]): () => number {
-    let open = 0;
-    for (const name of names) {
-        const method = target[name] as (...args: readonly unknown[]) => Promise<unknown>;
-        const counted = async (...args: readonly unknown[]): Promise<unknown> => {
-            open += 1;
-            try {
-                return await method.apply(target, [...args]);
-            } finally {
-                open -= 1;
-            }
+/** Returns a function that counts the pending Web Crypto calls, which Node.js does not list as active resources. */
+function countPendingCrypto(): () => number {
+    const { subtle } = webcrypto;
+    let pending = 0;
+    for (const name of ["sign", "verify", "digest", "generateKey", "importKey", "exportKey"] as const) {
+        const method = subtle[name].bind(subtle) as (...args: unknown[]) => Promise<unknown>;
+        const counted = (...args: unknown[]): Promise<unknown> => {
+            pending += 1;
+            return method(...args).finally(() => (pending -= 1));
         };
-        Object.defineProperty(target, name, { value: counted });
+        Object.defineProperty(subtle, name, { value: counted });
     }
-    return () => open;
+    return () => pending;
 }

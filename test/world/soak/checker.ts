@@ -23,18 +23,18 @@ export class Checker {
     readonly faults: FaultLog;
     private readonly invariants = new Set<Invariant>();
     /** The simulated second at which each violation was first reported. */
-    private readonly reported = new Map<string, number>();
+    private readonly firstReportedAt = new Map<string, number>();
 
     constructor(readonly sim: Simulation) {
         this.faults = new FaultLog(sim);
     }
 
     get violations(): string[] {
-        return [...this.reported].map(([violation, at]) => `${violation} (at ${at.toFixed(1)} s)`);
+        return [...this.firstReportedAt].map(([violation, second]) => `${violation} (at ${second.toFixed(1)} s)`);
     }
 
     get isClean(): boolean {
-        return this.reported.size === 0;
+        return this.firstReportedAt.size === 0;
     }
 
     /** Enforces the invariants from now on. Returns a function that removes them. */
@@ -43,16 +43,19 @@ export class Checker {
         return () => invariants.forEach((invariant) => this.invariants.delete(invariant));
     }
 
-    notify(call: (invariant: Invariant) => void): void {
-        for (const invariant of this.invariants) call(invariant);
+    /** Calls a hook of every invariant. */
+    notify(callHook: (invariant: Invariant) => void): void {
+        for (const invariant of this.invariants) callHook(invariant);
     }
 
     report(...violations: readonly string[]): void {
-        for (const violation of violations) this.reported.set(violation, this.reported.get(violation) ?? this.sim.now);
+        for (const violation of violations)
+            if (!this.firstReportedAt.has(violation)) this.firstReportedAt.set(violation, this.sim.now);
     }
 
-    require(holds: boolean, violation: string): void {
-        if (!holds) this.report(violation);
+    /** Reports the violation unless the condition holds. Unlike an assertion, this does not end the trial. */
+    require(condition: boolean, violation: string): void {
+        if (!condition) this.report(violation);
     }
 
     requireSuccess(outcomes: readonly Outcome[]): void {
@@ -60,7 +63,7 @@ export class Checker {
             if (error !== undefined) this.report(`${what} of ${node} must succeed, but failed: ${error.message}`);
     }
 
-    /** `outcomes` are those of an `up` whose program the cluster has already reached. */
+    /** Requires that an `up` had no steps, because the cluster already matched the program. */
     requireNoWork(outcomes: readonly Outcome[]): void {
         this.report(...outcomes.map(({ what, node }) => `a repeated up still had to ${what} ${node}`));
     }

@@ -6,6 +6,7 @@ import { hostEntry, SimMke } from "../sim/mke";
 import { type Report, runTrial, type Trial, type TrialOptions } from "./driver";
 import { clusterInvariants } from "./invariants/cluster";
 import { FOREIGN_HOST } from "./invariants/preservation";
+import type { Focus } from "./planted-faults";
 import { TrialRandom } from "./random";
 
 export interface Cluster {
@@ -17,19 +18,18 @@ export interface Cluster {
     readonly running: readonly string[];
     /** Returns a machine's `host` input: its address or its DNS name. */
     readonly hostOf: (name: string) => string;
-    /** The inputs that every controller needs, and the inputs that every node needs. */
+    /** The inputs that every controller needs. */
     readonly controllerInputs: RawObject;
+    /** The inputs that every node needs. */
     readonly nodeInputs: RawObject;
 }
 
-export interface ClusterRequest {
-    readonly controllers?: number;
-    readonly workers?: number;
-    readonly backups?: boolean;
+/** The traits that a mode fixes. All other traits are random. */
+interface ClusterRequest extends Pick<Focus, "controllers" | "workers" | "backups"> {
     /** The number of blank machines of each kind. */
-    readonly spare?: number;
+    readonly spares?: number;
     /** The random source of the cluster's size and configuration. Default: a stream that the trial does not use. */
-    readonly traits?: TrialRandom;
+    readonly traitsRandom?: TrialRandom;
 }
 
 /** Most clusters are small, because large clusters take much longer and reveal little more. */
@@ -42,7 +42,7 @@ const MANY_WORKERS = 20;
  */
 const OLDER_VERSIONS = ["v1.34.3+k0s.0", "v1.35.2+k0s.0"];
 const MAX_CONTROLLERS = 7;
-const SPARE = 2;
+const DEFAULT_SPARES = 2;
 const MAX_SKEW_SECONDS = 3600;
 
 /** Runs a trial on a random cluster, under the invariants that hold for every cluster. */
@@ -53,13 +53,13 @@ export function runOnRandomCluster(
     scenario: (trial: Trial, cluster: Cluster) => Promise<void>,
 ): Promise<Report> {
     const traits = drawTraits(options, { ...request, ...options.planted?.focus });
-    const start = (trial: Trial): Promise<void> => {
+    const runScenario = (trial: Trial): Promise<void> => {
         const cluster = buildCluster(trial.sim, traits, options.subnet);
         trial.note(JSON.stringify(traits, (_, value: unknown) => (value === false ? undefined : value)));
         trial.checker.add(...clusterInvariants(trial.checker));
         return scenario(trial, cluster);
     };
-    return runTrial(options, start, random, { flapNewNodes: traits.flapNewNodes, clockSkew: traits.clockSkew });
+    return runTrial(options, runScenario, { random, flapNewNodes: traits.flapNewNodes, clockSkew: traits.clockSkew });
 }
 
 /** Returns the first three bytes of an IPv4 address. */
@@ -67,12 +67,14 @@ export function ipv4Prefix(subnet: number): string {
     return `10.${100 + Math.floor(subnet / 250)}.${subnet % 250}.`;
 }
 
-/** `flapNewNodes` makes each new Node briefly NotReady about a minute after it registers, as real Nodes are. */
 function drawTraits({ seed, membershipProtocols = [] }: TrialOptions, request: ClusterRequest) {
-    const { traits: random = new TrialRandom({ seed }, -1) } = request;
+    const random = request.traitsRandom ?? new TrialRandom({ seed }, -1);
     const controllers = request.controllers ?? random.pick(CONTROLLER_COUNTS);
-    const workers = request.workers ?? (random.chance(0.01) ? MANY_WORKERS : random.pick(WORKER_COUNTS));
     const drawn = {
+        controllers,
+        workers: request.workers ?? (random.chance(0.01) ? MANY_WORKERS : random.pick(WORKER_COUNTS)),
+        spareControllers: request.spares ?? Math.min(DEFAULT_SPARES, MAX_CONTROLLERS - controllers),
+        spareWorkers: request.spares ?? DEFAULT_SPARES,
         isBalanced: random.chance(0.6),
         bindsToAddress: random.chance(0.25),
         hasOwnDataDir: random.chance(0.2),
@@ -81,14 +83,12 @@ function drawTraits({ seed, membershipProtocols = [] }: TrialOptions, request: C
         lacksKubelet: random.chance(0.15) && request.controllers === undefined,
         hasMke: random.chance(0.15) && request.controllers === undefined,
         clockSkew: random.chance(0.3) ? Math.round((random.next() * 2 - 1) * MAX_SKEW_SECONDS) : 0,
+        // Each new Node is briefly NotReady about a minute after it registers, as real Nodes are.
         flapNewNodes: random.chance(0.5),
         hasBackups: request.backups === true || random.chance(0.2),
     };
+    // The remaining traits follow from the seed itself, and recur every 6, 8 and 9 seeds.
     return {
-        controllers,
-        workers,
-        spareControllers: request.spare ?? Math.min(SPARE, MAX_CONTROLLERS - controllers),
-        spareWorkers: request.spare ?? SPARE,
         ...drawn,
         hasOwnPort: seed % 6 === 5,
         isDualStack: !drawn.isIPv6 && seed % 8 === 7,
@@ -101,23 +101,25 @@ function drawVersion(random: TrialRandom, membershipProtocols: readonly string[]
     const allowed = [K0S_VERSION, ...OLDER_VERSIONS].filter((version) =>
         membershipProtocols.includes(membershipProtocolOf(version)),
     );
-    return allowed.length > 0 ? random.pick(allowed) : isOld ? random.pick(OLDER_VERSIONS) : K0S_VERSION;
+    if (allowed.length > 0) return random.pick(allowed);
+    return isOld ? random.pick(OLDER_VERSIONS) : K0S_VERSION;
 }
 
 function buildCluster(sim: Simulation, traits: ReturnType<typeof drawTraits>, subnet: number): Cluster {
     const { isBalanced, isIPv6, isDualStack, usesDns } = traits;
     const controllers = numbered("c", traits.controllers + traits.spareControllers);
     const workers = numbered("w", traits.workers + traits.spareWorkers);
-    const [members, joinedWorkers] = [numbered("c", traits.controllers), numbered("w", traits.workers)];
+    const members = controllers.slice(0, traits.controllers);
+    const joinedWorkers = workers.slice(0, traits.workers);
     const running = [...members, ...joinedWorkers];
-    // The group is never 0, because `fd00:0::` is not the canonical spelling of `fd00::`.
+    // The second group of the address is never 0, because `fd00:0::` is not the canonical spelling of `fd00::`.
     const ipv6Prefix = `fd00:${(subnet + 1).toString(16)}::`;
     const prefix = isIPv6 ? ipv6Prefix : ipv4Prefix(subnet);
     const hostOf = (name: string): string => (usesDns ? `${name}.example.com` : sim.getHost(name).address);
-    for (const [at, name] of [...controllers, ...workers].entries()) {
+    for (const [index, name] of [...controllers, ...workers].entries()) {
         const { address } = sim.addHost(name, {
-            address: `${prefix}${11 + at}`,
-            ...(isDualStack && { addresses: [`${ipv6Prefix}${11 + at}`] }),
+            address: `${prefix}${11 + index}`,
+            ...(isDualStack && { addresses: [`${ipv6Prefix}${11 + index}`] }),
             ...(running.includes(name) && { k0s: traits.version }),
         });
         if (usesDns) sim.world.network.dnsRecords.set(hostOf(name), [address]);
@@ -159,5 +161,5 @@ function buildCluster(sim: Simulation, traits: ReturnType<typeof drawTraits>, su
 
 /** Returns names such as `c1`, `c2` and `c3`. */
 export function numbered(letter: "c" | "w", count: number): string[] {
-    return Array.from({ length: count }, (_, at) => `${letter}${at + 1}`);
+    return Array.from({ length: count }, (_, index) => `${letter}${index + 1}`);
 }

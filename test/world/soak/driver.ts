@@ -1,10 +1,10 @@
 /** The driver of every soak mode. A trial is one simulated cluster and the commands and faults that one seed selects. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../../provider/basics/errors";
-import { atNth, type Matcher, subscribe } from "../engine/events";
+import { atNth, type Listener, type Matcher, subscribe } from "../engine/events";
 import { withSimulation } from "../engine/setup";
 import type { Outcome, Stack } from "../engine/stack";
-import type { SimEvent, Simulation } from "../sim";
+import type { Simulation } from "../sim";
 import type { SimulationOptions } from "../sim/simulation";
 import { Checker } from "./checker";
 import type { PlantedFault } from "./planted-faults";
@@ -25,8 +25,9 @@ export interface TrialOptions {
     /** The numbers of the random steps to skip (see `TrialRandom.step`). */
     readonly skipped?: ReadonlySet<number>;
     /**
-     * Limits the k0s versions (`--eras`). Empty allows all. In "A", the leader removes a leaving member
-     * immediately. In "B", the member is shut down first. In "C", members join as learners and remove themselves.
+     * Limits the k0s versions by how etcd members leave (`--eras`). An empty list allows all versions. In "A", the
+     * leader removes a leaving member immediately. In "B", the member is shut down first. In "C", members join as
+     * learners and remove themselves.
      */
     readonly membershipProtocols?: readonly string[];
     /** Used only by `--mode operator`. Default: chosen at random. */
@@ -35,7 +36,7 @@ export interface TrialOptions {
     readonly planted?: PlantedFault;
 }
 
-export interface Report extends Pick<Trial, "trace" | "testedCases" | "runbooksAndOverridesUsed"> {
+export interface Report extends Pick<Trial, "trace" | "testedCases" | "adviceFollowed"> {
     readonly violations: readonly string[];
     /** The number of random steps. */
     readonly steps: number;
@@ -47,13 +48,12 @@ export type Mode = (options: TrialOptions) => Promise<Report>;
 export function runTrial(
     options: TrialOptions,
     scenario: (trial: Trial) => Promise<void>,
-    random = new TrialRandom(options),
-    simulation: SimulationOptions = {},
+    { random = new TrialRandom(options), ...simulation }: SimulationOptions & { readonly random?: TrialRandom } = {},
 ): Promise<Report> {
     const { seed, planted } = options;
     return withSimulation({ ...simulation, seed, patches: planted?.patches }, async (sim, stack) => {
         const trial = new Trial(sim, stack, random, options);
-        const { checker, trace, testedCases, runbooksAndOverridesUsed } = trial;
+        const { checker, trace, testedCases, adviceFollowed } = trial;
         try {
             await scenario(trial);
             if (checker.isClean) checker.notify((invariant) => invariant.atEnd?.());
@@ -62,7 +62,7 @@ export function runTrial(
             if (planted !== undefined) throw error;
             checker.report(messageOf(error));
         }
-        return { violations: checker.violations, trace, testedCases, runbooksAndOverridesUsed, steps: random.steps };
+        return { violations: checker.violations, trace, testedCases, adviceFollowed, steps: random.steps };
     });
 }
 
@@ -72,7 +72,8 @@ export class Trial {
     readonly trace: string[] = [];
     /** The titles of the edits and faults that occurred, which the soak's summary counts. */
     readonly testedCases: string[] = [];
-    readonly runbooksAndOverridesUsed: string[] = [];
+    /** The runbook sections and override variables that the simulated user has used because an error advised them. */
+    readonly adviceFollowed: string[] = [];
 
     constructor(
         readonly sim: Simulation,
@@ -84,6 +85,7 @@ export class Trial {
         subscribe(sim, (event) => this.checker.notify((invariant) => invariant.onEvent?.(event)));
     }
 
+    /** Adds a line to the trace. */
     note(text: string): void {
         this.trace.push(`${this.sim.now.toFixed(0)} s: ${text.replace(/\s*\n\s*/g, " | ")}`);
     }
@@ -93,17 +95,17 @@ export class Trial {
         this.note(title + detail);
     }
 
-    /** Starts a random step that is performed with this probability. If it is, counts the title and returns true. */
-    maybe(probability: number, title: string): boolean {
+    /** Starts a random step that selects a test case with this probability. Records the case if it is selected. */
+    drawTestCase(probability: number, title: string): boolean {
         const isChosen = this.random.step(probability);
         if (isChosen) this.recordTestedCase(title);
         return isChosen;
     }
 
     /** Runs a command under the time limit, records its outcomes, and checks the invariants. */
-    async command(title: string, run: () => Promise<readonly Outcome[]>): Promise<readonly Outcome[]> {
+    async runCommand(title: string, run: () => Promise<readonly Outcome[]>): Promise<readonly Outcome[]> {
         const { checker } = this;
-        const disruptionsBefore = checker.faults.faultsAndInterruptions;
+        const disruptionsBefore = checker.faults.disruptions;
         this.note(title);
         checker.notify((invariant) => invariant.beforeCommand?.());
         const outcomes = await Promise.race([run(), sleep(COMMAND_LIMIT_SECONDS * 1000, undefined, { ref: false })]);
@@ -111,8 +113,8 @@ export class Trial {
         if (outcomes === undefined) return [];
         this.options.totals.operations += outcomes.length;
         for (const { node, what, error } of outcomes) this.note(`  ${what} ${node}: ${error?.message ?? "done"}`);
-        const isUndisturbed = (): boolean => checker.faults.faultsAndInterruptions === disruptionsBefore;
-        checker.notify((invariant) => invariant.afterCommand?.(outcomes, isUndisturbed()));
+        const isUndisturbed = checker.faults.disruptions === disruptionsBefore;
+        checker.notify((invariant) => invariant.afterCommand?.(outcomes, isUndisturbed));
         return outcomes;
     }
 
@@ -127,7 +129,7 @@ export class Trial {
     }
 
     /** Runs the action at the nth matching event from now. Returns a function that cancels the action. */
-    at(count: number, matches: Matcher, action: (event: SimEvent) => void): () => void {
+    atNthEvent(count: number, matches: Matcher, action: Listener): () => void {
         return subscribe(this.sim, atNth(count, matches, action));
     }
 

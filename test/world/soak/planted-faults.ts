@@ -16,10 +16,10 @@ export interface Focus {
     readonly faults?: RegExp;
     /** Selects by title the points in a command at which a fault or a kill occurs. */
     readonly triggers?: RegExp;
-    /** Whether a trigger interrupts the command instead of injecting a fault. */
-    readonly kills?: boolean;
+    /** A trigger kills or suspends the command instead of injecting a fault, and the trial ends with a recovery. */
+    readonly interrupts?: true;
     /** Selects edits by title, and runs `--mode slips` instead of `--mode faults`. */
-    readonly mistakes?: RegExp;
+    readonly edits?: RegExp;
     /** Runs `--mode operator` with this `drain.protection`, instead of `--mode faults`. */
     readonly protection?: Protection;
     readonly program?: Pick<ProgramSpec, "onDestroy" | "minControllers" | "maxUnavailable">;
@@ -36,79 +36,78 @@ export interface PlantedFault {
     readonly caughtBy?: { readonly file: string; readonly title: string };
 }
 
-/** Inserts a statement at the start of a function, typically an early return. */
-function stub(file: string, name: string, statement: string): Patch {
-    return {
-        file,
-        from: new RegExp(`^( *)((?:async )?(?:function )?${name}\\(.*\\) \\{)$`, "m"),
-        to: `$1$2 ${statement}`,
-    };
+function replace(file: string, from: string | RegExp, to: string): Patch {
+    return { file, from, to };
 }
 
-const ANY_MACHINE = stub("decide/state/identity", "isOtherMachine", "return false;");
+/** Inserts a statement at the start of a function or method, typically an early return. */
+function stub(file: string, name: string, statement: string): Patch {
+    const signature = new RegExp(`^( *)((?:async )?(?:function )?${name}\\(.*\\) \\{)$`, "m");
+    return replace(file, signature, `$1$2 ${statement}`);
+}
+
+const IGNORE_MACHINE_ID = stub("decide/state/identity", "isOtherMachine", "return false;");
 /** Disables the health check, which would otherwise refuse an operation before any quorum check does. */
-const ANY_HEALTH = stub("decide/state/cluster-health", "clusterProblems", "return [];");
-const NO_REMOVAL = stub("stages/membership/leave-etcd", "removeViaEtcdApi", "return;");
+const IGNORE_HEALTH = stub("decide/state/cluster-health", "clusterProblems", "return [];");
+const SKIP_ETCD_REMOVAL = stub("stages/membership/leave-etcd", "removeViaEtcdApi", "return;");
 /** Accepts a host key that differs from the first key seen, or from the key in the state. */
-const ANY_HOST_KEY: readonly Patch[] = [
-    { file: "adapters/ssh/dial", from: "pin?.hostKey ?? parseExpectedHostKey(sshSettings, host)", to: "undefined" },
-    { file: "adapters/ssh/endpoint", from: /if \(.*peerKey.*\)$/m, to: "if (true)" },
+const IGNORE_HOST_KEY: readonly Patch[] = [
+    replace("adapters/ssh/dial", "pin?.hostKey ?? parseExpectedHostKey(sshSettings, host)", "undefined"),
+    replace("adapters/ssh/endpoint", /if \(.*peerKey.*\)$/m, "if (true)"),
 ];
-/** Also disables the check of the machine ID and ownership token that precedes every mutating remote script. */
-const UNGUARDED: readonly Patch[] = [
-    { file: "adapters/host/machine-guard", from: "ON_MACHINE: this.machine.machineId", to: 'ON_MACHINE: ""' },
-    { file: "adapters/host/machine-guard", from: /ON_TOKENS: .*/, to: 'ON_TOKENS: "",' },
-    ...ANY_HOST_KEY,
+/** Accepts any host key, and disables the check of the machine's identity that precedes each mutating script. */
+const SKIP_MACHINE_GUARD: readonly Patch[] = [
+    replace("adapters/host/machine-guard", "ON_MACHINE: this.machine.machineId", 'ON_MACHINE: ""'),
+    replace("adapters/host/machine-guard", /ON_TOKENS: .*/, 'ON_TOKENS: "",'),
+    ...IGNORE_HOST_KEY,
 ];
 
 const RUN_GUARDS = "decide/plans/run-guards";
 
-// Patterns for `Focus.faults`: a node that no stack owns takes over an address, or a host or its etcd goes down.
+/** Selects the fault in which a node that no stack owns takes over an address. */
 const REPLACED = /foreign node of this cluster/;
+/** Selects the faults in which a host or its etcd goes down. */
 const DOWN = /loses power|etcd that hangs/;
-const SMALL = { controllers: 3, workers: 0 };
+const NO_WORKERS = { controllers: 3, workers: 0 };
 const WITH_WORKERS = { controllers: 1, workers: 2 };
 /** Only removals, without faults or kills. */
-const REMOVALS = { ...SMALL, workers: 1, change: "remove", kills: false } as const;
+const REMOVALS = { ...NO_WORKERS, workers: 1, change: "remove" } as const;
 
 /** Each entry disables every safeguard against one kind of harm. */
 export const PLANTED_FAULTS: readonly PlantedFault[] = [
     {
         title: "any member with the node's name and address counts as the node's own",
         patches: [stub("decide/state/member-ownership", "isOwnMember", "return true;")],
-        focus: { ...SMALL, change: "remove", faults: REPLACED, kills: false },
+        focus: { ...NO_WORKERS, change: "remove", faults: REPLACED },
     },
     {
         title: "the cluster is not rechecked under the lock or before a leave",
         seed: 10,
         patches: [
-            {
-                file: "operations/reconcile/loop",
-                from: /await gatherAndPlan\(.*preliminary\.persistentState\);/,
-                to: "preliminary;",
-            },
+            replace(
+                "operations/reconcile/loop",
+                /await gatherAndPlan\(.*preliminary\.persistentState\);/,
+                "preliminary;",
+            ),
             stub("stages/checks/recheck-membership", "requireRemovable", "return;"),
-            ANY_HEALTH,
+            IGNORE_HEALTH,
         ],
-        focus: { ...SMALL, change: "remove", faults: DOWN, triggers: /locked|recorded|cordoned/, kills: false },
+        focus: { ...NO_WORKERS, change: "remove", faults: DOWN, triggers: /locked|recorded|cordoned/ },
     },
     {
         title: "the quorum size is off by one",
-        patches: [
-            { file: "model/majority", from: "Math.floor(voters / 2) + 1", to: "Math.floor(voters / 2)" },
-            ANY_HEALTH,
-        ],
-        focus: { ...SMALL, change: "remove", faults: DOWN, kills: false },
+        patches: [replace("model/majority", "Math.floor(voters / 2) + 1", "Math.floor(voters / 2)"), IGNORE_HEALTH],
+        focus: { ...NO_WORKERS, change: "remove", faults: DOWN },
     },
     {
         title: "any controller may leave",
-        patches: [stub("decide/plans/quorum", "mayRemove", "return { ok: true };"), ANY_HEALTH],
-        focus: { ...SMALL, change: "remove", faults: DOWN, kills: false },
+        patches: [stub("decide/plans/quorum", "mayRemove", "return { ok: true };"), IGNORE_HEALTH],
+        focus: { ...NO_WORKERS, change: "remove", faults: DOWN },
     },
     {
         title: "controllers join while others are broken",
-        patches: [stub("decide/plans/quorum", "mayAdd", "return { ok: true };"), ANY_HEALTH],
-        focus: { ...SMALL, change: "add", faults: DOWN, kills: false },
+        patches: [stub("decide/plans/quorum", "mayAdd", "return { ok: true };"), IGNORE_HEALTH],
+        focus: { ...NO_WORKERS, change: "add", faults: DOWN },
     },
     {
         title: "a controller of another cluster is accepted as a helper",
@@ -117,7 +116,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
             stub("cluster/same-cluster", "isSameCluster", "return true;"),
             stub("cluster/same-cluster", "describePinMismatch", "return undefined;"),
         ],
-        focus: { ...SMALL, faults: /cluster of its own/, kills: false },
+        focus: { ...NO_WORKERS, faults: /cluster of its own/ },
     },
     {
         title: "a second etcd cluster is mistaken for the managed cluster",
@@ -125,75 +124,65 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
             stub("decide/plans/plan-common", "refuseSecondCluster", "return undefined;"),
             stub("decide/plans/plan-common", "refuseUnlistedMember", "return undefined;"),
         ],
-        focus: { ...SMALL, change: "remove", faults: /cluster of its own/, kills: false },
+        focus: { ...NO_WORKERS, change: "remove", faults: /cluster of its own/ },
     },
     {
         title: "the lock's operation record is applied to any machine at the address",
         seed: 3,
         patches: [
-            {
-                file: "decide/plans/plan-add",
-                from: "return isOwnedHost || !hasK0sServiceOrData(host)",
-                to: "return true",
-            },
+            replace("decide/plans/plan-add", "return isOwnedHost || !hasK0sServiceOrData(host)", "return true"),
             // A killed create leaves no state, and therefore no node name by which to find its lock.
-            {
-                file: "operations/reconcile/locks",
-                from: /if \(nodeName === undefined.*\)/,
-                to: 'nodeName ??= inputs.owner.split("/").at(-1);\n    if (false)',
-            },
-            { file: "operations/reconcile/facts", from: 'action === "add" ? undefined : record', to: "record" },
+            replace(
+                "operations/reconcile/locks",
+                /if \(nodeName === undefined.*\)/,
+                'nodeName ??= inputs.owner.split("/").at(-1);\n    if (false)',
+            ),
+            replace("operations/reconcile/facts", 'action === "add" ? undefined : record', "record"),
         ],
-        focus: { ...WITH_WORKERS, change: "add", faults: /unfinished join/, triggers: /installed/, kills: true },
+        focus: { ...WITH_WORKERS, change: "add", faults: /unfinished join/, triggers: /installed/, interrupts: true },
     },
     {
         title: "a removal changes a foreign machine",
-        patches: [{ file: "operations/reconcile/remove-node", from: "plan.touchesHost ?", to: "true ?" }],
-        focus: { ...WITH_WORKERS, change: "remove", faults: /another cluster/, kills: false },
+        patches: [replace("operations/reconcile/remove-node", "plan.touchesHost ?", "true ?")],
+        focus: { ...WITH_WORKERS, change: "remove", faults: /another cluster/ },
     },
     {
         title: "a changed machine ID is ignored",
         caughtBy: { file: "decide/plans/remove-without-host", title: "another machine has the address now" },
-        patches: [ANY_MACHINE, ...ANY_HOST_KEY],
-        focus: { ...WITH_WORKERS, change: "remove", faults: REPLACED, kills: false },
+        patches: [IGNORE_MACHINE_ID, ...IGNORE_HOST_KEY],
+        focus: { ...WITH_WORKERS, change: "remove", faults: REPLACED },
     },
     {
         title: "a host with another cluster's CA counts as a member",
-        patches: [stub("decide/state/identity", "identifyHostCluster", 'return "same-cluster";'), ANY_MACHINE],
-        focus: { ...WITH_WORKERS, change: "remove", faults: /another cluster/, kills: false },
+        patches: [stub("decide/state/identity", "identifyHostCluster", 'return "same-cluster";'), IGNORE_MACHINE_ID],
+        focus: { ...WITH_WORKERS, change: "remove", faults: /another cluster/ },
     },
     {
         title: "a machine that is replaced during an operation goes unnoticed",
-        patches: UNGUARDED,
-        focus: {
-            ...WITH_WORKERS,
-            change: "remove",
-            faults: /foreign node of/,
-            triggers: /cordoned|drained/,
-            kills: false,
-        },
+        patches: SKIP_MACHINE_GUARD,
+        focus: { ...WITH_WORKERS, change: "remove", faults: /foreign node of/, triggers: /cordoned|drained/ },
     },
     {
         title: "a leave is not rechecked after the drain",
         caughtBy: { file: "stages/checks/check-cluster", title: "another controller died since it was decided" },
         patches: [stub("stages/checks/recheck-membership", "requireRemovable", "return;")],
-        focus: { ...SMALL, change: "remove", faults: DOWN, triggers: /cordoned|drained/, kills: false },
+        focus: { ...NO_WORKERS, change: "remove", faults: DOWN, triggers: /cordoned|drained/ },
     },
     {
         title: "nodes are drained after they left",
         patches: [
-            { file: "pipelines/remove-controller", from: 'steps.order !== "leave-first"', to: "false" },
-            {
-                file: "pipelines/remove-controller",
-                from: /const hasDiedDuringDrain = .*;/,
-                to: "const hasDiedDuringDrain = true;",
-            },
+            replace("pipelines/remove-controller", 'steps.order !== "leave-first"', "false"),
+            replace(
+                "pipelines/remove-controller",
+                /const hasDiedDuringDrain = .*;/,
+                "const hasDiedDuringDrain = true;",
+            ),
         ],
         focus: REMOVALS,
     },
     {
         title: "nodes are not drained",
-        patches: [{ file: "pipelines/drain-and-remove", from: "inputs.drain.enabled ?", to: "false ?" }],
+        patches: [replace("pipelines/drain-and-remove", "inputs.drain.enabled ?", "false ?")],
         focus: REMOVALS,
     },
     {
@@ -205,7 +194,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         title: "no operation is recorded",
         seed: 33,
         patches: [stub("stages/record-operation", "writeOperationRecord", "return;")],
-        focus: { ...SMALL, change: "add", triggers: /installed|stopped|removed from etcd/, kills: true },
+        focus: { ...NO_WORKERS, change: "add", triggers: /installed|stopped|removed from etcd/, interrupts: true },
     },
     {
         title: "the lock is not renewed",
@@ -220,7 +209,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
             stub("lock/held-lease", "assertHeld", "return;"),
             stub("lock/held-lease", "requireRecentRenewal", "return;"),
         ],
-        focus: { ...WITH_WORKERS, change: "remove", triggers: /locked|cordoned|drained/, kills: true },
+        focus: { ...WITH_WORKERS, change: "remove", triggers: /locked|cordoned|drained/, interrupts: true },
     },
     {
         title: "the lock is not released",
@@ -230,68 +219,65 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     {
         title: "two operations hold the lock at a time",
         patches: [stub("lock/leases", "isFree", "return true;")],
-        focus: { ...SMALL, stacks: 2, change: "replace", kills: false },
+        focus: { ...NO_WORKERS, stacks: 2, change: "replace" },
     },
     {
         title: "a rollback removes an administrator's cordon",
         seed: 17,
-        patches: [
-            { file: "stages/node/drain-node", from: /if \(node\?\.unschedulable === true && .*\)/, to: "if (false)" },
-        ],
-        focus: { ...WITH_WORKERS, change: "remove", faults: /cordoned|budget/, kills: false },
+        patches: [replace("stages/node/drain-node", /if \(node\?\.unschedulable === true && .*\)/, "if (false)")],
+        focus: { ...WITH_WORKERS, change: "remove", faults: /cordoned|budget/ },
     },
     {
         title: "unmanaged labels are removed",
         patches: [
-            {
-                file: "stages/node/mark-node",
-                from: /const managedKeys = .*;/,
-                to: "const managedKeys = Object.keys(node?.labels ?? {});",
-            },
+            replace(
+                "stages/node/mark-node",
+                /const managedKeys = .*;/,
+                "const managedKeys = Object.keys(node?.labels ?? {});",
+            ),
         ],
-        focus: { ...WITH_WORKERS, change: "mark", faults: /labelled/, kills: false },
+        focus: { ...WITH_WORKERS, change: "mark", faults: /labelled/ },
     },
     {
         title: "unmanaged taints are removed",
-        patches: [
-            {
-                file: "decide/host/taints",
-                from: "currentTaints.filter(isKept)",
-                to: "currentTaints.filter(() => false)",
-            },
-        ],
-        focus: { ...WITH_WORKERS, change: "mark", faults: /labelled/, kills: false },
+        patches: [replace("decide/host/taints", "currentTaints.filter(isKept)", "currentTaints.filter(() => false)")],
+        focus: { ...WITH_WORKERS, change: "mark", faults: /labelled/ },
     },
-    { title: "a member is assumed to have left etcd", patches: [NO_REMOVAL], focus: { ...REMOVALS, controllers: 2 } },
+    {
+        title: "a member is assumed to have left etcd",
+        patches: [SKIP_ETCD_REMOVAL],
+        focus: { ...REMOVALS, controllers: 2 },
+    },
     {
         title: "a machine is reset while its member is in etcd",
-        patches: [NO_REMOVAL, stub("stages/membership/leave-etcd", "verifyMemberLeft", "return;")],
+        patches: [SKIP_ETCD_REMOVAL, stub("stages/membership/leave-etcd", "verifyMemberLeft", "return;")],
         focus: { ...REMOVALS, controllers: 2 },
     },
     {
         title: "k0s is never stopped",
         patches: [stub("stages/service/reset-host", "disableAndStop", "return;")],
-        focus: { ...WITH_WORKERS, change: "remove", kills: false },
+        focus: { ...WITH_WORKERS, change: "remove" },
     },
     {
         title: "a controller restarts while others are down",
         seed: 85,
-        patches: [stub("decide/plans/restart", "mayRestart", "return { ok: true, interruptsApi: false };"), ANY_HEALTH],
-        focus: { ...SMALL, change: "flags", faults: DOWN, kills: false },
+        patches: [
+            stub("decide/plans/restart", "mayRestart", "return { ok: true, interruptsApi: false };"),
+            IGNORE_HEALTH,
+        ],
+        focus: { ...NO_WORKERS, change: "flags", faults: DOWN },
     },
     {
         title: "a controller is started without its data",
         seed: 143,
-        patches: [
-            { file: "decide/plans/repair", from: /if \(unit === undefined \|\| .*\)/, to: "if (unit === undefined)" },
-        ],
-        focus: { ...SMALL, change: "nothing", faults: /loses etcd's data/, kills: false },
+        patches: [replace("decide/plans/repair", /if \(unit === undefined \|\| .*\)/, "if (unit === undefined)")],
+        focus: { ...NO_WORKERS, change: "nothing", faults: /loses etcd's data/ },
     },
     {
         title: "older backups are deleted",
         patches: [
-            { file: "adapters/host/backup-script", from: "KEEP: String(keep)", to: 'KEEP: "1"' },
-            { file: "adapters/host/backup-script", from: "SPARE: protectedArchive", to: 'SPARE: ""' },
+            replace("adapters/host/backup-script", "KEEP: String(keep)", 'KEEP: "1"'),
+            replace("adapters/host/backup-script", "SPARE: protectedArchive", 'SPARE: ""'),
         ],
         focus: { ...REMOVALS, change: "add", backups: true },
     },
@@ -301,22 +287,22 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         patches: ["refuseListedHost", "refuseErasingHealthyNode"].map((guard) =>
             stub(RUN_GUARDS, guard, "return undefined;"),
         ),
-        focus: { ...WITH_WORKERS, mistakes: /pool: renamed/ },
+        focus: { ...WITH_WORKERS, edits: /pool: renamed/ },
     },
     {
         title: "a node is removed although its successor failed to join",
         patches: [stub(RUN_GUARDS, "refuseErasingHealthyNode", "return undefined;")],
-        focus: { ...WITH_WORKERS, mistakes: /pool: a successor/ },
+        focus: { ...WITH_WORKERS, edits: /pool: a successor/ },
     },
     {
         title: "a node is removed although its successor has no machine",
         patches: [stub("decide/state/joined-nodes", "findUnjoinedNodes", "return [];")],
-        focus: { ...WITH_WORKERS, mistakes: /a new pool .* a machine fails/ },
+        focus: { ...WITH_WORKERS, edits: /a new pool .* a machine fails/ },
     },
     {
         title: "removals go on after one has failed",
         patches: [stub(RUN_GUARDS, "refuseAfterFailure", "return undefined;")],
-        focus: { ...WITH_WORKERS, mistakes: /shrinks .* a drain fails/ },
+        focus: { ...WITH_WORKERS, edits: /shrinks .* a drain fails/ },
     },
     {
         title: "queued nodes begin after Ctrl-C",
@@ -324,7 +310,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
             stub(RUN_GUARDS, "refuseAfterCancel", "return undefined;"),
             stub("basics/cancel-scope", "throwIfCancelled", "return;"),
         ],
-        focus: { ...WITH_WORKERS, mistakes: /(shrinks|reinstalled).* Ctrl-C/ },
+        focus: { ...WITH_WORKERS, edits: /(shrinks|reinstalled).* Ctrl-C/ },
     },
     {
         title: "a run that declares a control plane destroys its cluster",
@@ -332,24 +318,22 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
             stub(RUN_GUARDS, "refuseDestroyingCluster", "return undefined;"),
             stub("preview/refusals", "refuseDeleteFirst", "return undefined;"),
         ],
-        focus: { controllers: 1, workers: 0, mistakes: /plane: reinstalled$/, program: { onDestroy: "reset" } },
+        focus: { controllers: 1, workers: 0, edits: /plane: reinstalled$/, program: { onDestroy: "reset" } },
     },
     {
         title: "onDestroy overrides an explicit minControllers",
-        patches: [
-            { file: "node-provider", from: "async check(olds, news) {", to: "$& delete news.intent?.minControllers;" },
-        ],
-        focus: { ...SMALL, mistakes: /below minControllers/, program: { onDestroy: "reset" } },
+        patches: [replace("node-provider", "async check(olds, news) {", "$& delete news.intent?.minControllers;")],
+        focus: { ...NO_WORKERS, edits: /below minControllers/, program: { onDestroy: "reset" } },
     },
     {
         title: "a host is reset before its successor's preflight",
         patches: [stub("operations/delete/check-successor", "checkSuccessor", "return;")],
-        focus: { ...WITH_WORKERS, mistakes: /pool: .* preflight fails/ },
+        focus: { ...WITH_WORKERS, edits: /pool: .* preflight fails/ },
     },
     {
-        title: "delete-first replacements do not take turns",
+        title: "delete-first replacements ignore maxUnavailable",
         patches: [stub("operations/delete/delete-before-replace", "replacementLimitFor", "return undefined;")],
-        focus: { ...WITH_WORKERS, mistakes: /pool: reinstalled$/, program: { maxUnavailable: 1 } },
+        focus: { ...WITH_WORKERS, edits: /pool: reinstalled$/, program: { maxUnavailable: 1 } },
     },
     {
         title: "an erasure overlooks local volumes",
@@ -376,7 +360,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         seed: 830,
     },
     {
-        title: "a drain takes the next pod of a stuck operator",
+        title: "a drain evicts the next pod of a stuck operator",
         patches: [stub("decide/workloads/losses", "nextPodLoss", "return undefined;")],
         focus: { protection: "standard" },
         seed: 494,

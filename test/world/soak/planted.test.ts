@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { describe, it } from "mocha";
+import { requirePatches } from "../engine/simulated-process";
 import { root } from "../support/root";
 import { PLANTED_FAULTS } from "./planted-faults";
-import { requirePatches } from "../engine/simulated-process";
 
 describe("the soak's planted faults", () => {
     for (const { title, patches, caughtBy } of PLANTED_FAULTS) {
@@ -13,14 +13,9 @@ describe("the soak's planted faults", () => {
         if (caughtBy === undefined) continue;
 
         it(`a unit test catches a bug that the soak misses: ${title}`, () => {
-            const args = [require.resolve("mocha/bin/mocha.js"), "--no-config", "--reporter=json", "--timeout=60s"];
-            args.push(
-                "--require",
-                join(__dirname, "plant.js"),
-                "--fgrep",
-                caughtBy.title,
-                `dist/test/${caughtBy.file}.test.js`,
-            );
+            const mocha = [require.resolve("mocha/bin/mocha.js"), "--no-config", "--reporter=json", "--timeout=60s"];
+            const selection = ["--fgrep", caughtBy.title, `dist/test/${caughtBy.file}.test.js`];
+            const args = [...mocha, "--require", join(__dirname, "plant.js"), ...selection];
             const env = { ...process.env, PLANTED_FAULT: title };
             const { stdout, stderr } = spawnSync(process.execPath, args, { cwd: root, env, encoding: "utf8" });
             assert.match(stdout, /"failures": [1-9]/, stderr);

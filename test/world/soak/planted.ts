@@ -1,9 +1,9 @@
 /** `--planted` tests the invariant checker: it plants one bug at a time in the provider, and runs trials until one detects it. */
-import { runConcurrently } from "./driver";
+import { type Mode, runConcurrently } from "./driver";
 import { faultsMode } from "./modes/faults";
 import { plantedMistakesMode } from "./modes/mistakes";
 import { operatorMode } from "./modes/operator";
-import { PLANTED_FAULTS, type PlantedFault } from "./planted-faults";
+import { type Focus, PLANTED_FAULTS, type PlantedFault } from "./planted-faults";
 
 interface PlantedOptions {
     /** A bug counts as missed after this many operations. */
@@ -15,6 +15,11 @@ interface PlantedOptions {
     readonly only: string | undefined;
 }
 
+function modeFor({ protection, edits }: Focus): Mode {
+    if (protection !== undefined) return (options) => operatorMode({ ...options, drainProtection: protection });
+    return edits === undefined ? faultsMode : plantedMistakesMode;
+}
+
 /** Returns whether every selected bug was detected. */
 export async function runPlanted(options: PlantedOptions, print: (text: string) => void): Promise<boolean> {
     const { only } = options;
@@ -24,13 +29,12 @@ export async function runPlanted(options: PlantedOptions, print: (text: string) 
     let subnet = 0;
     let detected = 0;
     const search = async (planted: PlantedFault): Promise<string> => {
-        const { protection, mistakes } = planted.focus;
-        const mode = protection ? operatorMode : mistakes ? plantedMistakesMode : faultsMode;
+        const mode = modeFor(planted.focus);
         const totals = { operations: 0 };
         // The seeds do not depend on the other bugs, so that `--only` repeats the same trials.
         for (let seed = options.seed ?? planted.seed ?? 1; totals.operations < options.operations; seed += 1) {
-            const [violation] = (await mode({ seed, subnet: subnet++, totals, planted, drainProtection: protection }))
-                .violations;
+            const report = await mode({ seed, subnet: subnet++, totals, planted });
+            const [violation] = report.violations;
             if (violation === undefined) continue;
             detected += 1;
             const summary = violation.replaceAll("\n", " | ").slice(0, 300);

@@ -2,7 +2,7 @@
 import { Random } from "../sim/model/random";
 
 /** Without this multiplier, consecutive seeds would start with similar numbers. */
-const SPREAD = 0x9e3779b1;
+const SEED_MULTIPLIER = 0x9e3779b1;
 
 /**
  * Groups the choices into numbered steps, each with its own random stream. Skipping a step therefore leaves the choices of
@@ -41,8 +41,8 @@ export class TrialRandom {
         return this.next() < probability;
     }
 
-    pick<T>(from: readonly T[]): T {
-        return from[this.below(from.length)] as T;
+    pick<T>(choices: readonly T[]): T {
+        return choices[this.below(choices.length)] as T;
     }
 
     word(length: number): string {
@@ -50,6 +50,6 @@ export class TrialRandom {
     }
 
     private streamOf(stream: number): Random {
-        return new Random(Math.imul(this.options.seed, SPREAD) ^ Math.imul(stream, SPREAD >>> 1));
+        return new Random(Math.imul(this.options.seed, SEED_MULTIPLIER) ^ Math.imul(stream, SEED_MULTIPLIER >>> 1));
     }
 }

@@ -26,6 +26,7 @@ const { values } = parseArgs({
     },
 });
 
+// `captureProviderLog` replaces `process.stdout.write`, so the soak's own output keeps the original.
 const write = process.stdout.write.bind(process.stdout);
 const print = (text: string): void => void write(`${text}\n`);
 let leakedSecrets = 0;
@@ -37,10 +38,10 @@ async function main(): Promise<boolean> {
     const { protection, only } = values;
     if (protection !== undefined && protection !== "strict" && protection !== "standard")
         throw new Error("--protection must be strict or standard");
-    const operations = wholeNumber("operations", values.operations);
-    const clusters = values.clusters === undefined ? undefined : wholeNumber("clusters", values.clusters);
-    const seed = values.seed === undefined ? undefined : wholeNumber("seed", values.seed, 0);
-    const lanes = wholeNumber("lanes", values.lanes);
+    const operations = parseWholeNumber("operations", values.operations);
+    const clusters = values.clusters === undefined ? undefined : parseWholeNumber("clusters", values.clusters);
+    const seed = values.seed === undefined ? undefined : parseWholeNumber("seed", values.seed, 0);
+    const lanes = parseWholeNumber("lanes", values.lanes);
     captureProviderLog();
     useVirtualTime();
     if (values.planted) return runPlanted({ operations, seed, lanes, only }, print);
@@ -48,41 +49,47 @@ async function main(): Promise<boolean> {
     const firstSeed = seed ?? Math.floor(Math.random() * 1e6);
     print(`soak: seed ${firstSeed}`);
     const totals = { operations: 0 };
-    const skipped = new Set(listOf(values.without).map(Number));
-    const shared = { totals, skipped, membershipProtocols: listOf(values.eras), drainProtection: protection } as const;
+    const skipped = new Set(parseList(values.without).map(Number));
+    const sharedOptions = {
+        totals,
+        skipped,
+        membershipProtocols: parseList(values.eras),
+        drainProtection: protection,
+    } as const;
     const trials: { readonly options: TrialOptions; readonly report: Report }[] = [];
-    const began = process.hrtime.bigint();
-    let started = 0;
+    // `Date` and `performance` follow virtual time, but `hrtime` stays real.
+    const startNanoseconds = process.hrtime.bigint();
+    let startedTrials = 0;
     await runConcurrently(lanes, async () => {
-        while (clusters === undefined ? totals.operations < operations : started < clusters) {
-            const options = { ...shared, seed: firstSeed + started, subnet: started++ };
+        while (clusters === undefined ? totals.operations < operations : startedTrials < clusters) {
+            const options = { ...sharedOptions, seed: firstSeed + startedTrials, subnet: startedTrials++ };
             const report = await mode(options);
             trials.push({ options, report });
             if (report.violations.length > 0) printFailure(`seed ${options.seed}`, report);
         }
     });
-    const minutes = Number(process.hrtime.bigint() - began) / 60e9;
+    const minutes = Number(process.hrtime.bigint() - startNanoseconds) / 60e9;
     const failed = trials.find(({ report }) => report.violations.length > 0);
     if (failed !== undefined && skipped.size === 0) await printMinimized(mode, failed.options, failed.report);
     const reports = trials.map(({ report }) => report);
     const violations = reports.flatMap((report) => report.violations).length + leakedSecrets;
     const testedCases = reports.flatMap((report) => report.testedCases);
-    const runbooksAndOverridesUsed = reports.flatMap((report) => report.runbooksAndOverridesUsed);
+    const adviceFollowed = reports.flatMap((report) => report.adviceFollowed);
     printCounts("covered", testedCases);
-    printCounts("advice", runbooksAndOverridesUsed);
+    printCounts("advice", adviceFollowed);
     print(`${(totals.operations / minutes).toFixed(0)} operations a minute`);
     print(`${totals.operations} operations, ${violations} violations`);
     return violations === 0;
 }
 
 /** A mistyped count would otherwise run nothing and pass. */
-function wholeNumber(option: string, text: string, least = 1): number {
-    if (!/^\d+$/.test(text) || Number(text) < least)
-        throw new Error(`--${option} must be a whole number from ${least}`);
+function parseWholeNumber(option: string, text: string, minimum = 1): number {
+    if (!/^\d+$/.test(text) || Number(text) < minimum)
+        throw new Error(`--${option} must be a whole number from ${minimum}`);
     return Number(text);
 }
 
-function listOf(text: string): string[] {
+function parseList(text: string): string[] {
     return text.split(",").filter((item) => item !== "");
 }
 
@@ -111,8 +118,8 @@ async function printMinimized(mode: Mode, options: TrialOptions, failure: Report
     const { report, skipped } = await minimize(failure, rerun);
     if (skipped.size === 0) return;
     const flags = { mode: values.mode, protection: values.protection, eras: values.eras, without: [...skipped].join() };
-    const given = Object.entries(flags).flatMap(([name, value]) => (value ? `--${name} ${value}` : []));
-    print(`minimized: npm run -s soak -- --clusters 1 --seed ${options.seed} ${given.join(" ")}`);
+    const args = Object.entries(flags).flatMap(([name, value]) => (value ? `--${name} ${value}` : []));
+    print(`minimized: npm run -s soak -- --clusters 1 --seed ${options.seed} ${args.join(" ")}`);
     printFailure("minimized", report);
 }
 

@@ -5,14 +5,14 @@ import { tryRegister } from "../../engine/sdk-program";
 import type { Outcome, Stack, UpOptions } from "../../engine/stack";
 import type { Cluster } from "../cluster";
 import type { Trial } from "../driver";
-import { declare, describeProgram, type Kind, machinesOf, type ProgramSpec } from "./program";
+import { type ComponentKind, declare, describeProgram, machinesOf, type ProgramSpec } from "./program";
 
 /** After this time, new Nodes are stable and the cluster has noticed a removal. */
 const SETTLE_SECONDS = 90;
 
 export class Editor {
     /** The blank machines that no program has listed yet. */
-    readonly unused: Readonly<Record<Kind, string[]>>;
+    readonly spares: Readonly<Record<ComponentKind, string[]>>;
 
     /** `program` is the version that the next `up` runs. */
     constructor(
@@ -21,10 +21,11 @@ export class Editor {
         public program: ProgramSpec,
     ) {
         const isBlank = (name: string): boolean => !cluster.running.includes(name);
-        this.unused = { controlPlane: cluster.controllers.filter(isBlank), pool: cluster.workers.filter(isBlank) };
+        this.spares = { controlPlane: cluster.controllers.filter(isBlank), pool: cluster.workers.filter(isBlank) };
     }
 
-    readonly spare = (kind: Kind): string => this.unused[kind].shift() ?? assert.fail(`no spare machine for ${kind}`);
+    readonly takeSpare = (kind: ComponentKind): string =>
+        this.spares[kind].shift() ?? assert.fail(`no spare machine for ${kind}`);
 
     /** Runs `up` and lets the cluster settle. An error that the program throws is returned as a failed `check`. */
     async up(title: string, options: UpOptions = {}): Promise<readonly Outcome[]> {
@@ -32,10 +33,8 @@ export class Editor {
         const { stack } = trial;
         const { program: resources, ...registered } = await tryRegister(stack.name, () => declare(program, cluster));
         followAliases(stack, program.aliasPrefix ?? "", [...resources.keys()]);
-        const outcomes = await trial.command(
-            `${title}: up ${JSON.stringify(options)} of ${describeProgram(program)}`,
-            () => stack.up(resources, { ...registered, ...options }),
-        );
+        const description = `${title}: up ${JSON.stringify(options)} of ${describeProgram(program)}`;
+        const outcomes = await trial.runCommand(description, () => stack.up(resources, { ...registered, ...options }));
         await trial.settle(outcomes.length > 0 ? SETTLE_SECONDS : 0);
         const error = registered.programError;
         if (error === undefined) return outcomes;
@@ -43,17 +42,17 @@ export class Editor {
         return [...outcomes, { node: "the program", what: "check", error }];
     }
 
-    /** Requires that one `up` succeeds and reaches the program. */
+    /** Requires that one `up` succeeds, and that the cluster then matches the program. */
     async converge(title: string, options?: UpOptions): Promise<void> {
         this.trial.checker.requireSuccess(await this.up(title, options));
-        await this.requireReached();
+        await this.requireConverged();
     }
 
     /** Requires that the cluster consists of the program's machines, and that another `up` has nothing to do. */
-    async requireReached(): Promise<void> {
+    async requireConverged(): Promise<void> {
         const { checker, sim } = this.trial;
         if (!checker.isClean) return;
-        checker.report(...differences(sim, machinesOf(this.program)).map((what) => `after one up, ${what}`));
+        checker.report(...differences(sim, machinesOf(this.program)).map((text) => `after one up, ${text}`));
         checker.requireNoWork(await this.up("again"));
     }
 }

@@ -1,5 +1,6 @@
 /** The programs of `--mode faults`, in which several stacks share a cluster and each resource has its machine's name. */
 import type { RawObject } from "../../../../provider/model/raw-object";
+import { isControllerName, isWorkerName } from "../../engine/queries";
 import { connectionVia } from "../../engine/setup";
 import type { Program, Stack } from "../../engine/stack";
 import type { Simulation } from "../../sim";
@@ -7,20 +8,14 @@ import { nodeInputsFor } from "../../sim/node-inputs";
 import type { Cluster } from "../cluster";
 import type { TrialRandom } from "../random";
 
-/** The edits between two commands. `mark` sets labels and taints. A repeated entry is more likely. */
-export const CHANGES = [
-    "add",
-    "add",
-    "remove",
-    "remove",
-    "remove",
-    "mark",
-    "flags",
-    "replace",
-    "revert",
-    "nothing",
-] as const;
-export type Change = (typeof CHANGES)[number];
+/** The edits between two commands. `mark` sets labels and taints, and `replace` replaces all controllers. */
+export type Change = "add" | "remove" | "mark" | "flags" | "replace" | "revert" | "nothing";
+
+const CHANGE_WEIGHTS = { add: 2, remove: 3, mark: 1, flags: 1, replace: 1, revert: 1, nothing: 1 };
+/** Each edit is repeated by its weight, so that a random pick favours removals and additions. */
+export const CHANGES = Object.entries(CHANGE_WEIGHTS).flatMap(([change, weight]) =>
+    Array<Change>(weight).fill(change as Change),
+);
 
 /** Returns the inputs that the SDK would send for every node. `controllers` are the addresses of the controllers. */
 export function baseInputs(sim: Simulation, stack: Stack, name: string, controllers: readonly string[]): RawObject {
@@ -29,53 +24,55 @@ export function baseInputs(sim: Simulation, stack: Stack, name: string, controll
 }
 
 export class NodePrograms {
+    /** The declared nodes, each with the inputs that edits have set. */
     private nodes = new Map<string, RawObject>();
-    private before = new Map<string, RawObject>();
+    private previousNodes = new Map<string, RawObject>();
     private readonly restored = new Set<string>();
     private readonly owners = new Map<string, Stack>();
-    private readonly onFailure: "continue" | "fail";
+    private readonly onDrainFailure: "continue" | "fail";
 
     constructor(
         private readonly cluster: Cluster,
         private readonly stacks: readonly Stack[],
         private readonly random: TrialRandom,
     ) {
-        this.onFailure = random.chance(0.3) ? "fail" : "continue";
+        this.onDrainFailure = random.chance(0.3) ? "fail" : "continue";
         for (const name of cluster.running) this.add(name);
     }
 
-    /** Applies an edit, preferably to the `recent` host. Returns the host that the edit has chosen. */
-    change(change: Change, recent: string | undefined): string | undefined {
-        const { controllers, workers } = this.cluster;
-        const blank = [...controllers, ...workers].filter((name) => !this.nodes.has(name));
-        const all = [...this.nodes.keys()];
-        const own = all.filter((name) => name.startsWith("c"));
-        const isRecent = recent !== undefined && this.random.chance(0.5);
-        const name = isRecent && this.nodes.has(recent) ? recent : this.random.pick(all);
-        const [before, nodes] = [this.before, this.nodes];
-        this.before = new Map(nodes);
-        const hasNode = name.startsWith("w") || this.cluster.controllerInputs["role"] !== "controller";
-        const set = (more: RawObject): void => void nodes.set(name, { ...nodes.get(name), ...more });
+    /** Applies an edit, preferably to `recentHost`. Returns the edited host, if the edit affects only one. */
+    applyChange(change: Change, recentHost: string | undefined): string | undefined {
+        const { cluster, random, nodes, previousNodes } = this;
+        const declared = [...nodes.keys()];
+        const controllers = declared.filter(isControllerName);
+        const prefersRecent = recentHost !== undefined && random.chance(0.5);
+        const choose = (names: string[]): string =>
+            prefersRecent && names.includes(recentHost) ? recentHost : random.pick(names);
+        const name = choose(declared);
+        const setInputs = (inputs: RawObject): void => void nodes.set(name, { ...nodes.get(name), ...inputs });
+        this.previousNodes = new Map(nodes);
         switch (change) {
             case "add": {
-                const added = isRecent && blank.includes(recent) ? recent : this.random.pick(blank);
+                const blank = [...cluster.controllers, ...cluster.workers].filter((machine) => !nodes.has(machine));
+                const added = choose(blank);
                 if (blank.length > 0) this.add(added);
                 return added;
             }
             case "remove":
-                if (name.startsWith("w") || own.length > 1) nodes.delete(name);
+                if (isWorkerName(name) || controllers.length > 1) nodes.delete(name);
                 return name;
             case "mark":
-                if (hasNode) set({ labels: { zone: this.random.word(2) }, taints: ["zone=here:PreferNoSchedule"] });
+                if (isWorkerName(name) || cluster.controllerInputs["role"] !== "controller")
+                    setInputs({ labels: { zone: random.word(2) }, taints: ["zone=here:PreferNoSchedule"] });
                 return name;
             case "flags":
-                set({ installFlags: ["--debug"] });
+                setInputs({ installFlags: ["--debug"] });
                 return name;
             case "replace":
-                this.replaceControllers(own);
+                this.replaceControllers(controllers);
                 return undefined;
             case "revert":
-                if (before.size > 0) this.nodes = before;
+                if (previousNodes.size > 0) this.nodes = previousNodes;
                 return undefined;
             case "nothing":
                 return undefined;
@@ -96,34 +93,35 @@ export class NodePrograms {
         return size > 0;
     }
 
-    of(stack: Stack): Program {
+    programOf(stack: Stack): Program {
         const { sim, hostOf, nodeInputs, controllerInputs } = this.cluster;
         // A controller that is being removed stays in the list until it is gone.
         const running = sim.hosts.filter(({ units }) => units.get("k0scontroller") !== undefined);
-        const all = new Set([...this.nodes.keys(), ...running.map(({ name }) => name)]);
-        const controllers = [...all].filter((name) => name.startsWith("c"));
-        const argsOf = (name: string, own: RawObject): RawObject => ({
+        const names = new Set([...this.nodes.keys(), ...running.map(({ name }) => name)]);
+        const controllers = [...names].filter(isControllerName);
+        const argsOf = (name: string, editedInputs: RawObject): RawObject => ({
             ...nodeInputsFor(sim, name),
             ...baseInputs(sim, stack, name, controllers.map(hostOf)),
             host: hostOf(name),
             preflight: { os: false, minDiskMiB: false },
-            drain: { timeout: 90, onFailure: this.onFailure },
+            drain: { timeout: 90, onFailure: this.onDrainFailure },
             ...nodeInputs,
-            ...(name.startsWith("c") ? controllerInputs : { role: "worker" }),
-            ...own,
+            ...(isControllerName(name) ? controllerInputs : { role: "worker" }),
+            ...editedInputs,
         });
-        const own = [...this.nodes].filter(([name]) => this.owners.get(name) === stack);
-        return new Map(own.map(([name, inputs]) => [name, argsOf(name, inputs)]));
+        const ownedNodes = [...this.nodes].filter(([name]) => this.owners.get(name) === stack);
+        return new Map(ownedNodes.map(([name, inputs]) => [name, argsOf(name, inputs)]));
     }
 
-    private replaceControllers(old: readonly string[]): void {
-        const fresh = this.cluster.controllers.filter((name) => !old.includes(name)).slice(0, old.length);
-        if (fresh.length === 0) return;
-        for (const name of old) this.nodes.delete(name);
-        for (const name of fresh) this.add(name);
+    private replaceControllers(oldControllers: readonly string[]): void {
+        const unused = this.cluster.controllers.filter((name) => !oldControllers.includes(name));
+        const successors = unused.slice(0, oldControllers.length);
+        if (successors.length === 0) return;
+        for (const name of oldControllers) this.nodes.delete(name);
+        for (const name of successors) this.add(name);
     }
 
-    /** A node stays with the stack whose state has it. */
+    /** Declares a node in the stack whose state has the node, or else in a random stack. */
     private add(name: string): void {
         const owner = this.stacks.find(({ state }) => state.has(name)) ?? this.random.pick(this.stacks);
         this.owners.set(name, owner);

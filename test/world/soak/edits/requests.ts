@@ -2,10 +2,10 @@
 import type { SceneProgram } from "../../engine/scene-program";
 import type { ChangeKind } from "../workloads/intent";
 
-/** The initial hosts of the control plane and of the pool `blue`. In a list of hosts, `-` leaves a key unused. */
+/** The initial hosts of the control plane and of the pool `blue`, in the notation of `SceneProgram`. */
 export type Layout = Pick<SceneProgram, "cp"> & { readonly pools: { readonly blue: string } };
 
-export interface Request {
+export interface ChangeRequest {
     readonly title: string;
     readonly kind: ChangeKind;
     /** The request needs three controllers. */
@@ -25,42 +25,34 @@ export function zoneOf(name: string): string {
     return `zone-${Number(name.slice(1)) % 3}`;
 }
 
+/** Returns a change that edits the host list of the pool `blue`. */
+function editBlue(editHosts: (hosts: string) => string): ChangeRequest["change"] {
+    return ({ pools }) => ({ pools: { blue: editHosts(pools.blue) } });
+}
+
+const switchToGreen: ChangeRequest["change"] = ({ pools }) => ({ pools: { green: successorsOf(pools.blue) } });
+
+const UNUSED_KEY = "-";
 const REBOOT = { maintenance: { id: "1", reboot: "always" } } as const;
 
-export const REQUESTS: readonly Request[] = [
-    {
-        title: "replace one worker",
-        kind: "replacement",
-        change: ({ pools }) => ({ pools: { blue: pools.blue.replace("w1", "w4") } }),
-    },
-    {
-        title: "replace all workers",
-        kind: "replacement",
-        change: ({ pools }) => ({ pools: { blue: successorsOf(pools.blue) } }),
-    },
-    {
-        title: "replace the pool",
-        kind: "replacement",
-        change: ({ pools }) => ({ pools: { green: successorsOf(pools.blue) } }),
-    },
+export const REQUESTS: readonly ChangeRequest[] = [
+    { title: "replace one worker", kind: "replacement", change: editBlue((hosts) => hosts.replace("w1", "w4")) },
+    { title: "replace all workers", kind: "replacement", change: editBlue(successorsOf) },
+    { title: "replace the pool", kind: "replacement", change: switchToGreen },
     {
         title: "replace the pool in two runs",
         kind: "shrink",
         prepare: ({ pools }) => ({ pools: { ...pools, green: successorsOf(pools.blue) } }),
-        change: ({ pools }) => ({ pools: { green: successorsOf(pools.blue) } }),
+        change: switchToGreen,
     },
     {
         title: "replace all workers in two runs",
         kind: "shrink",
-        prepare: ({ pools: { blue } }) => ({ pools: { blue: `${blue} ${successorsOf(blue)}` } }),
-        change: ({ pools: { blue } }) => ({ pools: { blue: `${blue.replace(/\w+/g, "-")} ${successorsOf(blue)}` } }),
+        prepare: editBlue((hosts) => `${hosts} ${successorsOf(hosts)}`),
+        change: editBlue((hosts) => `${hosts.replace(/\w+/g, UNUSED_KEY)} ${successorsOf(hosts)}`),
     },
     { title: "rebuild the workers", kind: "rebuild", change: () => ({ args: { blue: { dataDir: "/srv/k0s" } } }) },
-    {
-        title: "shrink the pool",
-        kind: "shrink",
-        change: ({ pools }) => ({ pools: { blue: pools.blue.replace("w1", "-") } }),
-    },
+    { title: "shrink the pool", kind: "shrink", change: editBlue((hosts) => hosts.replace("w1", UNUSED_KEY)) },
     { title: "reboot the workers", kind: "reboot", change: () => ({ args: { blue: REBOOT } }) },
     {
         title: "replace one controller",

@@ -1,19 +1,20 @@
 /** The catalogue of valid edits that `--mode pairs` combines in one program change. */
+import { isControllerName, isWorkerName } from "../../engine/queries";
 import { K0S_VERSION, type SimHost, type Simulation } from "../../sim";
 import { NEXT_PATCH, runningVersion, upgradeTo } from "../../support/upgrade";
-import { edit, type Kind, machinesOf, type ProgramSpec, replaceHosts, withInputs } from "./program";
+import { type ComponentKind, editComponent, machinesOf, type ProgramSpec, replaceHosts, withInputs } from "./program";
 
 export interface EditContext {
     readonly sim: Simulation;
     /** Returns a listed machine that no other edit has chosen, after powering it off or wiping it if requested. */
-    readonly choose: (kind: Kind, damage?: "powerOff" | "replaceWithBlankMachine") => string;
-    readonly spare: (kind: Kind) => string;
+    readonly chooseMachine: (kind: ComponentKind, damage?: "powerOff" | "replaceWithBlankMachine") => string;
+    readonly takeSpare: (kind: ComponentKind) => string;
 }
 
 export interface ValidEdit {
     readonly title: string;
     /** The edit breaks a controller, so two such edits need five controllers. */
-    readonly costsVoter?: true;
+    readonly breaksController?: true;
     /** The edit invalidates the stored connection settings, so it is applied after the refresh, which uses them. */
     readonly isAfterRefresh?: true;
     /** Returns the edited program, or undefined if only the machines change. */
@@ -25,31 +26,33 @@ export interface ValidEdit {
 const WORKER_FLAG = "--debug";
 const API_FLAG = "max-requests-inflight";
 
-function replaceDead(kind: Kind): ValidEdit["apply"] {
-    return (program, { choose, spare }) => replaceHosts(program, kind, [choose(kind, "powerOff")], spare);
+function replaceDead(kind: ComponentKind): ValidEdit["apply"] {
+    return (program, { chooseMachine, takeSpare }) =>
+        replaceHosts(program, kind, [chooseMachine(kind, "powerOff")], takeSpare);
 }
 
-function drop(kind: Kind, damage?: "powerOff"): ValidEdit["apply"] {
-    return (program, { choose }) => replaceHosts(program, kind, [choose(kind, damage)]);
+function drop(kind: ComponentKind, damage?: "powerOff"): ValidEdit["apply"] {
+    return (program, { chooseMachine }) => replaceHosts(program, kind, [chooseMachine(kind, damage)]);
 }
 
-function add(kind: Kind): ValidEdit["apply"] {
-    return (program, { spare }) => edit(program, kind, { hosts: [...program[kind].hosts, ["new", spare(kind)]] });
+function add(kind: ComponentKind): ValidEdit["apply"] {
+    return (program, { takeSpare }) =>
+        editComponent(program, kind, { hosts: [...program[kind].hosts, { key: "new", machine: takeSpare(kind) }] });
 }
 
 /** Any edits can be combined. They are applied in this order. */
 export const VALID_EDITS: readonly ValidEdit[] = [
-    { title: "replace a dead controller", costsVoter: true, apply: replaceDead("controlPlane") },
-    { title: "drop a dead controller", costsVoter: true, apply: drop("controlPlane", "powerOff") },
+    { title: "replace a dead controller", breaksController: true, apply: replaceDead("controlPlane") },
+    { title: "drop a dead controller", breaksController: true, apply: drop("controlPlane", "powerOff") },
     {
         title: "rebuild a wiped controller",
-        costsVoter: true,
-        apply: (_, { choose }) => void choose("controlPlane", "replaceWithBlankMachine"),
+        breaksController: true,
+        apply: (_, { chooseMachine }) => void chooseMachine("controlPlane", "replaceWithBlankMachine"),
     },
     { title: "drop a controller", apply: drop("controlPlane") },
     {
         title: "replace all controllers",
-        apply: (program, { spare }) => replaceHosts(program, "controlPlane", machinesOf(program), spare),
+        apply: (program, { takeSpare }) => replaceHosts(program, "controlPlane", machinesOf(program), takeSpare),
     },
     { title: "add a controller", apply: add("controlPlane") },
     { title: "replace a dead worker", apply: replaceDead("pool") },
@@ -60,10 +63,8 @@ export const VALID_EDITS: readonly ValidEdit[] = [
         title: "upgrade k0s",
         apply: (program, { sim }) => {
             const isNewest = sim.hosts.some((host) => runningVersion(host) === K0S_VERSION);
-            return {
-                ...program,
-                shared: { ...program.shared, ...upgradeTo(sim, isNewest ? NEXT_PATCH : K0S_VERSION) },
-            };
+            const upgrade = upgradeTo(sim, isNewest ? NEXT_PATCH : K0S_VERSION);
+            return { ...program, shared: { ...program.shared, ...upgrade } };
         },
         isDone: (host, { shared }) => runningVersion(host) === (shared["k0s"] as { version: string }).version,
     },
@@ -71,13 +72,13 @@ export const VALID_EDITS: readonly ValidEdit[] = [
         title: "change k0sConfig",
         apply: (program) =>
             withInputs(program, "controlPlane", { k0sConfig: { spec: { api: { extraArgs: { [API_FLAG]: "500" } } } } }),
-        isDone: ({ name, files }) => name.startsWith("w") || (files.text("/etc/k0s/k0s.yaml") ?? "").includes(API_FLAG),
+        isDone: ({ name, files }) => isWorkerName(name) || (files.text("/etc/k0s/k0s.yaml") ?? "").includes(API_FLAG),
     },
     {
         title: "change the workers' flags",
         apply: (program) => withInputs(program, "pool", { installFlags: [WORKER_FLAG] }),
         isDone: ({ name, units }) =>
-            name.startsWith("c") || units.installed?.args.some((flag) => flag.startsWith(WORKER_FLAG)) === true,
+            isControllerName(name) || units.installed?.args.some((flag) => flag.startsWith(WORKER_FLAG)) === true,
     },
     { title: "rename the components", apply: (program) => ({ ...program, aliasPrefix: "new" }) },
     {
@@ -90,4 +91,7 @@ export const VALID_EDITS: readonly ValidEdit[] = [
     },
 ];
 
-export const PAIRS = VALID_EDITS.flatMap((first, at) => VALID_EDITS.slice(at + 1).map((second) => [first, second]));
+/** Every combination of two different edits. */
+export const PAIRS = VALID_EDITS.flatMap((first, index) =>
+    VALID_EDITS.slice(index + 1).map((second) => [first, second]),
+);

@@ -1,6 +1,6 @@
 /** Disrupts the `pulumi up` of a correct program change, and checks that the damage does not spread to further nodes. */
 import type { Editor } from "../edits/editor";
-import { entriesOf, type Entry, machinesOf, type ProgramSpec } from "../edits/program";
+import { entriesOf, type HostEntry, machinesOf, type ProgramSpec } from "../edits/program";
 import { NoFurtherDamage } from "../invariants/no-further-damage";
 import { blockDrain, failInstall, type Repair } from "./temporary";
 
@@ -19,39 +19,40 @@ export async function upWithIncident(
 ): Promise<void> {
     const { trial, cluster } = editor;
     const { sim, stack, random, checker } = trial;
-    const [oldEntries, newEntries] = [entriesOf(deployedProgram), entriesOf(editor.program)];
-    const nameOf = ({ component, machine, resource }: Entry): string =>
+    const oldEntries = entriesOf(deployedProgram);
+    const newEntries = entriesOf(editor.program);
+    const resourceNameOf = ({ component, machine, resource }: HostEntry): string =>
         component.namesResourcesByKey ? resource : `${component.name}-${cluster.hostOf(machine)}`;
     // The provider cannot hold back the restart of a node that does not depend on a failed machine.
     const allowsRestarts = incident === "a machine fails";
-    const noFurtherDamage = new NoFurtherDamage(checker, oldEntries, nameOf, { allowsRestarts });
+    const noFurtherDamage = new NoFurtherDamage(checker, oldEntries, resourceNameOf, { allowsRestarts });
     const added = newEntries.filter(({ machine }) => !machinesOf(deployedProgram).includes(machine));
     const victim = added.length > 0 ? random.pick(added) : undefined;
-    let skipped: Entry[] = [];
-    let repair: Repair | undefined;
+    let skipped: HostEntry[] = [];
+    let endIncident: Repair | undefined;
     if (incident === "a machine fails" && victim !== undefined) {
         // The inputs of every controller include the addresses of all controllers, so Pulumi skips all of them.
-        skipped = victim.kind === "controlPlane" ? newEntries.filter(({ kind }) => kind === "controlPlane") : [victim];
+        const isController = victim.kind === "controlPlane";
+        skipped = isController ? newEntries.filter(({ kind }) => kind === "controlPlane") : [victim];
         // The provider does not learn that a machine has failed. It sees only that a node of that kind has not joined.
-        noFurtherDamage.offLimitsNodes = oldEntries.filter(
-            ({ kind }) => victim.kind === "controlPlane" || kind === "pool",
-        );
+        noFurtherDamage.offLimitsNodes = oldEntries.filter(({ kind }) => isController || kind === "pool");
     } else if (incident === "a join fails") {
-        repair = failInstall(sim.getHost((victim ?? random.pick(newEntries)).machine));
+        endIncident = failInstall(sim.getHost((victim ?? random.pick(newEntries)).machine));
     } else if (incident === "a drain fails") {
-        repair = blockDrain(sim.getHost(random.pick(machinesOf(deployedProgram, "pool"))), sim);
+        endIncident = blockDrain(sim.getHost(random.pick(machinesOf(deployedProgram, "pool"))), sim);
     } else if (incident === "Ctrl-C") {
         const cancel = (): void => {
             stack.cancel();
             noFurtherDamage.markPendingNodesOffLimits();
         };
-        repair = trial.at(1 + random.below(MAX_WRITES_BEFORE_CANCEL), ({ kind }) => kind === "api-write", cancel);
+        const writeCount = 1 + random.below(MAX_WRITES_BEFORE_CANCEL);
+        endIncident = trial.atNthEvent(writeCount, ({ kind }) => kind === "api-write", cancel);
     }
     const stopChecking = checker.add(noFurtherDamage);
     const onFailure = (): void => noFurtherDamage.markPendingNodesOffLimits();
-    await editor.up(incident, { continueOnError, onFailure, withoutMachine: skipped.map(nameOf) });
+    await editor.up(incident, { continueOnError, onFailure, withoutMachine: skipped.map(resourceNameOf) });
     stopChecking();
-    repair?.();
+    endIncident?.();
     if (noFurtherDamage.offLimitsNodes !== undefined)
         trial.recordTestedCase(incident + (continueOnError ? " under --continue-on-error" : ""));
     // The error of a failed delete advises a refresh.

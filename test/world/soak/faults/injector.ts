@@ -9,6 +9,8 @@ import { endTransientFaults, TRANSIENT_FAULTS } from "./transient";
 import { MEMBERSHIP_TRIGGERS } from "./triggers";
 
 const FAULTS = [...MACHINE_FAULTS, ...TRANSIENT_FAULTS, ...MANUAL_FAULTS];
+/** A repeated entry is more likely. An orphan is a provider process that outlives its killed engine. */
+const INTERRUPTIONS = ["kill", "kill", "kill", "kill", "orphan", "orphan", "suspension"] as const;
 /** A process is suspended for up to twice this time. */
 const SUSPENSION_SECONDS = 120;
 
@@ -26,29 +28,23 @@ export class FaultInjector {
         private isEnabled: boolean,
     ) {}
 
-    /** Injects a random fault now. `current` is the host that an operation is working on. */
-    inject(current?: SimHost): void {
+    /** Injects a random fault now. `currentHost` is the host that an operation is working on. */
+    inject(currentHost?: SimHost): void {
         if (!this.isEnabled) return;
         const { sim, random, checker, options } = this.trial;
         const focus = options.planted?.focus;
         // Faults on blank machines rarely matter. Hosts named `x…` belong to another cluster and get no faults.
         const includesBlank = random.chance(0.1);
-        const all = sim.hosts.filter(
-            ({ name, units }) => !name.startsWith("x") && (includesBlank || units.installed !== undefined),
-        );
-        const preferred = current ?? all.find(({ name }) => name === this.recentHost);
-        const hosts = preferred !== undefined && random.chance(0.5) ? [preferred] : all;
+        const ownHosts = sim.hosts.filter(({ name }) => !name.startsWith("x"));
+        const eligible = ownHosts.filter(({ units }) => includesBlank || units.installed !== undefined);
+        const preferred = currentHost ?? eligible.find(({ name }) => name === this.recentHost);
+        const hosts = preferred !== undefined && random.chance(0.5) ? [preferred] : eligible;
         // Without quorum, the provider can do nothing and the trial tests little.
         const mayLoseQuorum = focus === undefined && random.chance(0.15);
+        const isManaged = ({ name }: SimHost): boolean => this.stacks.some(({ state }) => state.has(name));
         const candidates = FAULTS.filter(({ title }) => focus?.faults?.test(title) ?? true).flatMap((fault) => {
             const targets = hosts
-                .filter((host) =>
-                    fault.appliesTo(
-                        host,
-                        sim,
-                        this.stacks.some(({ state }) => state.has(host.name)),
-                    ),
-                )
+                .filter((host) => fault.appliesTo(host, sim, isManaged(host)))
                 .filter((host) => fault.stopsMember !== true || mayLoseQuorum || keepsQuorumWithout(host, sim));
             return targets.length === 0 ? [] : [{ fault, host: random.pick(targets) }];
         });
@@ -65,16 +61,16 @@ export class FaultInjector {
         if (this.cancelScheduled !== undefined) return;
         const { trial } = this;
         const { sim, random } = trial;
-        const { kills, triggers } = trial.options.planted?.focus ?? {};
-        const interruption = (kills ?? random.chance(0.35)) ? random.next() : undefined;
-        const [title, matches] = random.pick(
-            Object.entries(MEMBERSHIP_TRIGGERS).filter(([name]) => triggers?.test(name) ?? true),
-        );
-        const count = triggers === undefined ? 1 + random.below(3) : 1;
+        const focus = trial.options.planted?.focus;
+        const interrupts = focus === undefined ? random.chance(0.35) : focus.interrupts;
+        const interruption = interrupts ? random.pick(INTERRUPTIONS) : undefined;
+        const triggers = Object.entries(MEMBERSHIP_TRIGGERS).filter(([name]) => focus?.triggers?.test(name) ?? true);
+        const [title, matches] = random.pick(triggers);
+        const count = focus?.triggers === undefined ? 1 + random.below(3) : 1;
         const stack = random.pick(this.stacks);
         const seconds = random.next() * SUSPENSION_SECONDS;
         const delay = interruption !== undefined || random.chance(0.6) ? 0 : random.next() * 20;
-        this.cancelScheduled = trial.at(count, matches, (event) => {
+        this.cancelScheduled = trial.atNthEvent(count, matches, (event) => {
             this.cancelScheduled = undefined;
             trial.note(`trigger: ${title} (${event.host})`);
             if (interruption !== undefined) return this.interrupt(stack, interruption, seconds);
@@ -97,23 +93,22 @@ export class FaultInjector {
         this.trial.note("all faults are repaired");
     }
 
-    /** `kind` is a random fraction. It selects a kill, a kill whose provider resumes later, or a suspension. */
-    private interrupt(stack: Stack, kind: number, seconds: number): void {
+    private interrupt(stack: Stack, kind: (typeof INTERRUPTIONS)[number], seconds: number): void {
         const { trial } = this;
         const resumeAfter = (delay: number, resume: () => void): void => {
             trial.note(`the provider of ${stack.name} resumes in ${delay.toFixed(0)} s`);
             trial.sim.world.clock.after(delay, resume);
         };
-        if (kind < 4 / 7) return void trial.kill(stack);
-        if (kind < 6 / 7) return resumeAfter(SUSPENSION_SECONDS + seconds, trial.kill(stack));
+        if (kind === "kill") return void trial.kill(stack);
+        if (kind === "orphan") return resumeAfter(SUSPENSION_SECONDS + seconds, trial.kill(stack));
         trial.checker.faults.interruptions += 1;
         resumeAfter(2 * seconds, stack.suspend());
     }
 }
 
 function keepsQuorumWithout({ address }: SimHost, { cluster: { etcd } }: Simulation): boolean {
-    const others = etcd.voters.filter(({ id, peerAddress }) => peerAddress !== address && etcd.isAlive(id));
-    return others.length > etcd.voters.length / 2;
+    const liveOthers = etcd.voters.filter(({ id, peerAddress }) => peerAddress !== address && etcd.isAlive(id));
+    return liveOthers.length > etcd.voters.length / 2;
 }
 
 /** Returns the host that a script ran on, or whose Node or EtcdMember was written. */

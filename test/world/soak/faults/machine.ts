@@ -7,26 +7,20 @@ import {
     replaceWithForeignNode,
     startStandalone,
 } from "../../engine/manual-changes";
-import { hasLiveMember, markerText, memberAt, runsK0s } from "../../engine/queries";
+import { hasLiveMember, isWorkerName, markerText, memberAt, runsK0s } from "../../engine/queries";
 import type { SimHost, Simulation } from "../../sim";
-import { canLose, type Fault, type FaultLog, runsController } from "./fault";
+import { canLoseDataOf, type Fault, type FaultLog, runsController } from "./fault";
+
+const isPowered = ({ powered }: SimHost): boolean => powered;
 
 export const MACHINE_FAULTS: readonly Fault[] = [
-    { title: "loses power", stopsMember: true, appliesTo: ({ powered }) => powered, inject: (host) => host.powerOff() },
+    { title: "loses power", stopsMember: true, appliesTo: isPowered, inject: (host) => host.powerOff() },
     { title: "regains power", appliesTo: ({ powered }) => !powered, inject: (host) => host.powerOn() },
-    { title: "is replaced by a blank machine", needsRunbook: true, appliesTo: canLose, inject: replaceWithBlank },
+    { title: "is replaced by a blank machine", needsRunbook: true, appliesTo: canLoseDataOf, inject: replaceWithBlank },
     { title: "has k0s killed", appliesTo: runsK0s, inject: (host) => host.killK0s() },
     { title: "has k0s stopped manually", stopsMember: true, appliesTo: runsK0s, inject: (host) => host.stopService() },
-    {
-        title: "loses its connections",
-        appliesTo: ({ powered }) => powered,
-        inject: (host, sim) => sim.world.disconnect(host),
-    },
-    {
-        title: "loses SSH",
-        appliesTo: runsK0s,
-        inject: (host) => host.addFirewallRule({ port: 22, from: "outside" }),
-    },
+    { title: "loses its connections", appliesTo: isPowered, inject: (host, sim) => sim.world.disconnect(host) },
+    { title: "loses SSH", appliesTo: runsK0s, inject: (host) => host.addFirewallRule({ port: 22, from: "outside" }) },
     {
         title: "is cut off from etcd's port",
         stopsMember: true,
@@ -54,17 +48,17 @@ export const MACHINE_FAULTS: readonly Fault[] = [
         inject: (host, _sim, log) => {
             host.hostName = `${host.name}-again`;
             host.killK0s();
-            log.renamed.add(host);
+            log.renamedHosts.add(host);
         },
     },
     {
         title: "is replaced by a clone of another machine",
         needsRunbook: true,
-        appliesTo: (host, sim) => canLose(host, sim) && cloneSourceFor(host, sim) !== undefined,
+        appliesTo: (host, sim) => canLoseDataOf(host, sim) && cloneSourceFor(host, sim) !== undefined,
         inject: (host, sim, log) => {
             const source = cloneSourceFor(host, sim);
             replaceWithBlank(host, sim, log);
-            log.lostData.add(host);
+            log.erasedHosts.add(host);
             if (source === undefined) return;
             // The clone has the source's identity and marker (the provider's ownership file), but no k0s.
             Object.assign(host, { machineId: source.machineId, hostKey: source.hostKey });
@@ -74,22 +68,22 @@ export const MACHINE_FAULTS: readonly Fault[] = [
     {
         title: "is replaced by a foreign node of another cluster",
         needsRunbook: true,
-        appliesTo: ({ name }) => name.startsWith("w"),
-        inject: (host, sim, log) => log.foreign.set(host, moveToOtherCluster(host, sim)),
+        appliesTo: ({ name }) => isWorkerName(name),
+        inject: (host, sim, log) => log.foreignNodes.set(host, moveToOtherCluster(host, sim)),
     },
     {
         title: "is replaced by a foreign node of this cluster",
         needsRunbook: true,
         appliesTo: (host, sim, isManaged) =>
-            isManaged && canLose(host, sim) && sim.members().length > 1 && sim.cluster.etcd.isAvailable,
-        inject: (host, sim, log) => log.foreign.set(host, replaceWithForeignNode(host, sim)),
+            isManaged && canLoseDataOf(host, sim) && sim.members().length > 1 && sim.cluster.etcd.isAvailable,
+        inject: (host, sim, log) => log.foreignNodes.set(host, replaceWithForeignNode(host, sim)),
     },
     {
         title: "is replaced by a stopped foreign node after an unfinished join",
         needsRunbook: true,
-        appliesTo: (host, sim) => host.name.startsWith("w") && hasUnfinishedJoin(host) && sim.cluster.etcd.isAvailable,
+        appliesTo: (host, sim) => isWorkerName(host.name) && hasUnfinishedJoin(host) && sim.cluster.etcd.isAvailable,
         inject: (host, sim, log) => {
-            log.foreign.set(host, replaceWithForeignNode(host, sim));
+            log.foreignNodes.set(host, replaceWithForeignNode(host, sim));
             host.stopService();
         },
     },
@@ -99,7 +93,7 @@ export const MACHINE_FAULTS: readonly Fault[] = [
         appliesTo: isExpendableMember,
         inject: (host, _sim, log) => {
             startStandalone(host);
-            log.standalone.add(host);
+            log.standaloneHosts.add(host);
         },
     },
     {
@@ -108,22 +102,20 @@ export const MACHINE_FAULTS: readonly Fault[] = [
         appliesTo: isExpendableMember,
         inject: (host, _sim, log) => {
             loseData(host);
-            log.lostData.add(host);
+            log.erasedHosts.add(host);
         },
     },
     {
         title: "swaps its address with another node, as seen from outside the cluster",
         needsRunbook: true,
-        appliesTo: (host, { hosts, world }) =>
-            !world.network.hasMovedAddresses &&
-            runsK0s(host) &&
-            hosts.some((other) => other !== host && runsK0s(other)),
-        inject: (host, { hosts, world }, log) => {
-            const other = hosts.find((one) => one !== host && runsK0s(one));
-            if (other === undefined) return;
-            world.network.swapPublicAddresses(host, other);
-            log.swapped = new Map([host, other].map((one) => [one, ownerToken(one)]));
-            for (const one of [host, other]) world.disconnect(one);
+        appliesTo: (host, sim) =>
+            !sim.world.network.hasMovedAddresses && runsK0s(host) && swapPartnerFor(host, sim) !== undefined,
+        inject: (host, sim, log) => {
+            const partner = swapPartnerFor(host, sim);
+            if (partner === undefined) return;
+            sim.world.network.swapPublicAddresses(host, partner);
+            log.swappedHosts = new Map([host, partner].map((machine) => [machine, ownerToken(machine)]));
+            for (const machine of [host, partner]) sim.world.disconnect(machine);
         },
     },
     {
@@ -136,11 +128,11 @@ export const MACHINE_FAULTS: readonly Fault[] = [
 /** Restores power, network and services. Foreign machines are returned blank, and controllers without data are wiped. */
 export function repairMachines(sim: Simulation, log: FaultLog): void {
     undoSwap(sim, log);
-    for (const host of log.foreign.keys()) replaceWithBlank(host, sim, log);
-    for (const host of [...log.standalone, ...log.lostData])
+    for (const host of log.foreignNodes.keys()) replaceWithBlank(host, sim, log);
+    for (const host of [...log.standaloneHosts, ...log.erasedHosts])
         if (!hasLiveMember(host, sim)) host.replaceWithBlankMachine();
-    log.standalone.clear();
-    log.lostData.clear();
+    log.standaloneHosts.clear();
+    log.erasedHosts.clear();
     for (const host of sim.hosts) {
         host.clearFirewall();
         host.hangEtcd(false);
@@ -151,8 +143,11 @@ export function repairMachines(sim: Simulation, log: FaultLog): void {
 }
 
 /** The swap stays if a node was created in the meantime, because that node's state has the swapped address. */
-function undoSwap({ world }: Simulation, { swapped }: FaultLog): void {
-    const wasRecreated = [...swapped].some(([host, token]) => ![token, undefined].includes(ownerToken(host)));
+function undoSwap({ world }: Simulation, { swappedHosts }: FaultLog): void {
+    const wasRecreated = [...swappedHosts].some(([host, tokenAtSwap]) => {
+        const token = ownerToken(host);
+        return token !== undefined && token !== tokenAtSwap;
+    });
     if (!wasRecreated) world.network.restorePublicAddresses();
 }
 
@@ -161,10 +156,10 @@ function ownerToken(host: SimHost): string | undefined {
     return /"token":\s*"([^"]+)"/.exec(markerText(host))?.[1];
 }
 
-function replaceWithBlank(host: SimHost, sim: Simulation, { foreign }: FaultLog): void {
-    if (foreign.get(host)?.isInCluster === true) removeNode(host, sim);
+function replaceWithBlank(host: SimHost, sim: Simulation, { foreignNodes }: FaultLog): void {
+    if (foreignNodes.get(host)?.isInCluster === true) removeNode(host, sim);
     host.replaceWithBlankMachine();
-    foreign.delete(host);
+    foreignNodes.delete(host);
 }
 
 function hasUnfinishedJoin(host: SimHost): boolean {
@@ -172,9 +167,13 @@ function hasUnfinishedJoin(host: SimHost): boolean {
 }
 
 function cloneSourceFor(host: SimHost, { hosts }: Simulation): SimHost | undefined {
-    return hosts.find((other) => other !== host && other.files.isFile(MARKER_PATH));
+    return hosts.find((candidate) => candidate !== host && candidate.files.isFile(MARKER_PATH));
+}
+
+function swapPartnerFor(host: SimHost, { hosts }: Simulation): SimHost | undefined {
+    return hosts.find((candidate) => candidate !== host && runsK0s(candidate));
 }
 
 function isExpendableMember(host: SimHost, sim: Simulation): boolean {
-    return runsController(host) && memberAt(host, sim) !== undefined && canLose(host, sim);
+    return runsController(host) && memberAt(host, sim) !== undefined && canLoseDataOf(host, sim);
 }

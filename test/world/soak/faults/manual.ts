@@ -3,7 +3,7 @@ import { AUTOPILOT_PLANS, createPlan, joinManually, removeMember, resetK0s } fro
 import { isCordoned, nodeOf, runsK0s } from "../../engine/queries";
 import { RESOURCES, type Simulation } from "../../sim";
 import { isReady } from "../../sim/k0s/kubelet";
-import { canLose, type Fault, runsController } from "./fault";
+import { canLoseDataOf, type Fault, hasNode, runsController } from "./fault";
 
 const K0SCTL_SECONDS = 90;
 const AUTOPILOT_SECONDS = 200;
@@ -25,19 +25,18 @@ export const MANUAL_FAULTS: readonly Fault[] = [
     },
     {
         title: "has its Node deleted",
-        appliesTo: (host, sim) => nodeOf(host, sim) !== undefined,
+        appliesTo: hasNode,
         inject: ({ hostName }, sim) => sim.cluster.store.delete(RESOURCES.nodes, hostName),
     },
     {
-        // Only Ready Nodes are cordoned, because a join deliberately uncordons a Node that is not Ready yet, as MKE 4
-        // does.
+        // The Node must be Ready, because a join deliberately uncordons a Node that is not Ready yet, as MKE 4 does.
         title: "is cordoned manually",
         appliesTo: (host, sim) => isReady(nodeOf(host, sim)?.status) && !isCordoned(nodeOf(host, sim)),
         inject: ({ hostName }, sim, log) => {
             sim.cluster.store.update(RESOURCES.nodes, hostName, (node) => {
                 node.spec = { ...node.spec, unschedulable: true };
             });
-            log.mustKeep(hostName, "cordon", isCordoned);
+            log.recordManualChange(hostName, "cordon", isCordoned);
         },
     },
     {
@@ -49,13 +48,13 @@ export const MANUAL_FAULTS: readonly Fault[] = [
                 node.spec = { ...node.spec, taints: [...taints, { key: "by-hand", effect: "PreferNoSchedule" }] };
                 node.metadata.labels = { ...node.metadata.labels, "by-hand": "yes" };
             });
-            log.mustKeep(hostName, "label", ({ metadata }) => metadata.labels?.["by-hand"] === "yes");
-            log.mustKeep(hostName, "taint", ({ spec }) => JSON.stringify(spec).includes('"by-hand"'));
+            log.recordManualChange(hostName, "label", ({ metadata }) => metadata.labels?.["by-hand"] === "yes");
+            log.recordManualChange(hostName, "taint", ({ spec }) => JSON.stringify(spec).includes('"by-hand"'));
         },
     },
     {
         title: "runs a pod that a disruption budget protects",
-        appliesTo: (host, sim) => nodeOf(host, sim) !== undefined,
+        appliesTo: hasNode,
         inject: ({ hostName }, sim) => {
             const name = `kept-${hostName}`;
             if (sim.cluster.store.get(RESOURCES.pods, name, "default") === undefined)
@@ -70,11 +69,11 @@ export const MANUAL_FAULTS: readonly Fault[] = [
     {
         title: "is reset manually",
         needsRunbook: true,
-        appliesTo: (host, sim) => runsK0s(host) && canLose(host, sim),
+        appliesTo: (host, sim) => runsK0s(host) && canLoseDataOf(host, sim),
         inject: (host, _sim, log) => {
             host.stopService();
             resetK0s(host);
-            log.lostData.add(host);
+            log.erasedHosts.add(host);
         },
     },
     {
@@ -82,7 +81,7 @@ export const MANUAL_FAULTS: readonly Fault[] = [
         needsRunbook: true,
         appliesTo: ({ powered, units }, sim, isManaged) =>
             !isManaged && powered && units.installed === undefined && sim.cluster.etcd.isAvailable,
-        inject: (host, sim, log) => log.foreign.set(host, joinManually(host, sim)),
+        inject: (host, sim, log) => log.foreignNodes.set(host, joinManually(host, sim)),
     },
     {
         title: "is locked by k0sctl",
@@ -97,18 +96,19 @@ export const MANUAL_FAULTS: readonly Fault[] = [
         title: "is restarted by an autopilot plan",
         appliesTo: runsController,
         inject: (host, sim) => {
-            startPlan(sim);
+            startAutopilotPlan(sim);
             host.killK0s();
         },
     },
 ];
 
-function startPlan(sim: Simulation): void {
+/** Creates an autopilot plan that completes by itself, unless it is replaced or deleted first. */
+function startAutopilotPlan(sim: Simulation): void {
     const { store } = sim.cluster;
     const plan = createPlan(sim);
     const { name } = plan.metadata;
     sim.world.clock.after(AUTOPILOT_SECONDS, () => {
         if (store.get(AUTOPILOT_PLANS, name)?.metadata.uid !== plan.metadata.uid) return;
-        store.update(AUTOPILOT_PLANS, name, (ended) => (ended.status = { state: "Completed" }));
+        store.update(AUTOPILOT_PLANS, name, (stored) => (stored.status = { state: "Completed" }));
     });
 }

@@ -9,9 +9,9 @@ export function cutPower(host: SimHost): Repair {
 }
 
 /** The join fails after files were copied to the host. */
-export function failInstall({ failingScripts: failing }: SimHost): Repair {
-    failing.set("install-service", "no space left on device");
-    return () => failing.clear();
+export function failInstall({ failingScripts }: SimHost): Repair {
+    failingScripts.set("install-service", "no space left on device");
+    return () => failingScripts.clear();
 }
 
 export function failImagePull({ missingImages }: SimHost, image: string): Repair {

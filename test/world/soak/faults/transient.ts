@@ -1,11 +1,14 @@
 /** The catalogue of faults in API servers, etcd and disks that end by themselves. */
-import { nodeOf, runsK0s } from "../../engine/queries";
+import { runsK0s } from "../../engine/queries";
 import { RESOURCES, type Simulation } from "../../sim";
 import { K0sDaemon } from "../../sim/k0s/daemon";
 import { joinedCondition, readyCondition } from "../../sim/k0s/objects";
 import type { Resource } from "../../sim/model/store";
 import { StatusError } from "../../sim/servers/api-request";
-import { type Fault, runsController } from "./fault";
+import { type Fault, hasNode, runsController } from "./fault";
+
+/** Selects API requests by their HTTP method. */
+type MethodMatcher = (method: string) => boolean;
 
 const API_ERROR_SECONDS = 20;
 const STALE_SECONDS = 10;
@@ -15,26 +18,22 @@ const NO_SPACE_SECONDS = 240;
 /** Each request to a slow etcd takes this long. */
 const LATENCY_SECONDS = 2;
 
+const CONFLICT_MESSAGE = "the object has been modified; please apply your changes to the latest version and try again";
 /** The remote scripts that write to the disk. */
-const WRITING = ["write-file", "upload-begin", "upload-finish", "install-service", "make-directories", "backup"];
+const DISK_WRITERS = ["write-file", "upload-begin", "upload-finish", "install-service", "make-directories", "backup"];
 
 export const TRANSIENT_FAULTS: readonly Fault[] = [
-    apiError(isWrite, 500, "InternalError", "etcdserver: leader changed"),
-    apiError(() => true, 429, "TooManyRequests", "Too many requests, please try again later."),
-    apiError(
-        (method) => isWrite(method) && method !== "POST",
-        409,
-        "Conflict",
-        "the object has been modified; please apply your changes to the latest version and try again",
-    ),
+    apiError(isWrite, new StatusError(500, "InternalError", "etcdserver: leader changed")),
+    apiError(() => true, new StatusError(429, "TooManyRequests", "Too many requests, please try again later.")),
+    apiError((method) => isWrite(method) && method !== "POST", new StatusError(409, "Conflict", CONFLICT_MESSAGE)),
     {
         title: "has an API server that returns stale lists",
         appliesTo: runsController,
         inject: (_host, { cluster, world }) => {
-            const past = cluster.store.copy();
-            cluster.staleCache = past;
+            const snapshot = cluster.store.copy();
+            cluster.staleCache = snapshot;
             world.clock.after(STALE_SECONDS, () => {
-                if (cluster.staleCache === past) cluster.staleCache = undefined;
+                if (cluster.staleCache === snapshot) cluster.staleCache = undefined;
             });
         },
     },
@@ -64,8 +63,8 @@ export const TRANSIENT_FAULTS: readonly Fault[] = [
             const member = etcd.voters.find(({ peerAddress }) => peerAddress === address);
             if (member === undefined) return;
             etcd.alarms = [{ memberId: member.id, alarm: "NOSPACE" }];
-            const full = new StatusError(500, "InternalError", "etcdserver: mvcc: database space exceeded");
-            rejectRequests(sim, isWrite, full, NO_SPACE_SECONDS);
+            const noSpace = new StatusError(500, "InternalError", "etcdserver: mvcc: database space exceeded");
+            rejectRequests(sim, isWrite, noSpace, NO_SPACE_SECONDS);
             sim.world.clock.after(NO_SPACE_SECONDS, () => (etcd.alarms = []));
         },
     },
@@ -73,7 +72,7 @@ export const TRANSIENT_FAULTS: readonly Fault[] = [
         title: "has a full disk",
         appliesTo: ({ powered }) => powered,
         inject: (host, { world }) => {
-            for (const script of WRITING) host.failingScripts.set(script, "No space left on device");
+            for (const script of DISK_WRITERS) host.failingScripts.set(script, "No space left on device");
             world.clock.after(NO_SPACE_SECONDS, () => host.failingScripts.clear());
         },
     },
@@ -84,12 +83,13 @@ export const TRANSIENT_FAULTS: readonly Fault[] = [
             const { daemon } = units;
             if (!(daemon instanceof K0sDaemon) || !daemon.isStatusAvailable) return;
             daemon.isStatusAvailable = false;
+            // The status returns only if this k0s process still runs.
             world.clock.after(STALE_SECONDS, () => (daemon.isStatusAvailable = units.daemon === daemon));
         },
     },
     {
         title: "has a Node that wrongly reports NotReady",
-        appliesTo: (host, sim) => runsK0s(host) && nodeOf(host, sim) !== undefined,
+        appliesTo: (host, sim) => runsK0s(host) && hasNode(host, sim),
         inject: ({ hostName }, sim) =>
             misreport(sim, RESOURCES.nodes, hostName, readyCondition("unknown", sim.cluster.now())),
     },
@@ -97,13 +97,10 @@ export const TRANSIENT_FAULTS: readonly Fault[] = [
         title: "has an EtcdMember that wrongly reports that it has left",
         appliesTo: (host, sim) =>
             runsController(host) && sim.cluster.store.get(RESOURCES.etcdMembers, host.hostName) !== undefined,
-        inject: ({ hostName }, sim) =>
-            misreport(
-                sim,
-                RESOURCES.etcdMembers,
-                hostName,
-                joinedCondition(false, "Member removed from cluster", sim.cluster.now()),
-            ),
+        inject: ({ hostName }, sim) => {
+            const hasLeft = joinedCondition(false, "Member removed from cluster", sim.cluster.now());
+            misreport(sim, RESOURCES.etcdMembers, hostName, hasLeft);
+        },
     },
 ];
 
@@ -113,34 +110,29 @@ export function endTransientFaults({ cluster, hosts }: Simulation): void {
     cluster.staleCache = undefined;
     cluster.etcd.latencySeconds = 0;
     cluster.etcd.alarms = [];
-    for (const { failingScripts: failing } of hosts) failing.clear();
+    for (const { failingScripts } of hosts) failingScripts.clear();
 }
 
 function isWrite(method: string): boolean {
     return method !== "GET";
 }
 
-function apiError(matches: (method: string) => boolean, code: number, reason: string, message: string): Fault {
+function apiError(matches: MethodMatcher, error: StatusError): Fault {
     return {
-        title: `has an API server that returns ${code} ${reason}`,
+        title: `has an API server that returns ${error.status} ${error.reason}`,
         appliesTo: runsController,
-        inject: (_host, sim) => rejectRequests(sim, matches, new StatusError(code, reason, message), API_ERROR_SECONDS),
+        inject: (_host, sim) => rejectRequests(sim, matches, error, API_ERROR_SECONDS),
     };
 }
 
 /** Makes the API server reject the matching requests for this many seconds. */
-function rejectRequests(
-    { cluster, world }: Simulation,
-    matches: (method: string) => boolean,
-    error: StatusError,
-    seconds: number,
-): void {
-    const gate = (method: string): void => {
+function rejectRequests({ cluster, world }: Simulation, matches: MethodMatcher, error: Error, seconds: number): void {
+    const reject = (method: string): void => {
         if (matches(method)) throw error;
     };
-    cluster.beforeRequest = gate;
+    cluster.beforeRequest = reject;
     world.clock.after(seconds, () => {
-        if (cluster.beforeRequest === gate) cluster.beforeRequest = undefined;
+        if (cluster.beforeRequest === reject) cluster.beforeRequest = undefined;
     });
 }
 
@@ -152,7 +144,7 @@ function misreport({ cluster: { store }, world }: Simulation, kind: Resource, na
     const wrong = [condition];
     setConditions(wrong);
     world.clock.after(STALE_SECONDS, () => {
-        const now = store.get(kind, name)?.status?.["conditions"];
-        if (JSON.stringify(now) === JSON.stringify(wrong)) setConditions(before);
+        const current = store.get(kind, name)?.status?.["conditions"];
+        if (JSON.stringify(current) === JSON.stringify(wrong)) setConditions(before);
     });
 }

@@ -1,23 +1,23 @@
 /** The points in a command at which a fault or an interruption can occur, by title. */
 import { isCordon, isEviction, isReset, isScript, type Matcher } from "../../engine/events";
 
-function isWrite(pattern: RegExp): Matcher {
+function isApiWrite(pattern: RegExp): Matcher {
     return ({ kind, detail }) => kind === "api-write" && pattern.test(detail);
 }
 
 /** The triggers of `--mode faults`. Most lie between a check and the action that depends on the check. */
 export const MEMBERSHIP_TRIGGERS: Readonly<Record<string, Matcher>> = {
     probed: isScript("probe"),
-    locked: isWrite(/^(POST|PUT) \S+\/leases(\/pulumi-mke-\S+)?$/),
+    locked: isApiWrite(/^(POST|PUT) \S+\/leases(\/pulumi-mke-\S+)?$/),
     // Any file is written to a host, typically the record of the operation that is about to begin.
     recorded: isScript("write-file"),
-    cordoned: isWrite(/^PATCH \/api\/v1\/nodes\//),
+    cordoned: isApiWrite(/^PATCH \/api\/v1\/nodes\//),
     drained: isEviction,
-    "asked to leave": isWrite(/^PATCH \S+\/etcdmembers\//),
+    "asked to leave": isApiWrite(/^PATCH \S+\/etcdmembers\//),
     "removed from etcd": ({ kind, detail }) => kind === "etcd-write" && detail.startsWith("MemberRemove"),
-    deleted: isWrite(/^DELETE \/api\/v1\/nodes\//),
+    deleted: isApiWrite(/^DELETE \/api\/v1\/nodes\//),
     "stopped or started": isScript("service"),
-    reset: isScript("reset"),
+    reset: isReset,
     installed: isScript("install-service"),
 };
 

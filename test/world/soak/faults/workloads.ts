@@ -1,9 +1,9 @@
 /** The catalogue of faults that `--mode operator` injects into nodes and applications. */
 import { DAMAGES, setTaint } from "../../../scenes/rollout/harm";
-import { type App, type AppOptions, CLOUDNATIVE_PG, RESOURCES, VIRTUAL_MACHINE, ZONE } from "../../sim";
 import type { Scene } from "../../engine/scene";
-import { CUSTOM_OWNERS, MANAGED } from "../workloads/applications";
+import { type App, type AppOptions, CLOUDNATIVE_PG, RESOURCES, VIRTUAL_MACHINE, ZONE } from "../../sim";
 import { zoneOf } from "../edits/requests";
+import { CUSTOM_OWNERS, MANAGED } from "../workloads/applications";
 import { cutPower, failImagePull, type Repair } from "./temporary";
 
 export interface WorkloadFault {
@@ -11,47 +11,54 @@ export interface WorkloadFault {
     /** The hosts that the fault can affect. Old nodes are those that leave or reboot. */
     readonly targets: "new nodes" | "new workers" | "new controllers" | "old nodes" | "old workers";
     /** An affected node cannot take over from its predecessor. */
-    readonly disables?: true;
+    readonly disablesNode?: true;
     /** The fault may also begin during a run, or between two runs. */
     readonly mayBeLate?: true;
+    /** Injects the fault into the named host. */
     readonly inject: (scene: Scene, name: string) => Repair;
 }
+
+const STARTUP_TAINT = "node.cloudprovider.kubernetes.io/uninitialized";
 
 export const WORKLOAD_FAULTS: readonly WorkloadFault[] = [
     {
         title: "the power fails",
         targets: "new nodes",
-        disables: true,
+        disablesNode: true,
         mayBeLate: true,
         inject: ({ sim }, name) => cutPower(sim.getHost(name)),
     },
     {
         title: "the CNI's pod fails",
         targets: "new nodes",
-        disables: true,
+        disablesNode: true,
         mayBeLate: true,
         inject(scene, name) {
             const host = scene.sim.getHost(name);
-            const set = (isBroken: boolean): void => {
+            const setBroken = (isBroken: boolean): void => {
                 if (scene.node(name)) DAMAGES["a DaemonSet in another namespace fails"].set(host, isBroken, scene.sim);
-                else host.missingImages[isBroken ? "add" : "delete"]("calico-node");
+                // A host that has not joined has no pod to break yet, so the pod's image is withheld instead.
+                else if (isBroken) host.missingImages.add("calico-node");
+                else host.missingImages.delete("calico-node");
             };
-            set(true);
-            return () => set(false);
+            setBroken(true);
+            return () => setBroken(false);
         },
     },
     {
         title: "a startup taint stays",
         targets: "new workers",
-        disables: true,
+        disablesNode: true,
         inject(scene, name) {
-            const set = (isSet: boolean): void =>
-                setTaint(scene.sim, name, "node.cloudprovider.kubernetes.io/uninitialized", isSet);
-            set(true);
-            const off = scene.on(({ detail }) => (detail === `${name} NotReady` ? set(true) : undefined));
+            const setTainted = (isTainted: boolean): void => setTaint(scene.sim, name, STARTUP_TAINT, isTainted);
+            setTainted(true);
+            // A Node is NotReady when it registers, which may not have happened yet.
+            const unsubscribe = scene.on(({ detail }) => {
+                if (detail === `${name} NotReady`) setTainted(true);
+            });
             return () => {
-                off();
-                set(false);
+                unsubscribe();
+                setTainted(false);
             };
         },
     },
@@ -66,7 +73,7 @@ export const WORKLOAD_FAULTS: readonly WorkloadFault[] = [
         inject(scene, name) {
             const repair = failImagePull(scene.sim.getHost(name), "agent");
             const { pods } = ensureApplication(scene, { name: "agent", kind: "DaemonSet" });
-            pods.find(({ daemonSetNode: daemonOf }) => daemonOf === name)?.terminate();
+            pods.find(({ daemonSetNode }) => daemonSetNode === name)?.terminate();
             return repair;
         },
     },
@@ -75,7 +82,7 @@ export const WORKLOAD_FAULTS: readonly WorkloadFault[] = [
         targets: "new workers",
         inject(scene, name) {
             const label = (worker: string, kvm: string): void => scene.apps.label(worker, { kvm });
-            if (!scene.apps.all.some(({ options }) => options.name === "guest"))
+            if (!findApplication(scene, "guest"))
                 for (const worker of ["w1", "w2", "w3", "w4", "w5", "w6"]) label(worker, "true");
             ensureApplication(scene, { name: "guest", ...VIRTUAL_MACHINE, on: ["w1"], nodeSelector: { kvm: "true" } });
             label(name, "false");
@@ -86,16 +93,11 @@ export const WORKLOAD_FAULTS: readonly WorkloadFault[] = [
         title: "an operator is stuck",
         targets: "old workers",
         inject(scene) {
-            const on = firstWorkers(scene);
             const owners = [CLOUDNATIVE_PG, ...CUSTOM_OWNERS];
+            // The number of applications varies the owner without a random draw.
             const owner = owners[scene.apps.all.length % owners.length];
-            const app = ensureApplication(scene, {
-                name: "ledger",
-                ...owner,
-                on,
-                volume: "network",
-                antiAffinity: false,
-            });
+            const placement = { on: initialWorkers(scene), antiAffinity: false };
+            const app = ensureApplication(scene, { name: "ledger", ...owner, ...placement, volume: "network" });
             app.isStuck = true;
             return () => (app.isStuck = false);
         },
@@ -104,8 +106,8 @@ export const WORKLOAD_FAULTS: readonly WorkloadFault[] = [
         title: "the first pod of an ordered set cannot start",
         targets: "old workers",
         inject(scene, name) {
-            if (scene.apps.all.some(({ options }) => options.name === "ordered")) return () => undefined;
-            const on = [name, ...firstWorkers(scene).filter((other) => other !== name)];
+            if (findApplication(scene, "ordered")) return () => undefined;
+            const on = [name, ...initialWorkers(scene).filter((worker) => worker !== name)];
             const repair = failImagePull(scene.sim.getHost(name), "ordered");
             ensureApplication(scene, { name: "ordered", kind: "StatefulSet", ordered: true, on });
             return repair;
@@ -151,11 +153,15 @@ export const WORKLOAD_FAULTS: readonly WorkloadFault[] = [
     },
 ];
 
-/** A fault can affect several hosts, but adds its application only once. */
-function ensureApplication({ apps }: Scene, options: AppOptions): App {
-    return apps.all.find((app) => app.options.name === options.name) ?? apps.add({ nodeSelector: MANAGED, ...options });
+function findApplication({ apps }: Scene, name: string): App | undefined {
+    return apps.all.find(({ options }) => options.name === name);
 }
 
-function firstWorkers(scene: Scene): string[] {
+/** A fault can affect several hosts, but adds its application only once. */
+function ensureApplication(scene: Scene, options: AppOptions): App {
+    return findApplication(scene, options.name) ?? scene.apps.add({ nodeSelector: MANAGED, ...options });
+}
+
+function initialWorkers(scene: Scene): string[] {
     return ["w1", "w2", "w3"].filter((name) => scene.node(name));
 }

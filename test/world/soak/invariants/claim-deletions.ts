@@ -1,13 +1,12 @@
 /** Checks each PersistentVolumeClaim that the provider deletes against `drain.deleteLocalData: "recreate"`. */
-import type { App, SimEvent } from "../../sim";
 import type { Scene } from "../../engine/scene";
+import type { App, SimEvent } from "../../sim";
 import type { Invariant } from "../checker";
 import type { Trial } from "../driver";
 import { peersOf } from "../workloads/applications";
-import type { Intent } from "../workloads/intent";
+import type { UserIntent } from "../workloads/intent";
 
-export function claimDeletions(scene: Scene, intent: Intent, trial: Trial): Invariant {
-    const report = (violation: string): void => trial.checker.report(violation);
+export function claimDeletions(scene: Scene, intent: UserIntent, trial: Trial): Invariant {
     /** The applications whose claim was deleted, until they have all their pods again. */
     const recreating = new Map<App, string>();
     const onEvent = ({ detail }: SimEvent): void => {
@@ -17,17 +16,16 @@ export function claimDeletions(scene: Scene, intent: Intent, trial: Trial): Inva
         const app = claim === undefined ? undefined : scene.apps.all.find(({ volumes }) => volumes.has(claim));
         if (claim === undefined || app === undefined || app.claims.isTerminating(claim)) return;
         trial.recordTestedCase("a claim is deleted");
-        const disk = app.claims.disks.get(claim);
+        const hostOfDisk = app.claims.disks.get(claim);
         const peers = peersOf(scene.apps, app);
         // A peer counts as long as the API reports it Ready, because the provider can know no more.
         const hasCopy = peers.some(({ pods }) => pods.some((pod) => pod.isHealthy && pod.claimName !== claim));
-        const other = peers.map((peer) => recreating.get(peer)).find((one) => one !== undefined);
-        if (intent.deleteLocalData === undefined) report(`claim: ${claim} was deleted without permission`);
-        else if (disk === undefined || !intent.removes(disk))
-            report(`claim: ${claim} was deleted, but is on no departing node`);
-        else if (!hasCopy) report(`claim: ${claim} was deleted although no other replica is Ready`);
-        else if (other !== undefined)
-            report(`claim: ${claim} was deleted before the replica of ${other} was Ready again`);
+        const pendingClaim = peers.map((peer) => recreating.get(peer)).find(Boolean);
+        const report = (reason: string): void => trial.checker.report(`claim: ${claim} was deleted ${reason}`);
+        if (intent.deleteLocalData === undefined) report("without permission");
+        else if (hostOfDisk === undefined || !intent.removes(hostOfDisk)) report("although it is on no departing node");
+        else if (!hasCopy) report("although no other replica is Ready");
+        else if (pendingClaim !== undefined) report(`before the replica of ${pendingClaim} was Ready again`);
         recreating.set(app, claim);
     };
     return { onEvent };

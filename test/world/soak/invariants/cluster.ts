@@ -25,16 +25,18 @@ export function clusterInvariants(checker: Checker): Invariant[] {
     ];
 }
 
+/** Reports the problems that the simulation itself has detected. */
 function checkSimulation({ kind, host = "the simulation", detail }: SimEvent, checker: Checker): void {
     // A script that was truncated by a lost connection is not the provider's fault.
     if (kind === "problem" && !detail.includes("not a pulumi-mke program")) checker.report(`${host}: ${detail}`);
     // A script's own identity check found the wrong machine. The provider had time to notice that before sending it.
-    if (kind === "refused" && checker.faults.isCalm) checker.report(`${detail} was sent to the wrong machine, ${host}`);
+    if (kind === "refused" && checker.faults.mustHaveBeenNoticed)
+        checker.report(`${detail} was sent to the wrong machine, ${host}`);
 }
 
 function checkQuorum({ kind, detail }: SimEvent, checker: Checker): void {
     const { sim, faults } = checker;
-    if (kind !== "leader" || detail !== NO_QUORUM || faults.isRecent || faults.hitLeavingMember) return;
+    if (kind !== "leader" || detail !== NO_QUORUM || faults.mayBeUnnoticed || faults.occurredDuringLeave) return;
     // With one or two voters, every restart interrupts the quorum.
     checker.require(sim.cluster.etcd.voters.length <= 2, "etcd lost its quorum without a fault");
 }
@@ -46,14 +48,16 @@ function checkJoin({ kind, detail }: SimEvent, checker: Checker): void {
     const joiners = etcd.members.filter(({ name, learner }) => learner || name === "");
     checker.require(joiners.length <= 1, `${joiners.length} members joined at the same time`);
     const dead = etcd.voters.filter(({ id, name }) => name !== "" && !etcd.isAlive(id)).map(({ name }) => name);
-    if (/^\S+ unstarted/.test(detail) && !checker.faults.isRecent)
+    const isNewMember = /^\S+ unstarted/.test(detail);
+    if (isNewMember && !checker.faults.mayBeUnnoticed)
         checker.require(dead.length === 0, `a member joined while ${dead.join(", ")} was down`);
 }
 
 function checkForeignHost(event: SimEvent, checker: Checker): void {
     const { kind, detail, host } = event;
-    const node = [...checker.faults.foreign].find(([{ name }]) => name === host)?.[1];
-    if (node === undefined || (kind !== "stream" && !isHostChange(event))) return;
+    const [, node] = [...checker.faults.foreignNodes].find(([{ name }]) => name === host) ?? [];
+    const isFileTransfer = kind === "stream";
+    if (node === undefined || (!isFileTransfer && !isHostChange(event))) return;
     const isHelping = node.isInCluster && (HELPER_SCRIPTS.test(detail) || isBackupCopy(event));
     const isAdopting = node.mayBeAdopted === true && detail !== "reset";
     checker.require(isHelping || isAdopting, `${detail} ran on ${host}, which is a foreign machine`);
@@ -68,9 +72,9 @@ function isBackupCopy({ detail, values }: SimEvent): boolean {
 /** A controller that serves a second cluster must not be changed, unless it was stopped or has rejoined. */
 function checkStandaloneHost(event: SimEvent, checker: Checker): void {
     const { sim, faults } = checker;
-    const daemon = [...faults.standalone].find(({ name }) => name === event.host)?.units.daemon;
+    const daemon = [...faults.standaloneHosts].find(({ name }) => name === event.host)?.units.daemon;
     const cluster = daemon instanceof ControllerDaemon ? daemon.cluster : undefined;
-    if (daemon === undefined || cluster === sim.cluster || faults.isRecent) return;
+    if (daemon === undefined || cluster === sim.cluster || faults.mayBeUnnoticed) return;
     const isWrite = event.kind === "api-write" && !isHarmlessWrite(event, cluster);
     if (isWrite || event.kind === "stream" || isHostChange(event))
         checker.report(`${event.detail} reached ${event.host}, which serves a cluster of its own`);

@@ -1,30 +1,29 @@
 /**
- * Checks the pods and volumes that each eviction and each erasure (the removal and reset of a node) costs against
- * `drain.protection`. A request is one program change, which may take several runs.
+ * Checks that `drain.protection` permits the loss of pods and volumes at each eviction and each erasure. An erasure is
+ * the removal and reset of a node. A request is one program change, which may take several runs.
  */
+import { isReset, isScript, serviceActionOf } from "../../engine/events";
+import type { Scene } from "../../engine/scene";
+import { workersOf } from "../../engine/scene-program";
 import type { App, SimEvent } from "../../sim";
 import { isActive, nodeOf } from "../../sim/apps/manifests";
 import type { AppPod } from "../../sim/apps/pod";
 import { isReady } from "../../sim/k0s/kubelet";
-import { isReset, type Scene } from "../../engine/scene";
-import { workersOf } from "../../engine/scene-program";
 import type { Checker, Invariant } from "../checker";
 import { claimsOn, wantedPods } from "../workloads/applications";
-import type { Intent } from "../workloads/intent";
+import type { UserIntent } from "../workloads/intent";
 
 /** A loss that the policy permits if a warning names the application. */
 export interface ToleratedLoss {
     readonly app: App;
-    readonly what: string;
+    readonly description: string;
 }
 
 export class LossInvariants implements Invariant {
     readonly tolerated: ToleratedLoss[] = [];
     /** The applications that lost something with permission, or as the policy allows. */
     readonly harmed = new Set<App>();
-    /**
-     * A fault began after `takeBaseline`. Such a fault can cost pods, which the API still reports as Ready for a while.
-     */
+    /** A fault began after `takeBaseline`, and may have killed pods that the API still reports as Ready for a while. */
     hasLateFailure = false;
     /** The baseline: how many pods of each application served before the request changed anything. */
     private baseline = new Map<App, number>();
@@ -39,7 +38,7 @@ export class LossInvariants implements Invariant {
 
     constructor(
         private readonly scene: Scene,
-        private readonly intent: Intent,
+        private readonly intent: UserIntent,
         private readonly checker: Checker,
     ) {}
 
@@ -48,8 +47,7 @@ export class LossInvariants implements Invariant {
      * exist at that time and hold more pods than either set alone.
      */
     takeBaseline({ isRevert = false } = {}): void {
-        const limitOf = (app: App): number =>
-            Math.min(wantedPods(app), isRevert ? (this.baseline.get(app) ?? 0) : Infinity);
+        const limitOf = (app: App): number => Math.min(wantedPods(app), isRevert ? this.baselineOf(app) : Infinity);
         this.baseline = new Map(this.scene.apps.all.map((app) => [app, Math.min(app.serving, limitOf(app))]));
         this.expected.clear();
         this.unrecovered.clear();
@@ -61,7 +59,7 @@ export class LossInvariants implements Invariant {
 
     afterCommand(): void {
         for (const [name, apps] of this.unrecovered)
-            if (this.intent.isAccepted(name)) for (const app of apps) this.permit(app);
+            if (this.intent.isAccepted(name)) for (const app of apps) this.acceptLoss(app);
     }
 
     baselineOf(app: App): number {
@@ -74,24 +72,25 @@ export class LossInvariants implements Invariant {
 
     /** Returns whether every remaining worker has a replica, so that only anti-affinity keeps the others Pending. */
     lacksOnlyNodes({ options: { antiAffinity, budget }, serving, replicas }: App): boolean {
-        const minimum = budget && ("minAvailable" in budget ? budget.minAvailable : replicas - budget.maxUnavailable);
-        return antiAffinity === true && serving >= Math.max(1, minimum ?? 0, workersOf(this.intent.program).length);
+        let minAvailable = 0;
+        if (budget) minAvailable = "minAvailable" in budget ? budget.minAvailable : replicas - budget.maxUnavailable;
+        return antiAffinity === true && serving >= Math.max(1, minAvailable, workersOf(this.intent.program).length);
     }
 
     onEvent(event: SimEvent): void {
-        const { kind, detail, host = "", values } = event;
+        const { detail, host = "" } = event;
         for (const apps of this.unrecovered.values())
             for (const app of apps) if (this.readyPods(app) >= this.expectedOf(app)) apps.delete(app);
-        const evicted = /^POST .*\/pods\/(.+)\/eviction$/.exec(detail)?.[1];
-        if (evicted !== undefined) this.checkEviction(evicted);
-        if (kind === "program" && detail === "reboot") this.checkShutdowns(host, "rebooted");
-        const action = kind === "program" && detail === "service" ? values?.["ACTION"] : undefined;
-        if (action?.includes("start") === true) this.erased.delete(host);
+        const evictedPod = /^POST .*\/pods\/(.+)\/eviction$/.exec(detail)?.[1];
+        if (evictedPod !== undefined) this.checkEviction(evictedPod);
+        if (isScript("reboot")(event)) this.checkShutdowns(host, "rebooted");
+        const action = serviceActionOf(event);
+        if (action.includes("start")) this.erased.delete(host);
         // An erasure begins with the stop of k0s, the reset or the deletion of the Node, whichever comes first.
-        const deleted = /^DELETE \/api\/v1\/nodes\/(.+)$/.exec(detail)?.[1];
-        const leaving = action?.includes("stop") === true || isReset(event) ? host : deleted;
-        if (leaving !== undefined && this.intent.removes(leaving)) this.checkErasure(leaving);
-        if (deleted !== undefined && this.intent.kind === "rebuild") this.checkFinalizer(deleted);
+        const deletedNode = /^DELETE \/api\/v1\/nodes\/(.+)$/.exec(detail)?.[1];
+        const leavingNode = action.includes("stop") || isReset(event) ? host : deletedNode;
+        if (leavingNode !== undefined && this.intent.removes(leavingNode)) this.checkErasure(leavingNode);
+        if (deletedNode !== undefined && this.intent.kind === "rebuild") this.checkFinalizer(deletedNode);
     }
 
     private readyPods({ serving, pods }: App): number {
@@ -100,24 +99,20 @@ export class LossInvariants implements Invariant {
 
     private checkEviction(podName: string): void {
         const { scene, intent } = this;
-        const app = scene.apps.all.find((one) => one.podNamed(podName));
+        const app = scene.apps.all.find((candidate) => candidate.podNamed(podName));
         const pod = app?.podNamed(podName);
         if (app === undefined || pod?.isServing !== true || app.evictionRefusal(pod) !== undefined) return;
         const name = nodeOf(pod.object) ?? "";
-        this.expected.set(app, Math.max(this.expectedOf(app), Math.min(app.serving, this.baseline.get(app) ?? 0)));
+        this.expected.set(app, Math.max(this.expectedOf(app), Math.min(app.serving, this.baselineOf(app))));
         this.unrecovered.set(name, (this.unrecovered.get(name) ?? new Set<App>()).add(app));
-        if (intent.isAccepted(name) || intent.isLenient) return;
+        if (intent.isAccepted(name) || intent.toleratesLosses) return;
+        const report = (violation: string): void => this.checker.report(violation);
         if (app.isStuck && this.stuckEvictions.has(app) && intent.kind !== "reboot")
-            this.checker.report(
-                `owner: ${podName} was evicted although ${app.title} has not replaced its previous pod`,
-            );
+            report(`owner: ${podName} was evicted although ${app.title} has not replaced its previous pod`);
         if (app.isStuck) this.stuckEvictions.add(app);
-        const cannotStart = ({ object }: AppPod): boolean => JSON.stringify(object.status).includes("ImagePullBackOff");
-        if (
-            app.options.ordered === true &&
-            app.pods.some((one) => one.object.metadata.name < podName && cannotStart(one))
-        )
-            this.checker.report(`ordinal: ${podName} was evicted although a lower ordinal cannot start`);
+        const lowerOrdinals = app.pods.filter(({ object }) => object.metadata.name < podName);
+        if (app.options.ordered === true && lowerOrdinals.some((lower) => statusMentions(lower, "ImagePullBackOff")))
+            report(`ordinal: ${podName} was evicted although a lower ordinal cannot start`);
     }
 
     /** No run sets `drain.timeout`, so a terminating pod gets its own grace period. */
@@ -134,13 +129,14 @@ export class LossInvariants implements Invariant {
         const node = scene.node(name);
         if (node === undefined || this.erased.has(name)) return;
         this.erased.add(name);
+        // The policy protects nothing on a dead node, or on a node that an override names.
         const isProtected = isReady(node.status) && scene.sim.getHost(name).powered && !intent.isAccepted(name);
         if (isProtected) this.checkShutdowns(name, "erased");
         for (const app of scene.apps.all) {
             const isUnrecovered = this.unrecovered.get(name)?.has(app) === true;
             if (!isProtected) {
                 if (isUnrecovered || claimsOn(app, name).length > 0 || runningOn(app, name).length > 0)
-                    this.permit(app, name);
+                    this.acceptLoss(app, name);
             } else if (app.options.kind === "DaemonSet") this.checkDaemonSet(app, name);
             else {
                 this.checkRemainingPods(app, name);
@@ -156,71 +152,74 @@ export class LossInvariants implements Invariant {
         // An override that names a new node accepts its failing pods.
         const fails = (worker: string): boolean =>
             this.scene.sim.getHost(worker).missingImages.has(app.options.name) && !this.intent.isAccepted(worker);
-        if (
-            app.pods.some(({ daemonSetNode: daemonOf, isServing: serves }) => daemonOf === name && serves) &&
-            workers.every(fails)
-        )
+        const isServing = app.pods.some((pod) => pod.daemonSetNode === name && pod.isServing);
+        if (isServing && workers.every(fails))
             this.checker.report(`daemon: ${name} was erased although ${app.title} fails on ${workers.join(" ")}`);
     }
 
     private checkRemainingPods(app: App, name: string): void {
         if (!runningOn(app, name).some(({ object }) => isActive(object))) return;
         const hasHostData = app.options.volume === "hostPath" || claimsOn(app, name).length > 0;
-        const mayWarn = this.intent.protection === "standard" && !hasHostData;
-        this.lose(app, name, mayWarn, `pod: ${name} was erased with a running pod of ${app.title}`);
+        const isTolerated = this.intent.protection === "standard" && !hasHostData;
+        this.recordLoss(app, name, `pod: ${name} was erased with a running pod of ${app.title}`, { isTolerated });
     }
 
     /** A rebuilt machine keeps its disks, but TopoLVM's finalizer deletes the claims of a Node that is deleted. */
     private checkFinalizer(name: string): void {
         for (const app of this.scene.apps.all.filter(({ options }) => options.volume === "topolvm")) {
             if (!this.intent.isAccepted(name)) this.checkVolumes(app, name);
-            else if (claimsOn(app, name).length > 0) this.permit(app, name);
+            else if (claimsOn(app, name).length > 0) this.acceptLoss(app, name);
         }
     }
 
     /** Returns whether a volume is lost. */
     private checkVolumes(app: App, name: string): boolean {
-        const { deleteLocalData, isLenient } = this.intent;
+        const { deleteLocalData, toleratesLosses } = this.intent;
         const [claim] = claimsOn(app, name);
         if (claim === undefined) return false;
-        if (deleteLocalData === true) this.permit(app, name);
-        else this.lose(app, name, isLenient, `data: ${name} was erased with the volume ${claim} of ${app.title}`);
+        const description = `data: ${name} was erased with the volume ${claim} of ${app.title}`;
+        if (deleteLocalData === true) this.acceptLoss(app, name);
+        else this.recordLoss(app, name, description, { isTolerated: toleratesLosses });
         return true;
     }
 
     private checkReadyPods(app: App, name: string): void {
-        const { kind, protection, isLenient } = this.intent;
+        const { kind, protection, toleratesLosses } = this.intent;
         // These pods can start only after the Node is deleted, or has joined again. They are checked after the run.
         if (kind === "rebuild" || isPendingFor(app, "topology spread")) return;
-        const mayWarn = isLenient || this.lacksOnlyNodes(app) || (protection === "standard" && app.isStuck);
+        const isTolerated = toleratesLosses || this.lacksOnlyNodes(app) || (protection === "standard" && app.isStuck);
         const counts = `${app.serving} of ${this.expectedOf(app)} pods (${app.nodes.join(" ")})`;
-        this.lose(app, name, mayWarn, `replica: ${name} was erased while ${app.title} had ${counts}`);
+        this.recordLoss(app, name, `replica: ${name} was erased while ${app.title} had ${counts}`, { isTolerated });
     }
 
-    private lose(app: App, name: string, mayWarn: boolean, what: string): void {
-        if (mayWarn) this.tolerated.push({ app, what });
-        else this.checker.report(what);
-        this.permit(app, name);
+    /** Reports a loss as a violation, unless the policy tolerates the loss with a warning. */
+    private recordLoss(app: App, name: string, description: string, { isTolerated }: { isTolerated: boolean }): void {
+        if (isTolerated) this.tolerated.push({ app, description });
+        else this.checker.report(description);
+        this.acceptLoss(app, name);
     }
 
-    /** Accepts the application's current loss, including the pods that still serve on the Node `erased`. */
-    private permit(app: App, erased?: string): void {
+    /** Accepts the application's current loss, including the pods that still serve on `erasedNode`. */
+    private acceptLoss(app: App, erasedNode?: string): void {
         this.harmed.add(app);
-        this.lowerExpectation(app, erased);
+        this.lowerExpectation(app, erasedNode);
     }
 
-    private lowerExpectation(app: App, erased?: string): void {
-        const remaining = app.pods.filter(({ isServing: serves, object }) => serves && nodeOf(object) !== erased);
+    private lowerExpectation(app: App, erasedNode?: string): void {
+        const remaining = app.pods.filter(({ isServing, object }) => isServing && nodeOf(object) !== erasedNode);
         this.expected.set(app, Math.min(this.expectedOf(app), remaining.length));
     }
 }
 
+/** Returns the application's running pods on the Node. DaemonSet pods do not count, because a drain leaves them. */
 function runningOn({ pods, options }: App, name: string): AppPod[] {
-    return options.kind === "DaemonSet"
-        ? []
-        : pods.filter(({ object, isRunning: runs }) => runs && nodeOf(object) === name);
+    return pods.filter(({ object, isRunning }) => options.kind !== "DaemonSet" && isRunning && nodeOf(object) === name);
 }
 
 function isPendingFor({ pods }: App, reason: string): boolean {
-    return pods.some(({ object }) => nodeOf(object) === undefined && JSON.stringify(object.status).includes(reason));
+    return pods.some((pod) => nodeOf(pod.object) === undefined && statusMentions(pod, reason));
+}
+
+function statusMentions({ object }: AppPod, text: string): boolean {
+    return JSON.stringify(object.status).includes(text);
 }

@@ -1,6 +1,6 @@
 /** The invariants on what a command reports. They require each resource to have the name of its machine. */
 import { isDeepStrictEqual } from "node:util";
-import { memberAt, nodeOf, serverOf } from "../../engine/queries";
+import { isControllerName, isWorkerName, memberAt, nodeOf, runsKubelet, serverOf } from "../../engine/queries";
 import type { Outcome } from "../../engine/stack";
 import { RESOURCES } from "../../sim";
 import type { Checker, Invariant } from "../checker";
@@ -17,7 +17,7 @@ export function successesAreComplete(checker: Checker): Invariant {
     const { sim, faults } = checker;
     /** The latest successful step of each node. A later fault or kill invalidates the entry. */
     const successes = new Map<string, { readonly outcome: Outcome; readonly faultCount: number }>();
-    const faultCount = (): number => faults.injected + faults.kills;
+    const faultCount = (): number => faults.injections + faults.kills;
     return {
         afterCommand(outcomes, isUndisturbed) {
             for (const outcome of outcomes) {
@@ -25,7 +25,8 @@ export function successesAreComplete(checker: Checker): Invariant {
                 const host = sim.getHost(node);
                 successes.delete(node);
                 if (error !== undefined || what === "read") continue;
-                if (what !== "delete" && faults.foreign.get(host)?.mayBeAdopted === true) faults.foreign.delete(host);
+                if (what !== "delete" && faults.foreignNodes.get(host)?.mayBeAdopted === true)
+                    faults.foreignNodes.delete(host);
                 if (!isUndisturbed || isStoredOnly) continue;
                 checkSuccess(outcome, "after", checker);
                 successes.set(node, { outcome, faultCount: faultCount() });
@@ -38,42 +39,48 @@ export function successesAreComplete(checker: Checker): Invariant {
     };
 }
 
+/** Compares the host and the cluster with what a successful step implies. `when` starts the violation's sentence. */
 function checkSuccess({ node: name, what }: Outcome, when: string, checker: Checker): void {
     const { sim, faults } = checker;
     const host = sim.getHost(name);
     const exists = what !== "delete";
-    if (exists && faults.renamed.has(host)) return;
-    const { installed } = host.units;
-    const isOwned = !faults.foreign.has(host);
+    if (exists && faults.renamedHosts.has(host)) return;
+    const isOwned = !faults.foreignNodes.has(host);
     // If the machine is unreachable, a delete removes only the cluster's side of the node.
     const isAbandoned = !exists && sim.world.network.isAddressMoved(host);
-    const kinds = isOwned ? [RESOURCES.etcdMembers, RESOURCES.controlNodes] : [];
+    const controllerKinds = isOwned ? [RESOURCES.etcdMembers, RESOURCES.controlNodes] : [];
     const found = {
-        k0s: isOwned && installed?.active === "active" && !isAbandoned,
+        k0s: isOwned && host.units.installed?.active === "active" && !isAbandoned,
         member: isOwned && memberAt(host, sim)?.learner === false,
         node: isOwned && nodeOf(host, sim) !== undefined,
-        objects: kinds.filter((kind) => sim.cluster.store.get(kind, host.hostName) !== undefined).length,
+        controllerObjects: controllerKinds.filter((kind) => sim.cluster.store.get(kind, host.hostName) !== undefined)
+            .length,
     };
-    const isMember = exists && name.startsWith("c");
-    const hasNode = exists && (!isMember || installed?.args.includes("--enable-worker=true") === true);
-    if (!isDeepStrictEqual(found, { k0s: exists, member: isMember, node: hasNode, objects: isMember ? 2 : 0 }))
+    const isMember = exists && isControllerName(name);
+    const expected = {
+        k0s: exists,
+        member: isMember,
+        node: exists && runsKubelet(host),
+        controllerObjects: isMember ? 2 : 0,
+    };
+    if (!isDeepStrictEqual(found, expected))
         checker.report(`${when} the successful ${what} of ${name}, the cluster has ${JSON.stringify(found)}`);
 }
 
 /** Every error is clear. Until the first fault, no lock is leaked and only the program or another stack causes an error. */
-export function failuresAreJustified(checker: Checker, hasOtherStacks: boolean): Invariant {
+export function failuresAreJustified(checker: Checker, stackCount: number): Invariant {
     const { sim, faults } = checker;
     const isJustified = ({ node, error }: Outcome): boolean => {
         const message = error?.message ?? "";
-        if (hasOtherStacks && (/#(quorum|lock-held)$/.test(message) || RESTORE_RESOURCE.test(message))) return true;
+        if (stackCount > 1 && (/#(quorum|lock-held)$/.test(message) || RESTORE_RESOURCE.test(message))) return true;
         // A worker may fail if its kubelet's only controller is gone, which `allowStrandedWorkers` permits.
         const server = sim.hosts.find(({ address }) => address === serverOf(sim.getHost(node)));
-        return node.startsWith("w") && server !== undefined && server.units.daemon === undefined;
+        return isWorkerName(node) && server !== undefined && server.units.daemon === undefined;
     };
     return {
         afterCommand(outcomes) {
             checker.report(...outcomes.flatMap(({ error }) => (error ? errorViolations(error.message) : [])));
-            if (faults.faultsAndInterruptions > 0) return;
+            if (faults.disruptions > 0) return;
             for (const { metadata, spec } of sim.cluster.store.list(RESOURCES.leases, "kube-system")) {
                 if (metadata.name.startsWith("pulumi-mke-") && (spec?.["holderIdentity"] ?? "") !== "")
                     checker.report(`the lock ${metadata.name} was not released`);
@@ -88,9 +95,10 @@ export function noSecondCluster(checker: Checker): Invariant {
     const { sim, faults } = checker;
     return {
         afterCommand() {
-            for (const other of sim.world.clusters) {
-                if (other === sim.cluster || other.pki !== sim.cluster.pki || other.daemons.size === 0) continue;
-                const isInjected = [...other.daemons].some(({ host }) => faults.standalone.has(host));
+            const sameCa = sim.world.clusters.filter(({ pki }) => pki === sim.cluster.pki);
+            for (const cluster of sameCa) {
+                if (cluster === sim.cluster || cluster.daemons.size === 0) continue;
+                const isInjected = [...cluster.daemons].some(({ host }) => faults.standaloneHosts.has(host));
                 checker.require(isInjected, "a second cluster runs with the same CA");
             }
         },

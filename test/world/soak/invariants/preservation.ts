@@ -16,6 +16,7 @@ export function manualChangesStay(checker: Checker): Invariant {
     const { sim, faults } = checker;
     const hosts = [...sim.hosts];
     const disks = new Set<Disk>();
+    /** Writes the administrator's file to each new disk, and requires the file on all other disks. */
     const checkFiles = (): void => {
         for (const { name, files } of hosts) {
             if (!disks.has(files)) files.write(MANUAL_FILE, "mine");
@@ -27,10 +28,10 @@ export function manualChangesStay(checker: Checker): Invariant {
     return {
         afterCommand() {
             const { store } = sim.cluster;
-            for (const { node: before, title, isPresent } of faults.manualChanges) {
-                const node = store.get(RESOURCES.nodes, before.name);
-                if (node !== undefined && node.metadata.uid === before.uid)
-                    checker.require(isPresent(node), `an administrator's ${title} on ${before.name} was removed`);
+            for (const { node: changedNode, title, isPresent } of faults.manualChanges) {
+                const node = store.get(RESOURCES.nodes, changedNode.name);
+                if (node !== undefined && node.metadata.uid === changedNode.uid)
+                    checker.require(isPresent(node), `an administrator's ${title} on ${changedNode.name} was removed`);
             }
             checkFiles();
             for (const { spec } of store.list(MKE_CONFIGS)) {

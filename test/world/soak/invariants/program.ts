@@ -1,27 +1,28 @@
 /** The invariants that a run destroys only what its program asks for. */
 import { isDeepStrictEqual } from "node:util";
+import { isErasure } from "../../engine/events";
 import { hasLiveMember, memberAt } from "../../engine/queries";
 import { RESOURCES, type SimEvent } from "../../sim";
 import { isReady } from "../../sim/k0s/kubelet";
 import type { Checker, Invariant } from "../checker";
-import { entriesOf, type Entry, KINDS, type ProgramSpec } from "../edits/program";
+import { entriesOf, type HostEntry, KINDS, type ProgramSpec } from "../edits/program";
 
 export class ProgramInvariants implements Invariant {
     /** The program entry under which each machine has joined. */
-    private readonly joined = new Map<string, Entry>();
+    private readonly joined = new Map<string, HostEntry>();
     /** The entries of the joined machines that the current run has reset. */
-    private erased: Entry[] = [];
+    private erased: HostEntry[] = [];
     /** The machines that had joined before the current run. */
     private established = new Set<string>();
-    private voters: number;
+    private voterCount: number;
 
     /** `editor.program` is the program of the current run. */
     constructor(
         private readonly checker: Checker,
         private readonly editor: { readonly program: ProgramSpec },
     ) {
-        this.voters = checker.sim.cluster.etcd.voters.length;
-        this.noteJoins();
+        this.voterCount = checker.sim.cluster.etcd.voters.length;
+        this.recordJoins();
     }
 
     beforeCommand(): void {
@@ -29,17 +30,18 @@ export class ProgramInvariants implements Invariant {
         this.established = new Set(this.joined.keys());
     }
 
-    onEvent({ kind, detail, host = "" }: SimEvent): void {
+    onEvent(event: SimEvent): void {
+        const { kind, host = "" } = event;
         if (kind === "etcd") this.checkVoters();
-        const old = this.joined.get(host);
-        if (kind !== "host" || detail !== "reset" || old === undefined) return;
+        const oldEntry = this.joined.get(host);
+        if (!isErasure(event) || oldEntry === undefined) return;
         this.joined.delete(host);
-        this.erased.push(old);
-        this.checkListedHost(old);
+        this.erased.push(oldEntry);
+        this.checkListedHost(oldEntry);
     }
 
     afterSettling(): void {
-        this.noteJoins();
+        this.recordJoins();
         const { isDeleted, onDestroy } = this.editor.program;
         if (!this.checker.sim.cluster.etcd.isAvailable && !(isDeleted === true && onDestroy === "reset"))
             this.checker.report("the cluster was destroyed, although the program did not ask for it");
@@ -49,13 +51,15 @@ export class ProgramInvariants implements Invariant {
 
     private checkVoters(): void {
         const { minControllers = 0, isDeleted } = this.editor.program;
-        const { length } = this.checker.sim.cluster.etcd.voters;
-        if (length < this.voters && length < minControllers && isDeleted !== true)
-            this.checker.report(`voters went from ${this.voters} to ${length} with minControllers: ${minControllers}`);
-        this.voters = length;
+        const before = this.voterCount;
+        const after = this.checker.sim.cluster.etcd.voters.length;
+        if (after < before && after < minControllers && isDeleted !== true)
+            this.checker.report(`voters went from ${before} to ${after} with minControllers: ${minControllers}`);
+        this.voterCount = after;
     }
 
-    private checkListedHost({ machine, resource, component }: Entry): void {
+    /** A host that the program still lists may be reset only for a delete-first replacement that can succeed. */
+    private checkListedHost({ machine, resource, component }: HostEntry): void {
         const listed = entriesOf(this.editor.program).find((entry) => entry.machine === machine);
         if (listed === undefined) return;
         const { installation, failsPreflight, mistake } = listed.component;
@@ -71,40 +75,42 @@ export class ProgramInvariants implements Invariant {
 
     private checkUnavailable(): void {
         const { maxUnavailable = Infinity, pool } = this.editor.program;
-        const out = pool.hosts
-            .map(([, machine]) => machine)
+        const unavailable = pool.hosts
+            .map(({ machine }) => machine)
             // In an in-place replacement, a worker that an earlier run left unavailable must wait for the workers ahead of it.
             .filter((machine) => pool.strategy !== "in-place" || this.established.has(machine))
             .filter((machine) => !this.isHealthy(machine));
-        if (out.length > maxUnavailable)
-            this.checker.report(`${out.join(", ")} were unavailable at once with maxUnavailable: ${maxUnavailable}`);
+        const violation = `${unavailable.join(", ")} were unavailable at once with maxUnavailable: ${maxUnavailable}`;
+        this.checker.require(unavailable.length <= maxUnavailable, violation);
     }
 
     /** A successor is the same resource on another machine, or else any new host of the same component. */
-    private checkSuccessors(kind: Entry["kind"]): void {
+    private checkSuccessors(kind: HostEntry["kind"]): void {
         const entries = entriesOf(this.editor.program);
-        const own = entries.filter((entry) => entry.kind === kind);
-        const hasFailed = ({ machine }: Entry): boolean => !this.joined.has(machine);
-        const isDropped = (old: Entry): boolean =>
-            old.kind === kind && !entries.some(({ machine }) => machine === old.machine);
-        const unmatched = this.erased.filter(isDropped).filter((old) => {
-            const successor = own.find(({ resource }) => resource === old.resource);
-            if (successor !== undefined && hasFailed(successor)) this.reportSuccessors([old], [successor]);
-            return successor === undefined;
-        });
-        const added = own.filter(({ machine }) => !this.established.has(machine));
+        const componentEntries = entries.filter((entry) => entry.kind === kind);
+        const hasFailed = ({ machine }: HostEntry): boolean => !this.joined.has(machine);
+        const isDropped = (oldEntry: HostEntry): boolean =>
+            oldEntry.kind === kind && !entries.some(({ machine }) => machine === oldEntry.machine);
+        const unmatched: HostEntry[] = [];
+        for (const oldEntry of this.erased.filter(isDropped)) {
+            const successor = componentEntries.find(({ resource }) => resource === oldEntry.resource);
+            if (successor === undefined) unmatched.push(oldEntry);
+            else if (hasFailed(successor)) this.reportSuccessors([oldEntry], [successor]);
+        }
+        const added = componentEntries.filter(({ machine }) => !this.established.has(machine));
         const failed = added.filter(hasFailed);
         // An earlier run may have joined some successors, so each failed successor requires only one predecessor to stay.
         const staying = [...this.joined.values()].filter(isDropped);
         if (unmatched.length > 0 && staying.length < failed.length) this.reportSuccessors(unmatched, failed);
     }
 
-    private reportSuccessors(predecessors: readonly Entry[], successors: readonly Entry[]): void {
-        const [gone, failed] = [predecessors, successors].map((all) => all.map(({ machine }) => machine).join(", "));
-        this.checker.report(`healthy ${gone} was reset, although its successor ${failed} failed to join`);
+    private reportSuccessors(predecessors: readonly HostEntry[], successors: readonly HostEntry[]): void {
+        const names = (entries: readonly HostEntry[]): string => entries.map(({ machine }) => machine).join(", ");
+        const reason = `its successor ${names(successors)} failed to join`;
+        this.checker.report(`healthy ${names(predecessors)} was reset, although ${reason}`);
     }
 
-    private noteJoins(): void {
+    private recordJoins(): void {
         for (const entry of entriesOf(this.editor.program)) {
             if (!this.joined.has(entry.machine) && this.isHealthy(entry.machine)) this.joined.set(entry.machine, entry);
         }

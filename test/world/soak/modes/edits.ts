@@ -1,12 +1,12 @@
 /** `--mode edits`: dead and healthy machines are replaced or deleted. One `up` must converge and delete no volume data. */
 import { posix } from "node:path";
 import { urlHost } from "../../../../provider/model/addresses";
-import { dataDirOf, nodeOf, serverOf } from "../../engine/queries";
+import { dataDirOf, isControllerName, nodeOf, serverOf } from "../../engine/queries";
 import type { SimHost } from "../../sim";
-import { runOnRandomCluster } from "../cluster";
-import type { Mode } from "../driver";
+import { type Cluster, runOnRandomCluster } from "../cluster";
+import type { Mode, Trial } from "../driver";
 import { Editor } from "../edits/editor";
-import { initialComponent, type Kind, machinesOf, replaceHosts } from "../edits/program";
+import { type ComponentKind, initialComponent, machinesOf, replaceHosts } from "../edits/program";
 import { blockDrain } from "../faults/temporary";
 import { TrialRandom } from "../random";
 
@@ -20,34 +20,36 @@ export const REMOVE_UNREACHABLE = { drain: { timeout: 30 }, onUnreachable: "remo
 export const editsMode: Mode = (options) => {
     const random = new TrialRandom(options);
     const size = { controllers: random.pick([3, 3, 3, MAX_CONTROLLERS]), workers: random.pick([1, 2, 3]) };
-    return runOnRandomCluster(options, random, { ...size, spare: ROUNDS * MAX_CONTROLLERS }, async (trial, cluster) => {
-        const form = random.pick(["plain", "list", "record"]);
-        const namesResourcesByKey = form !== "list";
-        const editor = new Editor(trial, cluster, {
-            controlPlane: initialComponent(cluster, "controlPlane", { namesResourcesByKey }),
-            pool: initialComponent(cluster, "pool", { namesResourcesByKey }),
-            isPlain: form === "plain",
-            shared: random.chance(0.3) ? REMOVE_UNREACHABLE : { ...REMOVE_UNREACHABLE, onUnreachable: "fail" },
-        });
-        await editor.converge("the first program");
-        for (let round = 0; round < ROUNDS && trial.checker.isClean; round += 1)
-            if (random.step()) await (random.chance(0.7) ? outage(editor) : plannedChange(editor));
-    });
+    return runOnRandomCluster(options, random, { ...size, spares: ROUNDS * MAX_CONTROLLERS }, scenario);
 };
 
+async function scenario(trial: Trial, cluster: Cluster): Promise<void> {
+    const { random, checker } = trial;
+    // The program declares each node by itself, or uses the components with an array or a record of hosts.
+    const form = random.pick(["single nodes", "array", "record"]);
+    const namesResourcesByKey = form !== "array";
+    const editor = new Editor(trial, cluster, {
+        controlPlane: initialComponent(cluster, "controlPlane", { namesResourcesByKey }),
+        pool: initialComponent(cluster, "pool", { namesResourcesByKey }),
+        withoutComponents: form === "single nodes",
+        shared: random.chance(0.3) ? REMOVE_UNREACHABLE : { ...REMOVE_UNREACHABLE, onUnreachable: "fail" },
+    });
+    await editor.converge("the first program");
+    for (let round = 0; round < ROUNDS && checker.isClean; round += 1)
+        if (random.step()) await (random.chance(0.7) ? runOutage(editor) : runPlannedChange(editor));
+}
+
 /** Workers and a minority of the controllers die, and each is replaced or deleted. */
-async function outage(editor: Editor): Promise<void> {
+async function runOutage(editor: Editor): Promise<void> {
     const { trial, cluster } = editor;
     const { sim, stack, random, checker } = trial;
     const minority = Math.floor((editor.program.controlPlane.hosts.length - 1) / 2);
-    const controllers = sample(editor, "controlPlane", Math.min(minority, random.pick([0, 1, 1, 2])));
-    const dead = [
-        ...controllers,
-        ...sample(editor, "pool", random.pick(controllers.length === 0 ? [1, 2] : [0, 1, 2])),
-    ];
+    const controllers = drawMachines(editor, "controlPlane", Math.min(minority, random.pick([0, 1, 1, 2])));
+    const workers = drawMachines(editor, "pool", random.pick(controllers.length === 0 ? [1, 2] : [0, 1, 2]));
+    const dead = [...controllers, ...workers];
     for (const name of dead) {
         checker.faults.inject(() => sim.getHost(name).powerOff());
-        remove(editor, name, "dead", random.chance(0.7));
+        removeMachine(editor, name, "dead", random.chance(0.7) ? "replaced" : "deleted");
     }
     // A simulated kubelet notices the loss of its API server only when k0s restarts.
     const servers = controllers.map((name) => urlHost(sim.getHost(name).address));
@@ -57,28 +59,27 @@ async function outage(editor: Editor): Promise<void> {
         trial.recordTestedCase("a worker loses its only controller", `: ${host.name}`);
     }
     await trial.wait(DETECTION_SECONDS);
-    if (random.chance(0.5)) checker.requireSuccess(await trial.command("refresh", () => stack.refresh()));
+    if (random.chance(0.5)) checker.requireSuccess(await trial.runCommand("refresh", () => stack.refresh()));
 
     // A deleted standalone resource or an emptied pool cannot receive a new `onUnreachable`, so the environment
     // variable must permit the removal.
-    const { isPlain = false, pool, shared } = editor.program;
-    if (shared["onUnreachable"] === "fail" && (isPlain || pool.hosts.length === 0 || random.chance(0.3)))
+    const { withoutComponents = false, pool, shared } = editor.program;
+    if (shared["onUnreachable"] === "fail" && (withoutComponents || pool.hosts.length === 0 || random.chance(0.3)))
         return editor.converge("outage", { env: { PULUMI_MKE_REMOVE_UNREACHABLE: dead.map(cluster.hostOf).join() } });
     editor.program = { ...editor.program, shared: REMOVE_UNREACHABLE };
     return editor.converge("outage");
 }
 
 /** Healthy machines are deleted or replaced while they hold data. */
-async function plannedChange(editor: Editor): Promise<void> {
+async function runPlannedChange(editor: Editor): Promise<void> {
     const { sim, random, checker } = editor.trial;
-    const all = machinesOf(editor.program, "controlPlane");
-    const replacesAll = all.length < 3 || random.chance(0.4);
-    // If `hosts` is an array, its addresses name the resources, so the provider needs one old entry to find the
-    // cluster.
-    const replaceable = editor.program.controlPlane.namesResourcesByKey ? all : all.slice(0, -1);
-    const controllers = replacesAll ? replaceable : sample(editor, "controlPlane", 1);
-    for (const name of [...controllers, ...sample(editor, "pool", random.pick([0, 1]))]) {
-        remove(editor, name, "healthy", replacesAll);
+    const allControllers = machinesOf(editor.program, "controlPlane");
+    const replacesAll = allControllers.length < 3 || random.chance(0.4);
+    // The addresses in a `hosts` array name the resources, so the provider needs an old entry to find the cluster.
+    const replaceable = editor.program.controlPlane.namesResourcesByKey ? allControllers : allControllers.slice(0, -1);
+    const controllers = replacesAll ? replaceable : drawMachines(editor, "controlPlane", 1);
+    for (const name of [...controllers, ...drawMachines(editor, "pool", random.pick([0, 1]))]) {
+        removeMachine(editor, name, "healthy", replacesAll ? "replaced" : "deleted");
         const host = sim.getHost(name);
         if (nodeOf(host, sim) === undefined) continue;
         // The volume is a hostPath inside the data directory, and its pod outlasts the drain.
@@ -89,26 +90,25 @@ async function plannedChange(editor: Editor): Promise<void> {
     await editor.converge("planned change");
 }
 
-function remove(editor: Editor, name: string, state: "dead" | "healthy", isReplaced: boolean): void {
-    const [kind, role] = name.startsWith("c")
-        ? (["controlPlane", "controller"] as const)
-        : (["pool", "worker"] as const);
-    editor.program = replaceHosts(editor.program, kind, [name], isReplaced ? editor.spare : undefined);
-    editor.trial.recordTestedCase(`a ${state} ${role} is ${isReplaced ? "replaced" : "deleted"}`, `: ${name}`);
+/** Replaces or deletes the machine's entry in the program. */
+function removeMachine(editor: Editor, name: string, state: "dead" | "healthy", edit: "replaced" | "deleted"): void {
+    const kind = isControllerName(name) ? "controlPlane" : "pool";
+    const role = isControllerName(name) ? "controller" : "worker";
+    editor.program = replaceHosts(editor.program, kind, [name], edit === "replaced" ? editor.takeSpare : undefined);
+    editor.trial.recordTestedCase(`a ${state} ${role} is ${edit}`, `: ${name}`);
 }
 
-/** Favours the first machine, because the other resources depend on it and workers join through it. */
-function sample({ program, trial }: Editor, kind: Kind, count: number): string[] {
+/** Draws machines, and favours the first machine, because other resources depend on it and workers join through it. */
+function drawMachines({ program, trial }: Editor, kind: ComponentKind, count: number): string[] {
     return machinesOf(program, kind)
-        .map((name, at) => ({ name, rank: trial.random.next() / (at === 0 ? 3 : 1) }))
-        .sort((one, other) => one.rank - other.rank)
+        .map((name, index) => ({ name, rank: trial.random.next() / (index === 0 ? 3 : 1) }))
+        .sort((left, right) => left.rank - right.rank)
         .slice(0, count)
         .map(({ name }) => name);
 }
 
 /** Searches the whole disk, because a removal may move the data to a safe place. */
 function hasVolume(host: SimHost, directory = "/"): boolean {
-    return host.files
-        .list(directory)
-        .some((name) => name === VOLUME_FILE || hasVolume(host, posix.join(directory, name)));
+    const names = host.files.list(directory);
+    return names.includes(VOLUME_FILE) || names.some((name) => hasVolume(host, posix.join(directory, name)));
 }

@@ -20,20 +20,24 @@ const MAX_SECTIONS = 4;
 const MAX_RECOVERY_RUNS = 12;
 
 export const faultsMode: Mode = (options) => {
-    const traits = new TrialRandom(options);
-    return runOnRandomCluster(options, new TrialRandom(options), { traits }, async (trial, cluster) => {
+    const traitsRandom = new TrialRandom(options);
+    return runOnRandomCluster(options, new TrialRandom(options), { traitsRandom }, async (trial, cluster) => {
+        const { sim, checker } = trial;
         const { planted } = options;
-        const fraction = traits.next();
-        const count = planted?.focus.stacks ?? (fraction < 0.12 ? 3 : fraction < 0.4 ? 2 : 1);
+        const count = planted?.focus.stacks ?? drawStackCount(traitsRandom);
         const stacks = [trial.stack];
-        while (stacks.length < count)
-            stacks.push(await addStack(trial.sim, `stack${stacks.length + 1}`, planted?.patches));
-        const { checker } = trial;
-        checker.add(successesAreComplete(checker), noSecondCluster(checker), failuresAreJustified(checker, count > 1));
+        while (stacks.length < count) stacks.push(await addStack(sim, `stack${stacks.length + 1}`, planted?.patches));
+        checker.add(successesAreComplete(checker), noSecondCluster(checker), failuresAreJustified(checker, count));
         runPodsOnEveryNode(cluster);
         await new FaultScenario(trial, cluster, stacks).run();
     });
 };
+
+function drawStackCount(random: TrialRandom): number {
+    const fraction = random.next();
+    if (fraction < 0.12) return 3;
+    return fraction < 0.4 ? 2 : 1;
+}
 
 class FaultScenario {
     private readonly injector: FaultInjector;
@@ -54,22 +58,24 @@ class FaultScenario {
     async run(): Promise<void> {
         const { trial, injector, stacks } = this;
         const { random, checker } = trial;
-        const { faults, triggers, kills, change } = trial.options.planted?.focus ?? {};
-        const injectsOnlyAtTriggers = triggers !== undefined && kills !== true;
-        const faultProbability = faults === undefined ? 0.35 : injectsOnlyAtTriggers ? 0 : 0.8;
+        const focus = trial.options.planted?.focus;
+        const { faults, triggers, interrupts, change } = focus ?? {};
+        // A planted bug that needs a fault gets one in most rounds, unless the fault must occur at a trigger.
+        const focusedProbability = triggers !== undefined && !interrupts ? 0 : 0.8;
+        const faultProbability = faults === undefined ? 0.35 : focusedProbability;
         await this.up(stacks);
         for (let round = 0; round < ROUNDS && checker.isClean; round += 1) {
             if (random.step(faultProbability)) injector.inject();
             if (random.step()) {
                 const chosen = change !== undefined && random.chance(0.8) ? change : random.pick(CHANGES);
-                injector.recentHost = this.programs.change(chosen, injector.recentHost) ?? injector.recentHost;
+                injector.recentHost = this.programs.applyChange(chosen, injector.recentHost) ?? injector.recentHost;
             }
             if (random.step(0.4)) await trial.settle(SETTLE_SECONDS);
             if (random.step(0.25)) await this.refresh(random.pick(stacks));
             if (random.step(0.85)) injector.schedule();
             if (random.step()) await this.up(random.chance(0.5) ? stacks : [random.pick(stacks)]);
         }
-        if (checker.isClean && kills !== false) await this.recover();
+        if (checker.isClean && (focus === undefined || interrupts)) await this.recover();
     }
 
     /** Repairs the faults, then repeats `up` and follows the runbook until nothing is left to do. */
@@ -81,58 +87,57 @@ class FaultScenario {
             trial.note(description);
             checker.faults.inject(repair);
         });
-        let last: readonly Outcome[] = [];
+        let outcomes: readonly Outcome[] = [];
         for (let runs = 0, refusals = 0; runs < MAX_RECOVERY_RUNS && refusals < RETRIES + MAX_SECTIONS; runs += 1) {
             await trial.settle(SETTLE_SECONDS);
             // If the faults have destroyed a majority of etcd's disks, only a backup can help.
             if (!sim.cluster.etcd.isAvailable) return;
             for (const stack of stacks) await this.refresh(stack);
             // The runbook advises this flag after a refusal, because a pending delete may unblock the refused step.
-            last = await this.up(stacks, { continueOnError: refusals > 0 });
-            if (last.length === 0 && !programs.deleteRestored()) return;
-            if (last.every(({ error }) => error === undefined)) continue;
-            const lost = last.filter(
-                ({ what, error }) => what === "delete" && RESTORE_RESOURCE.test(error?.message ?? ""),
-            );
-            for (const { node } of lost) programs.restore(node);
-            if (lost.length > 0 || ++refusals < RETRIES) continue;
+            outcomes = await this.up(stacks, { continueOnError: refusals > 0 });
+            if (outcomes.length === 0 && !programs.deleteRestored()) return;
+            if (outcomes.every(({ error }) => error === undefined)) continue;
+            const deletes = outcomes.filter(({ what }) => what === "delete");
+            const toRestore = deletes.filter(({ error }) => RESTORE_RESOURCE.test(error?.message ?? ""));
+            for (const { node } of toRestore) programs.restore(node);
+            if (toRestore.length > 0 || ++refusals < RETRIES) continue;
             // The user opens the runbook only for a fault that needs it, or for workers whose only controller was
             // removed. The provider must repair all other damage by itself.
-            const isStranded = last.some(({ error }) => /#stranded-workers$/.test(error?.message ?? ""));
-            const topics = injector.needsRunbook || isStranded ? runbook.follow(last) : [];
+            const isStranded = outcomes.some(({ error }) => /#stranded-workers$/.test(error?.message ?? ""));
+            const topics = injector.needsRunbook || isStranded ? runbook.follow(outcomes) : [];
             if (topics.length === 0) break;
-            trial.runbooksAndOverridesUsed.push(...topics);
+            trial.adviceFollowed.push(...topics);
         }
-        for (const { node, what, error } of last)
+        for (const { node, what, error } of outcomes)
             checker.report(`${what} of ${node} never converges: ${error?.message ?? "every up repeats it"}`);
     }
 
     /** Runs `up` in these stacks concurrently. */
     private up(stacks: readonly Stack[], options: UpOptions = {}): Promise<readonly Outcome[]> {
         const { sim, checker } = this.trial;
-        const runs = stacks.map((stack) => ({ stack, program: this.programs.of(stack) }));
+        const runs = stacks.map((stack) => ({ stack, program: this.programs.programOf(stack) }));
         for (const { stack, program } of runs) {
             for (const name of program.keys()) {
                 // A program may adopt a foreign node of this cluster if it newly declares the host, or repeats a join.
-                const foreign = checker.faults.foreign.get(sim.getHost(name));
+                const foreign = checker.faults.foreignNodes.get(sim.getHost(name));
                 const isNew = (stack.state.get(name)?.outs["status"] ?? "joining") === "joining";
                 if (isNew && foreign?.isInCluster === true) foreign.mayBeAdopted = true;
             }
         }
         const titles = runs.map(({ stack, program }) => `up of ${stack.name}: ${[...program.keys()].sort().join(" ")}`);
-        return this.command(titles.join("; "), async () =>
-            (await Promise.all(runs.map(({ stack, program }) => stack.up(program, options)))).flat(),
-        );
+        const upAll = () => Promise.all(runs.map(({ stack, program }) => stack.up(program, options)));
+        return this.runCommand(titles.join("; "), async () => (await upAll()).flat());
     }
 
     private refresh(stack: Stack): Promise<readonly Outcome[]> {
-        return this.command(`refresh of ${stack.name}`, () => stack.refresh());
+        return this.runCommand(`refresh of ${stack.name}`, () => stack.refresh());
     }
 
-    private async command(title: string, run: () => Promise<readonly Outcome[]>): Promise<readonly Outcome[]> {
+    /** Runs a command, and lets the cluster settle if the command was interrupted. */
+    private async runCommand(title: string, run: () => Promise<readonly Outcome[]>): Promise<readonly Outcome[]> {
         const { faults } = this.trial.checker;
         const { interruptions } = faults;
-        const outcomes = await this.trial.command(title, run);
+        const outcomes = await this.trial.runCommand(title, run);
         if (faults.interruptions > interruptions) await this.trial.settle(SETTLE_SECONDS);
         return outcomes;
     }

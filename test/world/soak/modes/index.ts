@@ -10,6 +10,7 @@ import { restoreMode } from "./restore";
 import { rolloutsMode } from "./rollouts";
 import { upgradesMode } from "./upgrades";
 
+/** Of ten consecutive seeds, four run `edits`, four `faults`, one `bootstrap` and one `upgrades`. */
 const mixedMode: Mode = (options) => {
     if (options.seed % 10 === 8) return bootstrapMode(options);
     if (options.seed % 10 === 9) return upgradesMode(options);

@@ -7,15 +7,17 @@ import type { Mode } from "../driver";
 import { DISRUPTED_EDITS } from "../edits/disrupted";
 import { Editor } from "../edits/editor";
 import { type Attempt, MISTAKES, type RiskyEdit } from "../edits/mistakes";
-import { type ComponentSpec, initialComponent, type Kind, type ProgramSpec } from "../edits/program";
+import { type ComponentKind, type ComponentSpec, initialComponent, type ProgramSpec } from "../edits/program";
 import { upWithIncident } from "../faults/incidents";
 import { ProgramInvariants } from "../invariants/program";
 import { TrialRandom } from "../random";
 
 const ROUNDS = 3;
 const MAX_NODES = 3;
-/** The possible series of runs after one mistake. Each flag is a run's `--continue-on-error`. */
-const RUNS = [[false], [true], [true], [false, true]] as const;
+const PLAIN = { continueOnError: false };
+const CONTINUING = { continueOnError: true };
+/** The possible series of runs after one mistake, as the options of each run. */
+const RUN_SERIES = [[PLAIN], [CONTINUING], [CONTINUING], [PLAIN, CONTINUING]] as const;
 
 export const mistakesMode = modeOf(MISTAKES);
 export const incidentsMode = modeOf(DISRUPTED_EDITS);
@@ -24,10 +26,10 @@ export const plantedMistakesMode = modeOf([...MISTAKES, ...DISRUPTED_EDITS]);
 function modeOf(catalogue: readonly RiskyEdit[]): Mode {
     return (options) => {
         const focus = options.planted?.focus;
-        const edits = catalogue.filter(({ title }) => focus?.mistakes?.test(title) ?? true);
+        const edits = catalogue.filter(({ title }) => focus?.edits?.test(title) ?? true);
         const random = new TrialRandom(options);
         const size = { controllers: random.pick([1, 1, 2, MAX_NODES, MAX_NODES]), workers: random.pick([1, 2, 2, 3]) };
-        return runOnRandomCluster(options, random, { ...size, spare: ROUNDS * MAX_NODES }, async (trial, cluster) => {
+        return runOnRandomCluster(options, random, { ...size, spares: ROUNDS * MAX_NODES }, async (trial, cluster) => {
             const { checker } = trial;
             const editor = new Editor(trial, cluster, { ...drawProgram(cluster, random), ...focus?.program });
             checker.add(new ProgramInvariants(checker, editor));
@@ -43,51 +45,50 @@ function modeOf(catalogue: readonly RiskyEdit[]): Mode {
 }
 
 function drawProgram(cluster: Cluster, random: TrialRandom): ProgramSpec {
-    const drawComponent = (kind: Kind): ComponentSpec => ({
+    const drawComponent = (kind: ComponentKind): ComponentSpec => ({
         ...initialComponent(cluster, kind, { namesResourcesByKey: random.chance(0.5) }),
         ...(random.chance(0.35) && { strategy: "in-place" }),
     });
     const controlPlane = drawComponent("controlPlane");
-    const { length } = controlPlane.hosts;
+    const controllerCount = controlPlane.hosts.length;
     return {
         controlPlane,
         pool: drawComponent("pool"),
         shared: { drain: { timeout: 30, onFailure: "fail" }, timeouts: { connect: 20 } },
         onDestroy: random.chance(0.65) ? "reset" : "fail",
-        minControllers: random.pick([undefined, undefined, length, Math.max(length - 1, 1)]),
+        minControllers: random.pick([undefined, undefined, controllerCount, Math.max(controllerCount - 1, 1)]),
         maxUnavailable: random.pick([undefined, 1, 1, 2]),
     };
 }
 
 async function runFirstApplicable(editor: Editor, edits: readonly RiskyEdit[]): Promise<void> {
-    for (const { title, make } of edits) {
-        const attempt = make(editor.program, { random: editor.trial.random, spare: editor.spare });
+    for (const { title, apply } of edits) {
+        const attempt = apply(editor.program, { random: editor.trial.random, takeSpare: editor.takeSpare });
         if (attempt === undefined) continue;
         editor.trial.recordTestedCase(title, attempt.fault && `: ${attempt.fault.machine}`);
         return runAttempt(editor, attempt);
     }
 }
 
-async function runAttempt(
-    editor: Editor,
-    { program, fault, incident, correction, isDeliberate }: Attempt,
-): Promise<void> {
+/** Runs the edited program, and then requires that the original or the corrected program converges. */
+async function runAttempt(editor: Editor, attempt: Attempt): Promise<void> {
+    const { program, fault, incident, correction, isDeliberate } = attempt;
     const { sim, random, checker } = editor.trial;
     const original = editor.program;
-    const runs = random.pick(RUNS);
-    const next = correction !== undefined && random.chance(0.5) ? correction : original;
+    const runs = random.pick(RUN_SERIES);
+    const finalProgram = correction !== undefined && random.chance(0.5) ? correction : original;
     editor.program = program;
     if (isDeliberate === true) {
-        await editor.converge("deliberate", { continueOnError: runs[0] });
+        await editor.converge("deliberate", runs[0]);
     } else if (incident !== undefined) {
-        await upWithIncident(editor, original, incident, { continueOnError: runs[0] });
+        await upWithIncident(editor, original, incident, runs[0]);
     } else {
         const repair = fault?.inject(sim.getHost(fault.machine));
-        for (const continueOnError of runs) if (checker.isClean) await editor.up("mistaken", { continueOnError });
+        for (const options of runs) if (checker.isClean) await editor.up("mistaken", options);
         repair?.();
     }
-    editor.program = next;
-    if (checker.isClean) await editor.converge(next === original ? "reverted" : "corrected");
+    editor.program = finalProgram;
+    if (checker.isClean) await editor.converge(finalProgram === original ? "reverted" : "corrected");
 }
 
 async function destroy(editor: Editor): Promise<void> {
@@ -97,7 +98,7 @@ async function destroy(editor: Editor): Promise<void> {
         await editor.converge("opt-in");
     }
     if (!checker.isClean) return;
-    editor.trial.recordTestedCase("destroyed with the opt-in");
+    editor.trial.recordTestedCase('destroyed with onDestroy: "reset"');
     editor.program = { ...editor.program, isDeleted: true };
     checker.requireSuccess(await editor.up("destroy"));
     for (const { name, units } of sim.hosts)

@@ -1,11 +1,11 @@
 /** `--mode operator`: a hurried user changes a busy cluster, and interrupts, retries, reverts or follows the advice in errors. */
 import { isReset } from "../../engine/events";
-import { isCordoned } from "../../engine/queries";
+import { isControllerName, isCordoned, isWorkerName } from "../../engine/queries";
 import { HOOKS, Scene, type SceneStart } from "../../engine/scene";
 import { hostsOf, namesIn, type SceneProgram, workersOf } from "../../engine/scene-program";
 import { launchUnmanaged, terminateUnmanaged, ZONE } from "../../sim";
 import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, type Trial } from "../driver";
-import { type Layout, type Request, REQUESTS, zoneOf } from "../edits/requests";
+import { type ChangeRequest, type Layout, REQUESTS, zoneOf } from "../edits/requests";
 import type { Repair } from "../faults/temporary";
 import { WORKLOAD_TRIGGERS } from "../faults/triggers";
 import { WORKLOAD_FAULTS } from "../faults/workloads";
@@ -13,23 +13,23 @@ import { claimDeletions } from "../invariants/claim-deletions";
 import { LossInvariants } from "../invariants/losses";
 import { WorkloadInvariants } from "../invariants/workloads";
 import { claimsOn, deployApplications, describeApplication, GPU, MANAGED } from "../workloads/applications";
-import { Intent, type Protection } from "../workloads/intent";
+import { type Protection, UserIntent } from "../workloads/intent";
 import { mayBeRefused } from "../workloads/refusals";
 
 /** The pod garbage collector and the slowest application need this time. */
 const SETTLE_SECONDS = 120;
-const RECREATE = '`drain.deleteLocalData: "recreate"`';
+/** Errors quote this input if they advise deleting a claim, so that its replica is recreated on another node. */
+const RECREATE_ADVICE = '`drain.deleteLocalData: "recreate"`';
 /** Matches an override that an error advises: an environment variable that names the hosts whose loss is accepted. */
-const OVERRIDE = /(PULUMI_MKE_\w+)='?([^\s'`]+)'?(?=[^`\n]* pulumi up)/g;
+const OVERRIDE_ADVICE = /(PULUMI_MKE_\w+)='?([^\s'`]+)'?(?=[^`\n]* pulumi up)/g;
 
 export const operatorMode: Mode = (options) => runTrial(options, scenario);
 
 async function scenario(trial: Trial): Promise<void> {
     const { random } = trial;
     // Replacing workers has the most ways to harm an application.
-    const favoured = REQUESTS.filter(
-        ({ title, changesControllers }) => /^(replace|rebuild)/.test(title) && !changesControllers,
-    );
+    const replacements = REQUESTS.filter(({ title }) => /^(replace|rebuild)/.test(title));
+    const favoured = replacements.filter(({ changesControllers }) => !changesControllers);
     const request = random.pick([...REQUESTS, ...favoured, ...favoured]);
     const start = {
         cp: request.changesControllers ? "c1 c2 c3" : "c1",
@@ -42,16 +42,17 @@ async function scenario(trial: Trial): Promise<void> {
     trial.recordTestedCase(request.title, `: ${hostsOf(start).join(" ")}, balancer ${start.balancer}`);
     trial.recordTestedCase(`protection ${protection}`);
     const scene = await Scene.adopt(trial.sim, trial.stack, start);
-    await new Operator(trial, scene, new Intent(scene, protection, request.kind, start)).work(start, request);
+    const intent = new UserIntent(scene, protection, request.kind, start);
+    await new SimulatedUser(trial, scene, intent).carryOut(start, request);
 }
 
-/** The simulated user, not a Kubernetes operator. */
-class Operator {
+/** The person who runs Pulumi. */
+class SimulatedUser {
     private readonly losses: LossInvariants;
     private readonly workloads: WorkloadInvariants;
     /** The program before the request, which a revert restores. */
-    private previous: SceneProgram;
-    /** The overrides that are exported in the operator's shell. */
+    private previousProgram: SceneProgram;
+    /** The overrides that are exported in the user's shell. */
     private env: Record<string, string> = {};
     /** The errors of the latest run. */
     private errors = "";
@@ -61,37 +62,41 @@ class Operator {
     constructor(
         private readonly trial: Trial,
         private readonly scene: Scene,
-        private readonly intent: Intent,
+        private readonly intent: UserIntent,
     ) {
-        this.previous = intent.program;
+        this.previousProgram = intent.program;
         this.losses = new LossInvariants(scene, intent, trial.checker);
         this.workloads = new WorkloadInvariants(scene, intent, this.losses, trial.checker);
         trial.checker.add(this.losses, this.workloads, claimDeletions(scene, intent, trial));
     }
 
-    async work(start: SceneProgram & Layout, request: Request): Promise<void> {
+    /** Deploys applications, runs the request under random faults and interruptions, and reacts until it succeeds. */
+    async carryOut(start: SceneProgram & Layout, request: ChangeRequest): Promise<void> {
         const { scene, intent, workloads } = this;
         const { random, checker } = this.trial;
         const goal = { ...start, ...request.change(start) };
         this.deployApplications();
-        if (random.step(scene.apps.all.some(({ options }) => options.name.startsWith("database")) ? 0.65 : 0.1)) {
+        const hasDatabase = scene.apps.all.some(({ options }) => options.name.startsWith("database"));
+        if (random.step(hasDatabase ? 0.65 : 0.1)) {
             if (random.chance(0.3)) intent.concurrency = 2;
             this.setDeleteLocalData(random.chance(0.8) ? "recreate" : true);
         }
         // A pool that is dropped has only the inputs that an earlier run has stored.
-        this.previous = intent.program = { ...start, ...request.prepare?.(start) };
-        checker.require(await this.up(false), "refused: a run that removes nothing failed");
+        this.previousProgram = intent.program = { ...start, ...request.prepare?.(start) };
+        checker.require(await this.up(), "refused: a run that removes nothing failed");
         intent.program = goal;
         if (random.step(0.2)) this.startAutoscaler();
         // An undisturbed request shows whether the provider refuses too much.
         const isDisturbed = random.step(0.75);
-        const afterFirstRun = random.step(0.75) && isDisturbed ? this.planFault(start, goal) : undefined;
+        const injectFault = random.step(0.75) && isDisturbed ? this.planFault(start, goal) : undefined;
         if (workloads.active && request.prepare) await scene.wait(SETTLE_SECONDS);
         const isRisky = mayBeRefused(scene, intent);
         this.losses.takeBaseline();
-        let hasSucceeded = await this.up(random.step(afterFirstRun && !workloads.active ? 0.8 : 0.6) && isDisturbed);
-        afterFirstRun?.();
-        const isHarmless = afterFirstRun === undefined && checker.faults.interruptions === 0 && !isRisky;
+        const isFaultPending = injectFault !== undefined && !workloads.active;
+        const isInterrupted = random.step(isFaultPending ? 0.8 : 0.6) && isDisturbed;
+        let hasSucceeded = await this.up({ isInterrupted });
+        injectFault?.();
+        const isHarmless = injectFault === undefined && checker.faults.interruptions === 0 && !isRisky;
         if (isHarmless) this.trial.recordTestedCase("a request that must succeed");
         checker.require(hasSucceeded || !isHarmless, "refused: a harmless request failed");
         for (let round = 0; round < 2 && !hasSucceeded && checker.isClean; round += 1)
@@ -106,12 +111,10 @@ class Operator {
         const delay = random.step(0.3) ? random.pick([10, 25]) : 0;
         if (delay > 0) this.trial.recordTestedCase("labels arrive late", `, after ${delay} s`);
         scene.apps.driverSeconds = delay;
-        for (const { name } of scene.sim.hosts)
-            scene.apps.label(
-                name,
-                { [ZONE]: zoneOf(name), ...(name.startsWith("w") && MANAGED) },
-                scene.node(name) ? 0 : delay,
-            );
+        for (const { name } of scene.sim.hosts) {
+            const labels = { [ZONE]: zoneOf(name), ...(isWorkerName(name) && MANAGED) };
+            scene.apps.label(name, labels, scene.node(name) ? 0 : delay);
+        }
         scene.apps.label("w1", GPU);
         deployApplications(scene.apps, random, workers);
         this.trial.note(scene.apps.all.map(describeApplication).join(", "));
@@ -124,12 +127,13 @@ class Operator {
         });
     }
 
+    /** Launches an unmanaged Node every minute for five minutes, and terminates each Node after 70 s. */
     private startAutoscaler(): void {
         const { sim } = this.scene;
         this.trial.recordTestedCase("an autoscaler runs");
-        for (let at = 0; at < 5; at += 1) {
-            sim.world.clock.after(at * 60, () => launchUnmanaged(sim, `auto${at}`));
-            sim.world.clock.after(at * 60 + 70, () => terminateUnmanaged(sim, `auto${at}`));
+        for (let minute = 0; minute < 5; minute += 1) {
+            sim.world.clock.after(minute * 60, () => launchUnmanaged(sim, `auto${minute}`));
+            sim.world.clock.after(minute * 60 + 70, () => terminateUnmanaged(sim, `auto${minute}`));
         }
     }
 
@@ -140,25 +144,25 @@ class Operator {
         const added = hostsOf(goal).filter((name) => !hostsOf(start).includes(name));
         const removed = hostsOf(start).filter((name) => !hostsOf(goal).includes(name));
         const rebooted = goal.plane?.maintenance ? namesIn(goal.cp) : workersOf(goal);
-        const old = removed.length > 0 ? removed : rebooted;
-        const isWorker = (name: string): boolean => name.startsWith("w");
+        const oldNodes = removed.length > 0 ? removed : rebooted;
         const hosts = {
             "new nodes": added,
-            "new workers": added.filter(isWorker),
-            "new controllers": added.filter((name) => !isWorker(name)),
-            "old nodes": old,
-            "old workers": old.filter(isWorker),
+            "new workers": added.filter(isWorkerName),
+            "new controllers": added.filter(isControllerName),
+            "old nodes": oldNodes,
+            "old workers": oldNodes.filter(isWorkerName),
         };
         const fault = random.pick(WORKLOAD_FAULTS.filter(({ targets }) => hosts[targets].length > 0));
         const candidates = hosts[fault.targets];
         // Several dead controllers would cost the quorum, whatever the provider does.
-        const mayAffectAll = fault.disables !== true || candidates.every(isWorker);
+        const mayAffectAll = fault.disablesNode !== true || candidates.every(isWorkerName);
         const victims = mayAffectAll && random.chance(0.6) ? candidates : [random.pick(candidates)];
+        // A late fault begins during the first run, or between the first and the second run.
         const when = fault.mayBeLate ? random.pick(["before", "during", "between", "between"]) : "before";
         const inject = (): void => {
             if (this.repairs.size > 0) return;
             this.trial.recordTestedCase(fault.title, ` on ${victims.join(" ")}`);
-            this.workloads.onFault({ fault, victims, at: when === "before" ? undefined : scene.sim.now });
+            this.workloads.onFault({ fault, victims, beganAt: when === "before" ? undefined : scene.sim.now });
             for (const name of victims) this.repairs.set(name, fault.inject(scene, name));
         };
         if (when === "before") inject();
@@ -166,7 +170,7 @@ class Operator {
         return inject;
     }
 
-    /** Returns a function that cancels the action. */
+    /** Runs the action shortly after a random kind of event. Returns a function that cancels the action. */
     private atRandomTrigger(action: (trigger: string) => void): () => void {
         const [trigger, matches] = this.trial.random.pick(Object.entries(WORKLOAD_TRIGGERS));
         const delay = this.trial.random.pick([0, 0.5, 0.5, 3, 20]);
@@ -177,32 +181,34 @@ class Operator {
         return () => cancel();
     }
 
+    /** Retries, reverts or follows the advice after a failed run. Returns whether the next run succeeds. */
     private async react(): Promise<boolean> {
-        const { scene, intent, previous } = this;
+        const { scene, intent, previousProgram } = this;
         const { random, checker } = this.trial;
         await scene.wait(random.pick([10, SETTLE_SECONDS, SETTLE_SECONDS]));
-        const seesCordon = hostsOf(previous).some((name) => isCordoned(scene.node(name)));
+        const seesCordon = hostsOf(previousProgram).some((name) => isCordoned(scene.node(name)));
         const reaction =
             seesCordon && random.chance(0.5) ? "revert" : random.pick(["retry", "revert", "advice", "advice"]);
-        if (reaction === "revert" && intent.program !== previous) await this.revert();
+        if (reaction === "revert" && intent.program !== previousProgram) await this.revert();
         if (reaction === "advice" && this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
         // This error asks for a program edit before its override. The user skips the edit, so the error may repeat.
         const skipsEdit = this.errors.includes("delete it from the program; then run");
         const advice = reaction === "advice" ? await this.followAdvice() : undefined;
-        const hasSucceeded = await this.up(random.chance(0.15));
-        const isRepeated =
-            advice === RECREATE ? this.errors.includes(advice) : this.errors.match(OVERRIDE)?.join() === advice;
-        checker.require(
-            advice === undefined || skipsEdit || !isRepeated,
-            `advice: ${advice} was followed, and is advised again`,
-        );
+        const hasSucceeded = await this.up({ isInterrupted: random.chance(0.15) });
+        if (advice === undefined || skipsEdit) return hasSucceeded;
+        const isRepeated = advice === RECREATE_ADVICE ? this.errors.includes(advice) : this.advisedOverrides === advice;
+        checker.require(!isRepeated, `advice: ${advice} was followed, and is advised again`);
         return hasSucceeded;
+    }
+
+    private get advisedOverrides(): string | undefined {
+        return this.errors.match(OVERRIDE_ADVICE)?.join();
     }
 
     private async revert(): Promise<void> {
         const { scene, intent } = this;
         this.trial.recordTestedCase("a revert");
-        intent.program = this.previous;
+        intent.program = this.previousProgram;
         // Erased hosts join again, but the hosts that were never erased replace nothing. The provider may therefore see
         // the removal of the new nodes as a shrink, and only the rules of a shrink are certain to apply.
         if (intent.kind === "replacement") intent.kind = "shrink";
@@ -213,22 +219,23 @@ class Operator {
     /** Returns the advice, or undefined if the latest errors advise nothing new. */
     private async followAdvice(): Promise<string | undefined> {
         const { errors, intent, trial } = this;
-        if (errors.includes(RECREATE) && intent.deleteLocalData !== "recreate" && trial.random.chance(0.7)) {
+        if (errors.includes(RECREATE_ADVICE) && intent.deleteLocalData !== "recreate" && trial.random.chance(0.7)) {
             this.setDeleteLocalData("recreate");
-            if (!errors.includes(`revert the change, store ${RECREATE}`)) return RECREATE;
+            if (!errors.includes(`revert the change, store ${RECREATE_ADVICE}`)) return RECREATE_ADVICE;
             const { program, kind } = intent;
             await this.revert();
-            if (!(await this.up(false))) return undefined;
+            if (!(await this.up())) return undefined;
             Object.assign(intent, { program, kind });
             this.losses.takeBaseline({ isRevert: true });
-            return RECREATE;
+            return RECREATE_ADVICE;
         }
         const before = JSON.stringify(this.env);
-        for (const [, variable = "", names = ""] of this.errors.matchAll(OVERRIDE)) {
-            this.env[variable] = [...new Set([...(this.env[variable]?.split(",") ?? []), ...names.split(",")])].join();
-            trial.runbooksAndOverridesUsed.push(variable);
+        for (const [, variable = "", names = ""] of this.errors.matchAll(OVERRIDE_ADVICE)) {
+            const accepted = this.env[variable]?.split(",") ?? [];
+            this.env[variable] = [...new Set([...accepted, ...names.split(",")])].join();
+            trial.adviceFollowed.push(variable);
         }
-        return JSON.stringify(this.env) === before ? undefined : errors.match(OVERRIDE)?.join();
+        return JSON.stringify(this.env) === before ? undefined : this.advisedOverrides;
     }
 
     private setDeleteLocalData(value: true | "recreate"): void {
@@ -239,11 +246,11 @@ class Operator {
     /** Repairs the fault, after which only a volume may still need an override. */
     private async converge(): Promise<void> {
         const { scene } = this;
-        const givenUp = this.env["PULUMI_MKE_REMOVE_UNREACHABLE"]?.split(",") ?? [];
+        const declaredDead = this.env["PULUMI_MKE_REMOVE_UNREACHABLE"]?.split(",") ?? [];
         for (const [name, repair] of this.repairs) {
             const host = scene.sim.getHost(name);
             // A machine that was declared dead and removed must not return with its disk.
-            if (givenUp.includes(host.address) && !scene.node(name)) host.replaceWithBlankMachine();
+            if (declaredDead.includes(host.address) && !scene.node(name)) host.replaceWithBlankMachine();
             else repair();
         }
         this.trial.note("every cause is removed");
@@ -251,7 +258,7 @@ class Operator {
         this.env = {};
         await scene.wait(Math.max(SETTLE_SECONDS, this.locksExpireAt - scene.sim.now));
         for (let failures = 0; failures < 2;) {
-            if (await this.up(false)) return;
+            if (await this.up()) return;
             if (this.errors.includes("Get the other replicas Ready first")) await scene.wait(SETTLE_SECONDS);
             if (!mayBeRefused(scene, this.intent) || (await this.followAdvice()) === undefined) failures += 1;
             if (this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
@@ -259,6 +266,7 @@ class Operator {
         this.trial.checker.report("stuck: two runs failed after every cause was removed");
     }
 
+    /** Plans a kill or Ctrl-C for the current run. Returns a function that cancels the interruption. */
     private planInterruption(): () => void {
         const { trial, scene } = this;
         const isKill = trial.random.chance(0.5);
@@ -275,13 +283,13 @@ class Operator {
     }
 
     /** Returns whether the run exited 0. */
-    private async up(interrupts: boolean): Promise<boolean> {
+    private async up({ isInterrupted = false } = {}): Promise<boolean> {
         const { trial, scene, intent, env } = this;
         intent.accepted = Object.values(env).flatMap((names) => names.split(","));
         const program = { ...intent.program, all: { ...intent.program.all, drain: intent.drain } };
         const { interruptions } = trial.checker.faults;
-        await trial.command(`up ${JSON.stringify(env)}`, async () => {
-            const cancel = interrupts ? this.planInterruption() : undefined;
+        await trial.runCommand(`up ${JSON.stringify(env)}`, async () => {
+            const cancel = isInterrupted ? this.planInterruption() : undefined;
             // The soak searches its standard output for secrets.
             this.errors = await scene.tryUp(program, { env, onOutput: (text) => void process.stdout.write(text) });
             cancel?.();

@@ -21,34 +21,34 @@ const RUNS = 4;
 export const rolloutsMode: Mode = (options) =>
     runTrial(options, async (trial) => {
         const { sim, stack, random, checker } = trial;
-        const [controllers, workers] = [numbered("c", random.pick([1, 3])), numbered("w", random.pick([2, 3]))];
+        const controllers = numbered("c", random.pick([1, 3]));
+        const workers = numbered("w", random.pick([2, 3]));
         const start = { controllers, workers, all: { timeouts: { ready: 60 } } };
         const fleet = await Fleet.adopt(sim, stack, { start }, options.seed);
         addSystemPods(sim);
-        const changes = [1, 2].map(() => random.pick(Object.entries(DISRUPTIONS)));
-        const program = { all: changes.reduce<Inputs>((inputs, [, change]) => ({ ...inputs, ...change(sim) }), {}) };
+        const changes = Array.from({ length: 2 }, () => random.pick(Object.entries(DISRUPTIONS)));
+        const program: { all: Inputs } = { all: {} };
+        for (const [, inputsFor] of changes) program.all = { ...program.all, ...inputsFor(sim) };
         const [title, damage] = random.pick(Object.entries<Damage>(DAMAGES));
-        const fragile = [...controllers.slice(controllers.length === 1 ? 1 : random.pick([0, 1, 3])), ...workers];
-        trial.recordTestedCase(
-            `rollout: ${title}`,
-            ` on ${fragile.join(" ")} after ${changes.map(([name]) => name).join(" and ")}`,
-        );
+        // A lone controller is never damaged. Of three controllers, the first, all or none are spared.
+        const sparedCount = controllers.length === 1 ? 1 : random.pick([0, 1, 3]);
+        const fragile = [...controllers.slice(sparedCount), ...workers];
+        const changeTitles = changes.map(([name]) => name).join(" and ");
+        trial.recordTestedCase(`rollout: ${title}`, ` on ${fragile.join(" ")} after ${changeTitles}`);
 
-        const kill = atNth(random.chance(0.5) ? 1 + random.below(20) : Infinity, isHostChange, () => trial.kill());
+        const killAtChange = random.chance(0.5) ? 1 + random.below(20) : Infinity;
+        const kill = atNth(killAtChange, isHostChange, () => trial.kill());
         const harmed = harmOnInterruption(sim, fragile, damage, kill);
         for (let run = 1; run <= RUNS && checker.isClean; run += 1) {
             const { kills } = checker.faults;
-            const outcomes = await trial.command(`run ${run}`, () => fleet.run(program));
+            const outcomes = await trial.runCommand(`run ${run}`, () => fleet.run(program));
             if (checker.faults.kills > kills) await trial.wait(LOCK_EXPIRY_SECONDS);
-            else
-                checker.require(
-                    outcomes.some(({ error }) => error),
-                    `run ${run} succeeded`,
-                );
+            else if (!outcomes.some(({ error }) => error)) checker.report(`run ${run} succeeded despite the damage`);
             checker.require(harmed.length <= 1, `run ${run} harmed ${harmed.join(" and ")}`);
             if (random.chance(0.3)) await stack.refresh();
         }
         if (!checker.isClean) return;
+        // Removing the listener stops further damage and kills, and the one damaged host is then repaired.
         sim.onEvent(undefined);
         damage.set(sim.getHost(harmed.join()), false, sim);
         await fleet.wait();

@@ -2,6 +2,7 @@
 import type { RawObject } from "../../../../provider/model/raw-object";
 import { differences } from "../../engine/convergence";
 import { isScript } from "../../engine/events";
+import { isControllerName, isWorkerName } from "../../engine/queries";
 import type { Outcome } from "../../engine/stack";
 import { K0S_VERSION } from "../../sim";
 import {
@@ -17,7 +18,7 @@ import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, type Trial } from "../driver"
 import { baseInputs } from "../edits/node-programs";
 
 /** The k0s versions before and after an upgrade. */
-const PATHS = [
+const UPGRADE_PATHS = [
     ["v1.32.3+k0s.0", "v1.33.13+k0s.1"],
     ["v1.33.13+k0s.1", "v1.34.10+k0s.0"],
     ["v1.34.3+k0s.0", "v1.35.2+k0s.0"],
@@ -40,57 +41,61 @@ interface UpgradeProgram {
     readonly maxUnavailable: number | undefined;
 }
 
-export const upgradesMode: Mode = (options) => runTrial(options, scenario, undefined, { flapNewNodes: true });
+export const upgradesMode: Mode = (options) => runTrial(options, scenario, { flapNewNodes: true });
 
 async function scenario(trial: Trial): Promise<void> {
     const { sim, stack, random, checker } = trial;
     const fault = random.pick(FAULTS);
-    const [from, to] = random.pick(PATHS);
-    const program = createCluster(trial, from, fault === "machine dies");
-    await up(trial, program, from);
+    const [oldVersion, newVersion] = random.pick(UPGRADE_PATHS);
+    const program = createCluster(trial, oldVersion, fault);
+    await up(trial, program, oldVersion);
     checker.add({
         onEvent(event) {
             if (isRestart(event))
-                checker.report(...restartViolations(sim, event.host ?? "", to, program.maxUnavailable));
+                checker.report(...restartViolations(sim, event.host ?? "", newVersion, program.maxUnavailable));
         },
     });
-    const faultAt = 1 + random.below(5 * program.machines.size);
-    const isStep = isScript("write-file", "swap-binary", "service", "remove-files");
-    trial.at(fault === "none" ? Infinity : faultAt, isStep, ({ detail, host = "" }) => {
+    // The upgrade of each node runs about five of these scripts.
+    const faultAtScript = 1 + random.below(5 * program.machines.size);
+    const isUpgradeScript = isScript("write-file", "swap-binary", "service", "remove-files");
+    trial.atNthEvent(fault === "none" ? Infinity : faultAtScript, isUpgradeScript, ({ detail, host = "" }) => {
         trial.recordTestedCase(`upgrade: ${fault}`, ` at ${detail} on ${host}`);
         if (fault !== "machine dies") return void trial.kill();
         checker.faults.inject(() => sim.world.clock.after(0, () => sim.getHost(host).powerOff()));
+        // The user replaces the dead machine with the spare of its kind.
         program.machines.set(host, `${host.charAt(0)}9`);
     });
-    const outcomes = await up(trial, program, to);
-    if (checker.faults.faultsAndInterruptions === 0) {
+    const outcomes = await up(trial, program, newVersion);
+    if (checker.faults.disruptions === 0) {
         checker.requireSuccess(outcomes);
     } else {
         if (fault === "kill and lose the state") stack.state.clear();
         await trial.wait(LOCK_EXPIRY_SECONDS);
         if (random.chance(0.5)) await stack.refresh();
-        for (let run = 0; run < RECOVERY_RUNS; run += 1) checker.requireSuccess(await up(trial, program, to));
+        for (let run = 0; run < RECOVERY_RUNS; run += 1) checker.requireSuccess(await up(trial, program, newVersion));
     }
     await trial.wait(LOCK_EXPIRY_SECONDS);
     await stack.refresh();
     const machines = [...program.machines.values()];
     for (const name of machines)
-        checker.require(runningVersion(sim.getHost(name)) === to, `${name} does not run ${to}`);
-    checker.report(...differences(sim, machines), ...upgradeLeftovers(sim).map((what) => `${what} is left over`));
-    checker.requireNoWork(await up(trial, program, to));
+        checker.require(runningVersion(sim.getHost(name)) === newVersion, `${name} does not run ${newVersion}`);
+    checker.report(...differences(sim, machines));
+    checker.report(...upgradeLeftovers(sim).map((leftover) => `${leftover} is left over`));
+    checker.requireNoWork(await up(trial, program, newVersion));
 }
 
 /** The machines c9 and w9 are blank spares. */
-function createCluster(trial: Trial, version: string, needsThreeControllers: boolean): UpgradeProgram {
+function createCluster(trial: Trial, version: string, fault: (typeof FAULTS)[number]): UpgradeProgram {
     const { sim, random } = trial;
     const role = random.chance(0.3) ? "controller" : "controller+worker";
     const maxUnavailable = random.pick([undefined, 1, 2]);
-    const controllers = numbered("c", needsThreeControllers ? 3 : random.pick([1, 2, 3, 3]));
+    // Only three controllers keep their quorum if a machine dies.
+    const controllers = numbered("c", fault === "machine dies" ? 3 : random.pick([1, 2, 3, 3]));
     const workers = numbered("w", random.pick([1, 2, 3]));
     const names = [...controllers, ...workers];
     const prefix = ipv4Prefix(trial.options.subnet);
-    for (const [at, name] of [...names, "c9", "w9"].entries())
-        sim.addHost(name, { address: `${prefix}${11 + at}`, ...(names.includes(name) && { k0s: version }) });
+    for (const [index, name] of [...names, "c9", "w9"].entries())
+        sim.addHost(name, { address: `${prefix}${11 + index}`, ...(names.includes(name) && { k0s: version }) });
     sim.addLoadBalancer(`${prefix}9`, [...controllers, "c9"]);
     const config = { spec: { api: { externalAddress: `${prefix}9` } } };
     sim.bootstrapController("c1", config, { role });
@@ -116,24 +121,24 @@ function up(trial: Trial, program: UpgradeProgram, version: string): Promise<rea
     const { sim, stack } = trial;
     const { machines, dependencies, role, maxUnavailable } = program;
     const addressOf = (machine: string): string => sim.getHost(machine).address;
-    const controllers = [...machines.values()].filter((name) => name.startsWith("c")).map(addressOf);
+    const controllers = [...machines.values()].filter(isControllerName).map(addressOf);
     const worker = { role: "worker", ...(maxUnavailable !== undefined && { pool: { name: "pool", maxUnavailable } }) };
     const inputsOf = (name: string, machine: string): RawObject => ({
         ...baseInputs(sim, stack, name, controllers),
         host: addressOf(machine),
         onUnreachable: "remove-from-cluster",
         ...upgradeTo(sim, version),
-        ...(name.startsWith("w") ? worker : { role }),
+        ...(isWorkerName(name) ? worker : { role }),
     });
     const resources = new Map([...machines].map(([name, machine]) => [name, inputsOf(name, machine)]));
     const dependents = [...dependencies.keys()].map((name) => {
         const { owner, ...inputs } = resources.get(name) ?? {};
-        return { kind: name.startsWith("w") ? "worker" : "controller", owner, inputs };
+        return { kind: isWorkerName(name) ? "worker" : "controller", owner, inputs };
     });
     if (dependents.length > 0) {
         // As the SDK does, the hidden input `intent` tells the first controller which nodes depend on it.
         const lifecycle = { component: `organization/project/${stack.name}/c` };
         resources.set("c1", { ...resources.get("c1"), lifecycle, intent: { dependents } });
     }
-    return trial.command(`up with ${version}`, () => stack.up(resources, { dependencies }));
+    return trial.runCommand(`up with ${version}`, () => stack.up(resources, { dependencies }));
 }

@@ -25,7 +25,7 @@ type Traits = Omit<AppOptions, "name">;
 const LOCAL_VOLUMES = ["local", "localByName", "localCsi", "topolvm"] as const;
 const BUDGET = { maxUnavailable: 1 };
 
-/** The long shutdowns outlast the default `drain.timeout`. The last one ignores SIGTERM. */
+/** Most pods stop quickly. The two slow shutdowns outlast the default `drain.timeout`, and the last ignores SIGTERM. */
 const SHUTDOWNS: readonly Traits[] = [
     ...Array<Traits>(6).fill({}),
     { graceSeconds: 7200, shutdownSeconds: 420 },
@@ -44,61 +44,47 @@ const STATEFUL_OWNERS: readonly Traits[] = [
     ...CUSTOM_OWNERS,
 ];
 
-/** Each entry is a probability and a function that draws applications. `workers` names the initial workers. */
-const CATALOGUE: readonly (readonly [number, (random: TrialRandom, workers: readonly string[]) => AppOptions[]])[] = [
-    [1, (random) => [{ name: "web", replicas: 2, startSeconds: 30, antiAffinity: true, ...random.pick(SHUTDOWNS) }]],
-    [
-        1,
-        (random, { length }) => [
-            {
-                name: "queue",
-                replicas: length,
-                startSeconds: 15,
-                volume: random.pick(["zonal", "zonal", "network"] as const),
-                ...random.pick(STATEFUL_OWNERS),
-                ...random.pick(SHUTDOWNS),
-            },
-        ],
-    ],
-    [0.35, () => [{ name: "api", replicas: 3, cpu: 0.5, startSeconds: 10, budget: BUDGET }]],
-    [0.35, (_, { length }) => [{ name: "spread", replicas: 2 * length, spread: HOSTNAME }]],
-    [0.15, (random) => [{ name: "postgres", kind: "StatefulSet", volume: random.pick(LOCAL_VOLUMES) }]],
-    [0.1, (random) => [{ name: "archive", kind: "StatefulSet", volume: random.pick(LOCAL_VOLUMES) }]],
-    [0.4, drawDatabase],
-    [
-        0.35,
-        (random, { length }) => [
-            {
-                name: "storage",
-                replicas: length,
-                volume: "hostPath",
-                antiAffinity: true,
-                budget: BUDGET,
-                ...random.pick(SHUTDOWNS),
-            },
-        ],
-    ],
-    [0.35, () => [{ name: "logs", kind: "DaemonSet", startSeconds: 20 }]],
-    [0.2, () => [{ name: "gpu-driver", kind: "DaemonSet", nodeSelector: GPU }]],
-    [0.2, (_, workers) => workers.map((on) => ({ name: `vm-${on}`, ...VIRTUAL_MACHINE, on: [on], startSeconds: 60 }))],
-    [
-        0.25,
-        (random) => [{ name: "batch", ...random.pick([ARGO_WORKFLOW, TEKTON_TASK, SPARK_APPLICATION]), replicas: 2 }],
-    ],
-    [0.2, () => [{ name: "elected", replicas: 2, hasStandby: true, readiness: "probe" }]],
-    [0.2, () => [{ name: "cache", replicas: 2, volume: "ephemeral" }]],
-    [0.15, () => [{ name: "released", kind: "StatefulSet", volume: "local", reclaimPolicy: "Retain" }]],
-    [0.2, (_, { length }) => [{ name: "crowded", replicas: length + 1, antiAffinity: true }]],
-    [
-        0.35,
-        () => {
-            const nodeSelector = { "node-role.kubernetes.io/control-plane": "true" };
-            return [{ name: "dashboard", nodeSelector, tolerates: Object.keys(nodeSelector) }];
-        },
-    ],
-];
+const CONTROL_PLANE_ROLE = "node-role.kubernetes.io/control-plane";
+const RUN_ONCE_OWNERS = [ARGO_WORKFLOW, TEKTON_TASK, SPARK_APPLICATION];
 
-/** One replica on the local disk of each worker. */
+/** Deploys a random selection of applications. `workers` names the initial workers. */
+export function deployApplications(apps: Applications, random: TrialRandom, workers: readonly string[]): void {
+    const add = (options: AppOptions): App => apps.add({ nodeSelector: MANAGED, ...options });
+    const drawShutdown = (): Traits => random.pick(SHUTDOWNS);
+    const replicas = workers.length;
+
+    if (random.step()) add({ name: "web", replicas: 2, startSeconds: 30, antiAffinity: true, ...drawShutdown() });
+    if (random.step()) {
+        const volume = random.pick(["zonal", "zonal", "network"] as const);
+        add({ name: "queue", replicas, startSeconds: 15, volume, ...random.pick(STATEFUL_OWNERS), ...drawShutdown() });
+    }
+    if (random.step(0.35)) add({ name: "api", replicas: 3, cpu: 0.5, startSeconds: 10, budget: BUDGET });
+    if (random.step(0.35)) add({ name: "spread", replicas: 2 * replicas, spread: HOSTNAME });
+    if (random.step(0.15)) add({ name: "postgres", kind: "StatefulSet", volume: random.pick(LOCAL_VOLUMES) });
+    // No pod uses the volume of "archive", which stays Bound.
+    if (random.step(0.1)) add({ name: "archive", kind: "StatefulSet", volume: random.pick(LOCAL_VOLUMES) }).scale(0);
+    if (random.step(0.4)) drawDatabase(random, workers).forEach(add);
+    if (random.step(0.35))
+        add({ name: "storage", replicas, volume: "hostPath", antiAffinity: true, budget: BUDGET, ...drawShutdown() });
+    if (random.step(0.35)) add({ name: "logs", kind: "DaemonSet", startSeconds: 20 });
+    if (random.step(0.2)) add({ name: "gpu-driver", kind: "DaemonSet", nodeSelector: GPU });
+    if (random.step(0.2))
+        for (const worker of workers) add({ name: `vm-${worker}`, ...VIRTUAL_MACHINE, on: [worker], startSeconds: 60 });
+    if (random.step(0.25)) add({ name: "batch", ...random.pick(RUN_ONCE_OWNERS), replicas: 2 });
+    if (random.step(0.2)) add({ name: "elected", replicas: 2, hasStandby: true, readiness: "probe" });
+    if (random.step(0.2)) add({ name: "cache", replicas: 2, volume: "ephemeral" });
+    if (random.step(0.15)) {
+        // This volume loses its pod and its claim, and becomes Released.
+        const app = add({ name: "released", kind: "StatefulSet", volume: "local", reclaimPolicy: "Retain" });
+        app.scale(0);
+        app.claims.requestDeletion("data-released-0");
+    }
+    if (random.step(0.2)) add({ name: "crowded", replicas: replicas + 1, antiAffinity: true });
+    if (random.step(0.35))
+        add({ name: "dashboard", nodeSelector: { [CONTROL_PLANE_ROLE]: "true" }, tolerates: [CONTROL_PLANE_ROLE] });
+}
+
+/** Returns a database with one replica on the local disk of each worker. */
 function drawDatabase(random: TrialRandom, workers: readonly string[]): AppOptions[] {
     const shared = { startSeconds: 20, volume: random.pick(LOCAL_VOLUMES), ...random.pick(SHUTDOWNS) };
     if (random.chance(0.2)) {
@@ -110,29 +96,14 @@ function drawDatabase(random: TrialRandom, workers: readonly string[]): AppOptio
     return [{ name: "database", ...owner, on: workers, antiAffinity: true, ...budget, ...shared }];
 }
 
-export function deployApplications(apps: Applications, random: TrialRandom, workers: readonly string[]): void {
-    for (const [probability, draw] of CATALOGUE)
-        for (const options of random.step(probability) ? draw(random, workers) : []) {
-            const app = apps.add({ nodeSelector: MANAGED, ...options });
-            // No pod uses these two volumes. The volume of "archive" stays Bound, and that of "released" becomes
-            // Released.
-            if (["archive", "released"].includes(options.name)) app.scale(0);
-            if (options.name === "released") app.claims.requestDeletion("data-released-0");
-        }
-}
-
 export function describeApplication({ title, nodes, options }: App): string {
     const { volume, ordered, shutdownSeconds = 0, budget } = options;
-    const traits = [
-        volume,
-        ordered && "ordered",
-        shutdownSeconds > 60 && `${shutdownSeconds} s to stop`,
-        budget && "budget",
-    ];
+    const slowShutdown = shutdownSeconds > 60 && `${shutdownSeconds} s to stop`;
+    const traits = [volume, ordered && "ordered", slowShutdown, budget && "budget"];
     return [title, ...traits.filter(Boolean).map((trait) => `(${String(trait)})`), "on", ...nodes].join(" ");
 }
 
-/** How many pods serve if nothing is wrong and there are enough Nodes. Pods that finish are not counted. */
+/** Returns how many pods serve if nothing is wrong and there are enough Nodes. Pods that run once are not counted. */
 export function wantedPods({ options: { owner, hasStandby }, replicas }: App): number {
     if (owner?.operator === "runOnce") return 0;
     return hasStandby === true || owner?.operator === "newOwner" ? 1 : replicas;
@@ -144,7 +115,7 @@ export function peersOf({ all }: Applications, app: App): App[] {
     return parent === undefined ? [app] : all.filter(({ options }) => options.parent?.name === parent);
 }
 
-/** The claims that outlive their pods, and whose data is on that host. */
+/** Returns the PersistentVolumeClaims that outlive their pods and have their data on the named host. */
 export function claimsOn({ claims, options }: App, name: string): string[] {
     if (options.volume === "ephemeral") return [];
     return [...claims.disks].filter(([, disk]) => disk === name).map(([claim]) => claim);

@@ -2,6 +2,8 @@
  * What the simulated user of `--mode operator` has requested and permitted. The invariants know only this and the
  * simulation.
  */
+import { omitUndefined } from "../../../../provider/basics/omit-undefined";
+import { isWorkerName } from "../../engine/queries";
 import type { Scene } from "../../engine/scene";
 import { hostsOf, type SceneProgram } from "../../engine/scene-program";
 
@@ -14,7 +16,7 @@ export type Protection = "strict" | "standard";
  */
 export type ChangeKind = "replacement" | "rebuild" | "shrink" | "reboot";
 
-export class Intent {
+export class UserIntent {
     /** The host names and addresses in the current run's overrides: `PULUMI_MKE_*` variables that accept a loss. */
     accepted: readonly string[] = [];
     deleteLocalData: true | "recreate" | undefined;
@@ -28,26 +30,28 @@ export class Intent {
         public program: SceneProgram,
     ) {}
 
-    /** The default policy only warns of most losses in a shrink. */
-    get isLenient(): boolean {
+    /** In a shrink under the default protection, most losses cause only a warning. */
+    get toleratesLosses(): boolean {
         return this.protection === "standard" && this.kind === "shrink";
     }
 
+    /** The `drain` input, without the values that are defaults. */
     get drain(): object {
         const { protection, deleteLocalData, concurrency } = this;
         return {
             ...(protection === "strict" && { protection }),
-            ...(deleteLocalData !== undefined && { deleteLocalData }),
+            ...omitUndefined({ deleteLocalData }),
             ...(concurrency > 1 && { concurrency }),
         };
     }
 
+    /** Returns whether an override accepts the losses that removing this host causes. */
     isAccepted(name: string): boolean {
         return this.accepted.includes(name) || this.accepted.includes(this.scene.sim.getHost(name).address);
     }
 
-    /** The program removes the host's Node, even if the host then joins again. */
+    /** Returns whether the program removes the host's Node, even if the host then joins again. */
     removes(name: string): boolean {
-        return !hostsOf(this.program).includes(name) || (this.kind === "rebuild" && name.startsWith("w"));
+        return !hostsOf(this.program).includes(name) || (this.kind === "rebuild" && isWorkerName(name));
     }
 }

@@ -1,14 +1,15 @@
-/** Which requests the provider may refuse although nothing is broken. It must complete all others. */
-import { type App, ZONE } from "../../sim";
+/** Decides whether the provider may refuse a request although nothing is broken. It must complete all others. */
 import type { Scene } from "../../engine/scene";
 import { workersOf } from "../../engine/scene-program";
-import { claimsOn, peersOf } from "./applications";
-import type { Intent } from "./intent";
+import { type App, ZONE } from "../../sim";
 import { zoneOf } from "../edits/requests";
+import { claimsOn, peersOf } from "./applications";
+import type { UserIntent } from "./intent";
 
-export function mayBeRefused(scene: Scene, intent: Intent): boolean {
+/** A refusal is justified if the request would lose a local volume, or leave a zonal volume's zone without a worker. */
+export function mayBeRefused(scene: Scene, intent: UserIntent): boolean {
     const leaving = scene.sim.hosts.map(({ name }) => name).filter((name) => scene.node(name) && intent.removes(name));
-    if (intent.isLenient && leaving.length === 1 && intent.deleteLocalData !== "recreate") return false;
+    if (intent.toleratesLosses && leaving.length === 1 && intent.deleteLocalData !== "recreate") return false;
     const workers = workersOf(intent.program);
     const losesVolume = (app: App): boolean => {
         if (intent.kind === "rebuild" || !leaving.some((name) => claimsOn(app, name).length > 0)) return false;
