@@ -3,16 +3,14 @@ import type { SimCluster } from "./k0s/cluster";
 import { ControllerDaemon } from "./k0s/controller";
 import { nodeConfigOf, tokenServer } from "./k0s/node-config";
 import { writeEtcdData } from "./k0s/pki-files";
-import { WorkerDaemon } from "./k0s/worker";
 import type { SimHost } from "./model/host";
-import { fakeK0sBinary } from "./model/k0s-binary";
+import { installK0sBinary, K0S_PATH } from "./model/k0s-binary";
 import type { Unit } from "./model/units";
 
 export type SimRole = "controller+worker" | "controller" | "worker";
 
 /** The default k0s version of simulated clusters. */
 export const K0S_VERSION = "v1.36.3+k0s.2";
-const K0S_PATH = "/usr/local/bin/k0s";
 const CONFIG_PATH = "/etc/k0s/k0s.yaml";
 const TOKEN_PATH = "/etc/k0s/k0stoken";
 const TOKEN_SECONDS = 1800;
@@ -30,26 +28,22 @@ export function startEstablishedNode(
     existing: SimCluster | undefined,
     config: K0sConfig,
     flags: readonly string[] = [],
-    configPath?: string,
+    configPath = CONFIG_PATH,
 ): SimCluster {
-    const unit = install(host, role, config, existing !== undefined, flags, configPath);
-    return unit.startEstablished((daemon) => {
-        if (daemon instanceof ControllerDaemon) return daemon.startEstablished(existing);
-        if (daemon instanceof WorkerDaemon && existing !== undefined) return daemon.startEstablished(existing);
-        throw new Error("a worker needs a cluster");
-    });
+    const unit = install(host, role, config, { hasToken: existing !== undefined, flags, configPath });
+    return unit.spawnDaemon().startEstablished(existing);
 }
 
-/** Joins a host as an administrator would: creates a token on `via`, writes the configuration, installs k0s and starts it. */
-export function startJoin(host: SimHost, role: SimRole, via: SimHost, config: K0sConfig): void {
-    const { daemon } = via.units;
+/** Joins a host as an administrator would: creates a token on the controller, writes the configuration, installs k0s and starts it. */
+export function startJoin(host: SimHost, role: SimRole, controller: SimHost, config: K0sConfig): void {
+    const { daemon } = controller.units;
     if (!(daemon instanceof ControllerDaemon) || daemon.cluster === undefined) {
-        throw new Error(`${via.name} is not a running controller`);
+        throw new Error(`${controller.name} is not a running controller`);
     }
-    const kind = role === "worker" ? "worker" : "controller";
-    const server = tokenServer(daemon.config, kind);
-    const unit = install(host, role, config, true);
-    host.files.write(TOKEN_PATH, daemon.cluster.createToken(kind, server, TOKEN_SECONDS), 0o600);
+    const tokenRole = role === "worker" ? "worker" : "controller";
+    const server = tokenServer(daemon.config, tokenRole);
+    const unit = install(host, role, config, { hasToken: true });
+    host.files.write(TOKEN_PATH, daemon.cluster.createToken(tokenRole, server, TOKEN_SECONDS), 0o600);
     unit.start();
 }
 
@@ -67,23 +61,21 @@ export function restoreBackup(cluster: SimCluster): void {
     }
 }
 
+/** Writes the binary, k0s.yaml and the systemd unit, as an administrator's `k0s install` does. */
 function install(
     host: SimHost,
     role: SimRole,
     config: K0sConfig,
-    joins: boolean,
-    extraFlags: readonly string[] = [],
-    configPath: string = CONFIG_PATH,
+    options: { hasToken: boolean; flags?: readonly string[]; configPath?: string },
 ): Unit {
-    if (!host.files.isFile(K0S_PATH)) host.files.write(K0S_PATH, fakeK0sBinary(K0S_VERSION), 0o755);
-    const token = joins ? [`--token-file=${TOKEN_PATH}`] : [];
-    if (role === "worker") return host.units.install("k0sworker", [K0S_PATH, "worker", ...token, ...extraFlags]);
-    const hasConfig = configPath !== "none";
-    if (hasConfig) host.files.write(configPath, typeof config === "string" ? config : JSON.stringify(config), 0o600);
-    const flags = [
-        ...(hasConfig ? [`--config=${configPath}`] : []),
-        ...token,
-        ...(role === "controller" ? [] : ["--enable-worker=true"]),
-    ];
-    return host.units.install("k0scontroller", [K0S_PATH, "controller", ...flags, ...extraFlags]);
+    const { hasToken, flags = [], configPath = CONFIG_PATH } = options;
+    if (!host.files.isFile(K0S_PATH)) installK0sBinary(host.files, K0S_VERSION);
+    const args = [K0S_PATH, role === "worker" ? "worker" : "controller"];
+    if (role !== "worker" && configPath !== "none") {
+        host.files.write(configPath, typeof config === "string" ? config : JSON.stringify(config), 0o600);
+        args.push(`--config=${configPath}`);
+    }
+    if (hasToken) args.push(`--token-file=${TOKEN_PATH}`);
+    if (role === "controller+worker") args.push("--enable-worker=true");
+    return host.units.install(role === "worker" ? "k0sworker" : "k0scontroller", [...args, ...flags]);
 }

@@ -3,9 +3,9 @@ import type { Simulation } from "./simulation";
 
 /** Makes connections to unreachable machines fail at once, as with "no route to host", so that tests do not wait for timeouts. */
 export function failFast({ world: { network } }: Simulation): void {
-    const route = network.route.bind(network);
+    const originalRoute = network.route.bind(network);
     network.route = (...request) => {
-        const found = route(...request);
-        return found.verdict === "blocked" ? { ...found, verdict: "refused" } : found;
+        const route = originalRoute(...request);
+        return route.verdict === "blocked" ? { ...route, verdict: "refused" } : route;
     };
 }

@@ -1,50 +1,41 @@
 /** Tests how the simulated etcd, k0s and hosts react to faults. */
 import assert from "node:assert/strict";
+import { setImmediate as flushPromises } from "node:timers/promises";
 import { afterEach, beforeEach, describe, it } from "mocha";
-import { type Simulation, startSimulation, TIMING } from ".";
 import { encodeScript } from "../../../provider/adapters/host/script-protocol";
-import { decodeScript } from "./servers/command-decoder";
 import { resetScriptVariables } from "../../../provider/adapters/host/script-variables";
+import { RESOURCES, type Simulation, TIMING } from ".";
 import { isReady } from "./k0s/kubelet";
 import { EtcdError } from "./model/etcd";
-import { RESOURCES } from "./model/store";
+import { K0S_PATH } from "./model/k0s-binary";
 import { runScript } from "./scripts";
-import type { ScriptOutput } from "./scripts/handler";
+import { decodeScript } from "./servers/command-decoder";
+import { closeAll, memberId, startWithHosts } from "./test-setup";
 
 describe("a simulated cluster under faults", () => {
     let sim: Simulation;
 
     beforeEach(async () => {
-        sim = await startSimulation({ speed: 0 });
-        for (const index of [1, 2, 3]) sim.addHost(`c${index}`, { address: `10.77.0.1${index}` });
+        sim = await startWithHosts(3, { speed: 0 });
         sim.addHost("w1", { address: "10.77.0.31" });
-        sim.bootstrapController("c1");
     });
-
-    afterEach(() => sim.close());
+    afterEach(closeAll);
 
     function growToThreeControllers(): void {
         for (const name of ["c2", "c3"]) sim.addJoinedNode(name, "controller+worker");
         sim.advance(5);
     }
 
-    function idOf(name: string): bigint {
-        return sim.members().find((member) => member.name === name)?.id ?? 0n;
-    }
+    const isNodeReady = (name: string) => isReady(sim.cluster.store.get(RESOURCES.nodes, name)?.status);
 
-    function isNodeReady(name: string): boolean {
-        return isReady(sim.cluster.store.get(RESOURCES.nodes, name)?.status);
-    }
+    /** The simulation runs a script by its name, so the script's body is only the no-op `:`. */
+    const runOn = (hostName: string, script: string, variables: Record<string, string>) =>
+        runScript(sim.getHost(hostName), decodeScript(encodeScript(script, variables, ":")));
 
-    /** Advances the clock, and returns the promise's value or error. */
-    async function settledAfter<T>(promise: Promise<T>, seconds: number): Promise<T | Error> {
-        const caught = promise.catch((error: unknown) => error as Error);
-        sim.advance(seconds);
-        return caught;
-    }
-
-    function run(name: string, script: string, values: Record<string, string>): Promise<ScriptOutput> {
-        return runScript(sim.getHost(name), decodeScript(encodeScript(script, values, ":")));
+    /** Returns the output of the provider's probe script: one tab-separated fact per line. */
+    async function probe(hostName: string): Promise<string> {
+        const variables = { DATA_DIR: "/var/lib/k0s", K0S: K0S_PATH, KUBELET_ROOT_DIR: "", MARKER: "/none" };
+        return (await runOn(hostName, "probe", variables)).stdout.toString();
     }
 
     it("restarts a controller that has no quorum after two minutes, and recovers when a second controller starts", () => {
@@ -54,11 +45,11 @@ describe("a simulated cluster under faults", () => {
         const restarts = (): number | undefined => sim.getHost("c2").units.installed?.restarts;
         sim.advance(TIMING.etcdStartTimeout);
         assert.equal(restarts(), 0);
-        sim.advance(TIMING.restartPause + TIMING.restartEtcd + 1);
+        sim.advance(TIMING.systemdRestartDelay + TIMING.restartEtcd + 1);
         assert.equal(restarts(), 1);
         sim.getHost("c1").powerOn();
         sim.advance(TIMING.restartEtcd + TIMING.restartEtcdMember + 2);
-        assert.ok(sim.cluster.etcd.hasQuorum(idOf("c2")));
+        assert.ok(sim.cluster.etcd.hasQuorum(memberId(sim, "c2")));
         assert.equal(restarts(), 1);
     });
 
@@ -68,14 +59,15 @@ describe("a simulated cluster under faults", () => {
         // The only violation so far is that c2's member is a ghost: it has no running controller.
         sim.assertInvariants(/ghost/);
         sim.getHost("c3").powerOff();
-        sim.advance(TIMING.writeGap);
-        const result = await settledAfter(sim.cluster.etcd.waitForCommit(idOf("c1")), TIMING.etcdRequest);
-        assert.ok(result instanceof EtcdError);
-        assert.match(result.message, /request timed out/);
+        sim.advance(TIMING.etcdWriteOutage);
+        const commit = sim.cluster.etcd.waitForCommit(memberId(sim, "c1"));
+        sim.advance(TIMING.etcdRequest);
+        await assert.rejects(commit, EtcdError);
+        await assert.rejects(commit, /request timed out/);
         assert.throws(() => sim.assertInvariants(), /no quorum/);
         sim.getHost("c2").powerOn();
-        await sim.waitUntil("c2 serves", () => sim.cluster.etcd.leaderId !== undefined, 60);
-        assert.equal(sim.cluster.etcd.hasQuorum(idOf("c1")), true);
+        await sim.waitUntil("etcd has a leader", () => sim.cluster.etcd.leaderId !== undefined, 60);
+        assert.equal(sim.cluster.etcd.hasQuorum(memberId(sim, "c1")), true);
     });
 
     it("blocks writes for seven seconds after the etcd leader is removed, and fails one of them", async () => {
@@ -83,12 +75,12 @@ describe("a simulated cluster under faults", () => {
         sim.removeEtcdMember(sim.cluster.etcd.leaderId ?? 0n);
         const results: string[] = [];
         for (const name of ["first", "second"]) {
-            sim.cluster.etcd.waitForCommit(idOf("c2")).then(
+            sim.cluster.etcd.waitForCommit(memberId(sim, "c2")).then(
                 () => results.push(`${name} done`),
                 (error: unknown) => results.push(`${name}: ${(error as Error).message}`),
             );
         }
-        sim.advance(TIMING.writeGap - 0.1);
+        sim.advance(TIMING.etcdWriteOutage - 0.1);
         await flushPromises();
         assert.deepEqual(results, []);
         sim.advance(0.2);
@@ -99,9 +91,9 @@ describe("a simulated cluster under faults", () => {
     it("keeps accepting writes if leadership is transferred before the etcd leader is removed", async () => {
         growToThreeControllers();
         const leader = sim.cluster.etcd.leaderId ?? 0n;
-        sim.cluster.etcd.moveLeader(leader, idOf("c2"));
+        sim.cluster.etcd.moveLeader(leader, memberId(sim, "c2"));
         sim.removeEtcdMember(leader);
-        await sim.cluster.etcd.waitForCommit(idOf("c2"));
+        await sim.cluster.etcd.waitForCommit(memberId(sim, "c2"));
     });
 
     it("transfers k0s leadership before the leader leaves", async () => {
@@ -109,7 +101,7 @@ describe("a simulated cluster under faults", () => {
         const leader = (): string | undefined => sim.cluster.leader.holder?.host.name;
         assert.equal(leader(), "c1");
         sim.requestLeave("c1");
-        await sim.waitUntil("c1 has left", () => idOf("c1") === 0n, 30);
+        await sim.waitUntil("c1 has left", () => !sim.memberNames().includes("c1"), 30);
         assert.notEqual(leader(), "c1");
         assert.equal(sim.members().length, 2);
     });
@@ -126,18 +118,18 @@ describe("a simulated cluster under faults", () => {
     it("rejects a member removal that would leave too few live voters", () => {
         growToThreeControllers();
         sim.getHost("c3").powerOff();
-        assert.throws(() => sim.removeEtcdMember(idOf("c2")), /unhealthy cluster/);
-        sim.removeEtcdMember(idOf("c3"));
+        assert.throws(() => sim.removeEtcdMember(memberId(sim, "c2")), /unhealthy cluster/);
+        sim.removeEtcdMember(memberId(sim, "c3"));
         assert.equal(sim.members().length, 2);
     });
 
     it("reports a healthy host for a controller whose etcd member was removed", async () => {
         growToThreeControllers();
-        sim.removeEtcdMember(idOf("c3"));
+        sim.removeEtcdMember(memberId(sim, "c3"));
         sim.advance(60);
-        const probed = (await run("c3", "probe", PROBE_VARIABLES)).stdout.toString();
-        assert.match(probed, /^unit-controller\tyes active running 0$/m);
-        assert.match(probed, /^status-role\tcontroller$/m);
+        const facts = await probe("c3");
+        assert.match(facts, /^unit-controller\tyes active running 0$/m);
+        assert.match(facts, /^status-role\tcontroller$/m);
         assert.equal(isNodeReady("c3"), true);
     });
 
@@ -145,40 +137,39 @@ describe("a simulated cluster under faults", () => {
         growToThreeControllers();
         sim.requestLeave("c3");
         sim.advance(30);
-        const probed = (await run("c3", "probe", PROBE_VARIABLES)).stdout.toString();
-        assert.match(probed, /^unit-controller\tyes active running 0$/m);
-        assert.match(probed, /^status-silent\t/m);
-        assert.match(probed, /^run-lock\theld$/m);
+        const facts = await probe("c3");
+        assert.match(facts, /^unit-controller\tyes active running 0$/m);
+        assert.match(facts, /^status-silent\t/m);
+        assert.match(facts, /^run-lock\theld$/m);
         assert.equal(isNodeReady("c3"), true);
         sim.advance(30);
         assert.equal(isNodeReady("c3"), false);
     });
 
     it("refuses a reset while k0s runs, and keeps k0s.yaml in a reset after k0s has stopped", async () => {
-        const values = { K0S: "/usr/local/bin/k0s", ...resetScriptVariables({ dataDir: "/var/lib/k0s" }, "c1") };
-        const refused = await run("c1", "reset", values);
+        const variables = { K0S: K0S_PATH, ...resetScriptVariables({ dataDir: "/var/lib/k0s" }, "c1") };
+        const refused = await runOn("c1", "reset", variables);
         assert.deepEqual([refused.exitCode, refused.stderr.trim()], [1, "k0s is still running"]);
-        sim.getHost("c1").stopService();
-        assert.match((await run("c1", "reset", values)).stdout.toString(), /^0\n/);
-        assert.equal(sim.getHost("c1").files.exists("/var/lib/k0s"), false);
-        assert.equal(sim.getHost("c1").files.isFile("/etc/k0s/k0s.yaml"), true);
-        assert.equal(sim.getHost("c1").units.installed, undefined);
+        const host = sim.getHost("c1");
+        host.stopService();
+        // No files are preserved, so the output starts with the exit code of `k0s reset`.
+        assert.match((await runOn("c1", "reset", variables)).stdout.toString(), /^0\n/);
+        assert.equal(host.files.exists("/var/lib/k0s"), false);
+        assert.equal(host.files.isFile("/etc/k0s/k0s.yaml"), true);
+        assert.equal(host.units.installed, undefined);
     });
 
     it("bootstraps a second cluster if a controller starts without a token and without data", async () => {
         growToThreeControllers();
         const host = sim.getHost("c3");
-        sim.removeEtcdMember(idOf("c3"));
+        sim.removeEtcdMember(memberId(sim, "c3"));
         host.stopService();
         host.files.removeTree("/var/lib/k0s/etcd");
         host.units.remove("k0scontroller");
-        host.units.install("k0scontroller", ["/usr/local/bin/k0s", "controller", "--enable-worker=true"]);
+        host.units.install("k0scontroller", [K0S_PATH, "controller", "--enable-worker=true"]);
         host.startService();
-        await sim.waitUntil(
-            "the second cluster has a quorum",
-            () => sim.world.clusters[1]?.etcd.isAvailable === true,
-            60,
-        );
+        const hasQuorum = () => sim.world.clusters[1]?.etcd.isAvailable === true;
+        await sim.waitUntil("the second cluster has a quorum", hasQuorum, 60);
         assert.equal(sim.world.clusters[1]?.pki, sim.cluster.pki);
         assert.throws(() => sim.assertInvariants(), /2 clusters/);
     });
@@ -190,10 +181,8 @@ describe("a simulated cluster under faults", () => {
         const unit = sim.getHost("old").units.installed;
         assert.equal(unit?.restarts, 2);
         assert.match(unit.journal.at(-1) ?? "", /cgroup v1 is not supported/);
-        assert.equal(
-            (await run("old", "service-state", { SERVICE: "k0scontroller" })).stdout,
-            "activating auto-restart 2",
-        );
+        const { stdout } = await runOn("old", "service-state", { SERVICE: "k0scontroller" });
+        assert.equal(stdout, "activating auto-restart 2");
     });
 
     it("joins a worker in seconds, and registers a deleted Node again only after k0s restarts", async () => {
@@ -223,9 +212,3 @@ describe("a simulated cluster under faults", () => {
         assert.equal(sim.cluster.etcd.isAvailable, true);
     });
 });
-
-function flushPromises(): Promise<void> {
-    return new Promise((resolve) => setImmediate(resolve));
-}
-
-const PROBE_VARIABLES = { DATA_DIR: "/var/lib/k0s", K0S: "/usr/local/bin/k0s", KUBELET_ROOT_DIR: "", MARKER: "/none" };

@@ -1,22 +1,22 @@
 /** Safety invariants that tests check on a simulation. */
-import { majority } from "./model/etcd";
-import type { SimWorld } from "./model/world";
+import type { SimCluster } from "./k0s/cluster";
+import { majority, NO_QUORUM } from "./model/etcd";
 import { RESOURCES } from "./model/store";
+import type { SimWorld } from "./model/world";
+
+export { NO_QUORUM };
 
 /** Returns one message for each violated invariant. */
 export function invariantViolations(world: SimWorld): string[] {
-    const { events } = world;
+    const problems = world.events.ofKind("problem");
+    const quorumLosses = world.events.ofKind("leader").filter(({ detail }) => detail === NO_QUORUM);
     const clusters = world.clusters.filter(({ isSuperseded }) => !isSuperseded);
-    const problems = events
-        .ofKind("problem")
-        .map(({ host, detail }) => (host === undefined ? detail : `${host}: ${detail}`));
-    const quorumLosses = events.ofKind("leader").filter(({ detail }) => detail === NO_QUORUM);
     return [
-        ...problems,
-        ...quorumLosses.map(({ at }) => `etcd had no quorum at ${at.toFixed(1)} s`),
+        ...problems.map(({ host, detail }) => (host === undefined ? detail : `${host}: ${detail}`)),
+        ...quorumLosses.map((event) => `etcd had no quorum at ${event.at.toFixed(1)} s`),
         ...(clusters.length > 1 ? [`there are ${clusters.length} clusters`] : []),
         ...splitBrainViolations(world),
-        ...membershipViolations(clusters),
+        ...clusters.flatMap(membershipViolations),
     ];
 }
 
@@ -27,23 +27,18 @@ export function splitBrainViolations({ clusters }: SimWorld): string[] {
     return sharesKeys ? ["two clusters serve with the same keys"] : [];
 }
 
-/** The text of the event that model/etcd.ts logs when the quorum is lost. */
-export const NO_QUORUM = "etcd has no quorum";
-
 /** Reports etcd members without a running controller (ghosts), EtcdMember objects without a member, and a lost quorum. */
-function membershipViolations(clusters: SimWorld["clusters"]): string[] {
-    return clusters.flatMap((cluster) => {
-        const { members, voters } = cluster.etcd;
-        const dead = members.filter(({ id }) => cluster.daemonOfMember(id) === undefined);
-        const alive = voters.filter(({ id }) => cluster.etcd.isAlive(id)).length;
-        const ids = new Set(members.map(({ id }) => id.toString(16)));
-        const stale = cluster.store
-            .list(RESOURCES.etcdMembers)
-            .filter(({ status }) => !ids.has(String(status?.["memberID"])));
-        return [
-            ...dead.map(({ id, name }) => `etcd member ${name} (${id.toString(16)}) is a ghost`),
-            ...stale.map(({ metadata }) => `EtcdMember ${metadata.name} is of no member`),
-            ...(alive < majority(voters.length) ? [`${alive} of ${voters.length} voters live: no quorum`] : []),
-        ];
-    });
+function membershipViolations(cluster: SimCluster): string[] {
+    const { members, voters } = cluster.etcd;
+    const ghosts = members.filter(({ id }) => cluster.daemonOfMember(id) === undefined);
+    const aliveCount = voters.filter(({ id }) => cluster.etcd.isAlive(id)).length;
+    const memberIds = new Set<unknown>(members.map(({ id }) => id.toString(16)));
+    const orphans = cluster.store
+        .list(RESOURCES.etcdMembers)
+        .filter(({ status }) => !memberIds.has(status?.["memberID"]));
+    return [
+        ...ghosts.map(({ id, name }) => `etcd member ${name} (${id.toString(16)}) is a ghost`),
+        ...orphans.map(({ metadata }) => `EtcdMember ${metadata.name} is of no member`),
+        ...(aliveCount < majority(voters.length) ? [`${aliveCount} of ${voters.length} voters live: no quorum`] : []),
+    ];
 }

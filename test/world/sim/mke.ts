@@ -2,17 +2,20 @@
  * Simulates Mirantis Kubernetes Engine (MKE) 4, which its installer mkectl sets up on k0s: the MkeConfig resource that
  * lists the hosts, its operator and its admission webhook.
  */
-import { isDeepStrictEqual } from "node:util";
 import { MKE_CRDS } from "../support/mke-crds";
-import type { SimCluster } from "./k0s/cluster";
-import { type KubeObject, type Resource, RESOURCES, type StoreChange } from "./model/store";
-import { StatusError } from "./servers/api-request";
 import { API_ARGS, KUBELET_ROOT, mkectlFiles, mkectlFlags, PROFILES } from "../support/mkectl";
-import { fakeK0sBinary } from "./model/k0s-binary";
+import type { SimCluster } from "./k0s/cluster";
+import { isReady } from "./k0s/kubelet";
+import { installK0sBinary } from "./model/k0s-binary";
+import { customResource, type KubeObject, type Resource, RESOURCES, type StoreChange } from "./model/store";
+import { StatusError } from "./servers/api-request";
 import type { Simulation } from "./simulation";
 
-export const MKE_CONFIGS = resource("mkeconfigs", "MkeConfig", true);
-const MKE_RELEASES = resource("mkereleases", "MkeRelease", false);
+export const MKE_CONFIGS = customResource("mke.mirantis.com/v1alpha1", "mkeconfigs", "MkeConfig", "Namespaced");
+const MKE_RELEASES = customResource("mke.mirantis.com/v1alpha1", "mkereleases", "MkeRelease", "Cluster");
+const MKE_VERSION = "v4.2.1";
+const RELEASE_NAME = "mke-4.2.1";
+const WEBHOOK = 'webhook "mkeconfig.mke.mirantis.com"';
 const CONTROLLER_ROLES = /^(controller\+worker|single)$/;
 
 /**
@@ -47,34 +50,30 @@ export class SimMke {
     concurrentWrite: (() => void) | undefined;
     /** The messages of all writes that the webhook has rejected. */
     readonly rejected: string[] = [];
-    private members: number;
+    private etcdMemberCount: number;
 
     constructor(
         private readonly cluster: SimCluster,
         hosts: readonly unknown[],
     ) {
-        const { store, world } = cluster;
+        const { store } = cluster;
         for (const crd of MKE_CRDS) store.create(RESOURCES.crds, crd);
         for (const name of ["mke", "k0rdent"]) store.create(RESOURCES.namespaces, { metadata: { name } });
-        store.create(MKE_RELEASES, { metadata: { name: "mke-4.2.1" }, spec: { version: "v4.2.1" } });
-        this.setRelease("True");
+        store.create(MKE_RELEASES, { metadata: { name: RELEASE_NAME }, spec: { version: MKE_VERSION } });
+        this.setReleaseReady("True");
         store.create(MKE_CONFIGS, {
             metadata: { name: "mke", namespace: "mke" },
-            spec: { version: "v4.2.1", hosts: [...hosts], kubelet: { kubeletRootDir: KUBELET_ROOT } },
+            spec: { version: MKE_VERSION, hosts: [...hosts], kubelet: { kubeletRootDir: KUBELET_ROOT } },
             status: { observedGeneration: 1 },
         });
         this.publishProfiles();
-        cluster.watchers.push((kind, object, change) => this.onChange(kind, object, change));
-        cluster.admission = (kind) => this.admit(kind);
-        cluster.beforeWrite = (kind) => this.runConcurrentWrite(kind);
-        this.addWorkload("mke", "dex");
-        this.addWorkload("k0rdent", "kcm");
-        this.members = cluster.etcd.members.length;
-        const watch = (): void => {
-            this.watchMembers();
-            world.clock.after(0.5, watch);
-        };
-        watch();
+        cluster.watchers.push((resource, object, change) => this.onChange(resource, object, change));
+        cluster.admission = (resource) => this.admit(resource);
+        cluster.beforeWrite = (resource) => this.runConcurrentWrite(resource);
+        this.addDeployment("mke", "dex");
+        this.addDeployment("k0rdent", "kcm");
+        this.etcdMemberCount = cluster.etcd.members.length;
+        this.pollEtcdMembers();
     }
 
     get hosts(): readonly unknown[] {
@@ -97,62 +96,50 @@ export class SimMke {
     /** k0s publishes a ConfigMap for each worker profile and Kubernetes minor version. */
     private publishProfiles(): void {
         const { daemons, store } = this.cluster;
-        const minors = new Set([...daemons].map(({ config }) => config.version.slice(1).split(".", 2).join(".")));
-        for (const minor of minors) {
+        const minorVersions = [...daemons].map(({ config }) => config.version.replace(/^v(\d+\.\d+).*/, "$1"));
+        for (const minorVersion of new Set(minorVersions)) {
             for (const profile of Object.values(PROFILES)) {
-                store.create(RESOURCES.configMaps, {
-                    metadata: { name: `worker-config-${profile}-${minor}`, namespace: "kube-system" },
-                });
+                const name = `worker-config-${profile}-${minorVersion}`;
+                store.create(RESOURCES.configMaps, { metadata: { name, namespace: "kube-system" } });
             }
         }
     }
 
-    private addWorkload(namespace: string, name: string): void {
+    private addDeployment(namespace: string, name: string): void {
         this.cluster.store.create(RESOURCES.deployments, {
             metadata: { name, namespace, labels: { "app.kubernetes.io/managed-by": "Helm" } },
-            spec: { replicas: this.controllers },
+            spec: { replicas: this.controllerCount },
         });
     }
 
-    private get controllers(): number {
+    private get controllerCount(): number {
         return this.hosts.filter((host) => CONTROLLER_ROLES.test((host as { role: string }).role)).length;
     }
 
-    private watchMembers(): void {
+    private pollEtcdMembers(): void {
         const { etcd, world } = this.cluster;
-        if (etcd.members.length === this.members) return;
-        this.members = etcd.members.length;
-        this.setRelease("False");
-        world.clock.after(RELEASE_UNREADY_SECONDS, () => this.setRelease("True"));
-    }
-
-    private setRelease(status: string): void {
-        this.cluster.store.update(MKE_RELEASES, "mke-4.2.1", (object) => {
-            object.status = { conditions: [{ type: "Ready", status, message: "" }] };
-        });
-    }
-
-    private admit(kind: Resource): void {
-        if (kind.plural !== MKE_CONFIGS.plural) return;
-        const { webhook } = this;
-        if (webhook === "unavailable") {
-            throw this.reject(
-                500,
-                "InternalError",
-                'failed calling webhook "mkeconfig.mke.mirantis.com": connection refused',
-            );
+        if (etcd.members.length !== this.etcdMemberCount) {
+            this.etcdMemberCount = etcd.members.length;
+            this.setReleaseReady("False");
+            world.clock.after(RELEASE_UNREADY_SECONDS, () => this.setReleaseReady("True"));
         }
-        const release = this.cluster.store.get(MKE_RELEASES, "mke-4.2.1");
-        const isReady = isDeepStrictEqual(release?.status?.["conditions"], [
-            { type: "Ready", status: "True", message: "" },
-        ]);
-        const denial = webhook?.denies ?? (isReady ? undefined : "spec.version v4.2.1: no Ready MkeRelease");
-        if (denial === undefined) return;
-        throw this.reject(
-            403,
-            "Forbidden",
-            `admission webhook "mkeconfig.mke.mirantis.com" denied the request: ${denial}`,
-        );
+        world.clock.after(0.5, () => this.pollEtcdMembers());
+    }
+
+    private setReleaseReady(status: "True" | "False"): void {
+        const conditions = [{ type: "Ready", status, message: "" }];
+        this.cluster.store.patchStatus(MKE_RELEASES, RELEASE_NAME, { conditions });
+    }
+
+    /** Throws if the admission webhook rejects a write of the resource. */
+    private admit({ plural }: Resource): void {
+        if (plural !== MKE_CONFIGS.plural) return;
+        if (this.webhook === "unavailable") {
+            throw this.reject(500, "InternalError", `failed calling ${WEBHOOK}: connection refused`);
+        }
+        if (this.webhook === undefined && isReady(this.cluster.store.get(MKE_RELEASES, RELEASE_NAME)?.status)) return;
+        const denial = this.webhook?.denies ?? `spec.version ${MKE_VERSION}: no Ready MkeRelease`;
+        throw this.reject(403, "Forbidden", `admission ${WEBHOOK} denied the request: ${denial}`);
     }
 
     private runConcurrentWrite({ plural }: Resource): void {
@@ -177,13 +164,13 @@ export class SimMke {
 
     private reconcile(): void {
         const { store } = this.cluster;
+        const scale = (deployment: KubeObject) =>
+            (deployment.spec = { ...deployment.spec, replicas: this.controllerCount });
         for (const { metadata } of store.list(RESOURCES.deployments)) {
-            const scale = (object: KubeObject): void =>
-                void (object.spec = { ...object.spec, replicas: this.controllers });
             store.update(RESOURCES.deployments, metadata.name, scale, metadata.namespace);
         }
-        const observe = (object: KubeObject): void => {
-            object.status = { ...object.status, observedGeneration: object.metadata.generation };
+        const observe = (config: KubeObject): void => {
+            config.status = { ...config.status, observedGeneration: config.metadata.generation };
         };
         store.update(MKE_CONFIGS, "mke", observe, "mke");
     }
@@ -205,28 +192,20 @@ export function mkectlApply(
     controllers: readonly string[],
     workers: readonly string[],
 ): SimMke {
-    for (const name of [...controllers, ...workers])
-        sim.getHost(name).files.write("/usr/local/bin/k0s", fakeK0sBinary(k0sVersion), 0o755);
-    const config = {
-        spec: {
-            api: { extraArgs: API_ARGS },
-            workerProfiles: Object.values(PROFILES).map((name) => ({ name, values: { maxPods: 110 } })),
-        },
-    };
-    const flags = mkectlFlags("controller", "v4.2.1");
-    const files = Object.entries(mkectlFiles(Buffer.alloc(32, 7).toString("base64")));
+    for (const name of [...controllers, ...workers]) installK0sBinary(sim.getHost(name).files, k0sVersion);
+    const workerProfiles = Object.values(PROFILES).map((name) => ({ name, values: { maxPods: 110 } }));
+    const config = { spec: { api: { extraArgs: API_ARGS }, workerProfiles } };
+    const flags = mkectlFlags("controller", MKE_VERSION);
+    const encryptionKey = Buffer.alloc(32, 7).toString("base64");
+    const files = Object.entries(mkectlFiles(encryptionKey));
     for (const name of controllers) {
         for (const [path, content] of files) sim.getHost(name).files.write(path, content, 0o600);
         if (name === controllers[0]) sim.bootstrapController(name, config, { flags });
         else sim.addJoinedNode(name, "controller+worker", config, flags);
     }
-    for (const name of workers) sim.addJoinedNode(name, "worker", {}, mkectlFlags("worker", "v4.2.1"));
+    for (const name of workers) sim.addJoinedNode(name, "worker", {}, mkectlFlags("worker", MKE_VERSION));
     return new SimMke(sim.cluster, [
         ...controllers.map((name) => hostEntry(sim.getHost(name).address)),
         ...workers.map((name) => hostEntry(sim.getHost(name).address, "worker")),
     ]);
-}
-
-function resource(plural: string, kind: string, namespaced: boolean): Resource {
-    return { group: "mke.mirantis.com", version: "v1alpha1", plural, kind, namespaced, custom: true };
 }

@@ -29,9 +29,6 @@ export async function checkedInputs(provider: NodeProvider, args: RawObject): Pr
 }
 
 /** Creates a resource as Pulumi does: `check`, then `create`. */
-export async function checkAndCreate(
-    provider: NodeProvider,
-    args: RawObject,
-): Promise<{ id: string; outs: RawObject }> {
+export async function checkAndCreate(provider: NodeProvider, args: RawObject) {
     return provider.create(await checkedInputs(provider, args));
 }

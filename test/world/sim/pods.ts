@@ -1,5 +1,5 @@
 /** Builds standalone pods for drain tests. For pods with a workload controller, see `apps/`. */
-import type { KubeObject, ObjectMeta } from "./model/store";
+import type { NewObject } from "./model/store";
 import { BUDGET_ANNOTATION, WEBHOOK_ANNOTATION } from "./servers/api-objects";
 
 export interface PodOptions {
@@ -19,21 +19,18 @@ export interface PodOptions {
     readonly terminationSeconds?: number;
 }
 
-export function newPod(nodeName: string, options: PodOptions): Partial<KubeObject> & { metadata: ObjectMeta } {
+export function newPod(nodeName: string, options: PodOptions): NewObject {
     const { name, namespace = "default", ownerKind = "ReplicaSet", terminationSeconds = 1 } = options;
     const owner = { apiVersion: "apps/v1", kind: ownerKind, name: `${name}-owner`, uid: name, controller: true };
+    const annotations: Record<string, string> = {};
+    if (options.blocked === true) annotations[BUDGET_ANNOTATION] = "0";
+    if (options.failingWebhook !== undefined) annotations[WEBHOOK_ANNOTATION] = options.failingWebhook;
+    if (options.mirror === true) annotations["kubernetes.io/config.mirror"] = name;
+    const metadata: NewObject["metadata"] = { name, namespace, annotations };
+    if (ownerKind !== "") metadata.ownerReferences = [owner];
+    if (options.finalizers !== undefined) metadata.finalizers = [...options.finalizers];
     return {
-        metadata: {
-            name,
-            namespace,
-            annotations: {
-                ...(options.blocked === true && { [BUDGET_ANNOTATION]: "0" }),
-                ...(options.failingWebhook !== undefined && { [WEBHOOK_ANNOTATION]: options.failingWebhook }),
-                ...(options.mirror === true && { "kubernetes.io/config.mirror": name }),
-            },
-            ...(ownerKind !== "" && { ownerReferences: [owner] }),
-            ...(options.finalizers && { finalizers: [...options.finalizers] }),
-        },
+        metadata,
         spec: { nodeName, terminationGracePeriodSeconds: terminationSeconds, containers: [{ name: "main" }] },
         status: { phase: "Running" },
     };

@@ -1,12 +1,15 @@
 /** The API through which tests create machines and clusters, control time and inject faults. */
-import { createServer, type AddressInfo, type Server } from "node:net";
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Server } from "node:net";
 import type { Duplex } from "node:stream";
+import { newSshKey } from "../support/ssh-key";
 import { CHECK_INTERVAL_SECONDS, TargetGroup } from "../support/target-group";
 import type { SimCluster } from "./k0s/cluster";
 import { ControllerDaemon } from "./k0s/controller";
 import { WorkerDaemon } from "./k0s/worker";
+import { PORTS } from "./model/address";
 import { SimClock } from "./model/clock";
-import { type EtcdMember } from "./model/etcd";
+import type { EtcdMember } from "./model/etcd";
 import { EventLog, type SimEvent } from "./model/events";
 import { type HostOptions, SimHost } from "./model/host";
 import { Network } from "./model/network";
@@ -21,7 +24,6 @@ import { ApiServers } from "./servers/api-server";
 import { Bastion } from "./servers/bastion";
 import { EtcdServers } from "./servers/etcd-server";
 import { parseKey, SshServer } from "./servers/ssh-server";
-import { newSshKey } from "../support/ssh-key";
 
 /** The minimum real time that `waitUntil` waits. */
 const MIN_REAL_TIMEOUT_SECONDS = 120;
@@ -37,20 +39,18 @@ export interface SimulationOptions {
     readonly clockSkew?: number;
 }
 
-/** SSH connection settings in the format of the provider's `connection` input. */
-export interface SimConnection {
+interface SshLogin {
     readonly user: string;
     readonly port: number;
     readonly privateKey: string;
-    readonly proxy?: {
-        readonly host: string;
-        readonly user: string;
-        readonly port: number;
-        readonly privateKey: string;
-    };
 }
 
-export interface FirstControllerOptions {
+/** SSH connection settings in the format of the provider's `connection` input. */
+export interface SimConnection extends SshLogin {
+    readonly proxy?: SshLogin & { readonly host: string };
+}
+
+interface FirstControllerOptions {
     readonly role?: "controller+worker" | "controller";
     /** Additional flags for `k0s install`. */
     readonly flags?: readonly string[];
@@ -58,80 +58,67 @@ export interface FirstControllerOptions {
     readonly configPath?: string;
 }
 
+export async function startSimulation(options: SimulationOptions = {}): Promise<Simulation> {
+    const sim = new Simulation(options, await PkiPool.create());
+    await sim.addBastion();
+    Simulation.open.add(sim);
+    return sim;
+}
+
 /** Create an instance with `startSimulation`. */
 export class Simulation {
     /** The simulations in this process that have not been closed. */
     static readonly open = new Set<Simulation>();
 
-    /** The only key that the hosts accept. The bastion keeps the initial key after a rotation. */
-    privateKey: string;
+    /** The underlying model, for tests that need more than this class offers. */
+    readonly world: SimWorld;
+    /** The only key that the hosts accept. The bastions keep the initial key after a rotation. */
+    privateKey = newSshKey();
+    private readonly bastionKey = this.privateKey;
     /** The only user who may log in, or undefined for any user. */
     private user: string | undefined;
-    private readonly bastionKey: string;
-    private readonly log: EventLog;
     readonly api = new ApiServers(() => this.world);
     private readonly etcd = new EtcdServers(() => this.world);
-    private readonly sshServers = new Map<SimHost, { readonly key: string; readonly server: SshServer }>();
+    private readonly sshServers = new Map<SimHost, { readonly hostKey: string; readonly server: SshServer }>();
     private readonly directListeners = new Map<SimHost, Server>();
-    private bastionServer: Bastion | undefined;
-    private readonly otherBastions: Bastion[] = [];
+    /** The first bastion is the default, which `connectionArgs` uses. */
+    private readonly bastions: Bastion[] = [];
 
-    private constructor(
-        /** The underlying model, for tests that need more than this class offers. */
-        readonly world: SimWorld,
-        clientKey: string,
-    ) {
-        this.log = world.events;
-        this.privateKey = clientKey;
-        this.bastionKey = clientKey;
-    }
-
-    static async start({
-        speed = 20,
-        seed = 1,
-        flapNewNodes = true,
-        clockSkew = 0,
-    }: SimulationOptions): Promise<Simulation> {
+    constructor({ speed = 20, seed = 1, flapNewNodes = true, clockSkew = 0 }: SimulationOptions, pkiPool: PkiPool) {
         const clock = new SimClock(speed);
-        const world: SimWorld = {
+        this.world = {
             clock,
             random: new Random(seed),
             events: new EventLog(clock),
             network: new Network(),
-            pkiPool: await PkiPool.create(),
+            pkiPool,
             clusters: [],
             downloads: new Map(),
             flapNewNodes,
             clockSkew,
             servers: {
-                api: (host, stream) => simulation.api.accept(host, stream),
-                etcd: (host, stream) => simulation.etcd.accept(host, stream),
+                api: (host, stream) => this.api.accept(host, stream),
+                etcd: (host, stream) => this.etcd.accept(host, stream),
             },
             newDaemon: (unit) => (unit.name === "k0scontroller" ? new ControllerDaemon(unit) : new WorkerDaemon(unit)),
             runAtomically: (action) => clock.runAtomically(action),
-            connectivityChanged: () => world.clusters.forEach(({ etcd }) => etcd.checkLeader()),
-            disconnect: (host) => simulation.sshServers.get(host)?.server.disconnect(),
+            disconnect: (host) => this.sshServers.get(host)?.server.disconnect(),
         };
-        const key = newSshKey();
-        const simulation: Simulation = new Simulation(world, key);
-        simulation.bastionServer = await Bastion.start(world, newSshKey(), parseKey(key));
-        Simulation.open.add(simulation);
-        return simulation;
     }
 
     /** All events so far, oldest first. */
     get events(): readonly SimEvent[] {
-        return this.log.all;
+        return this.world.events.all;
     }
 
     /** Sets the listener that is called for each new event. Pass undefined to remove the listener. */
     onEvent(listener: ((event: SimEvent) => void) | undefined): void {
-        this.log.listener = listener;
+        this.world.events.listener = listener;
     }
 
-    /** Blocking closes all connections through the bastion and rejects new ones, as if the client process had been killed. */
+    /** Blocking closes all connections through the default bastion and rejects new ones, as if the client had been killed. */
     setBastionBlocked(isBlocked: boolean): void {
-        this.bastionServer?.setBlocked(isBlocked);
+        this.bastions[0]?.setBlocked(isBlocked);
     }
 
     /** The simulated seconds since the start. */
@@ -143,20 +130,15 @@ export class Simulation {
         return this.world.network.hosts;
     }
 
-    /** The connection settings of the bastion, through which every simulated address is reachable. */
-    get bastion(): {
-        readonly host: string;
-        readonly user: string;
-        readonly port: number;
-        readonly privateKey: string;
-    } {
-        return { host: "127.0.0.1", user: "jump", port: this.bastionServer?.port ?? 0, privateKey: this.bastionKey };
+    /** The connection settings of the default bastion, through which every simulated address is reachable. */
+    get bastion(): SshLogin & { readonly host: string } {
+        return { host: "127.0.0.1", user: "jump", port: this.bastions[0]?.port ?? 0, privateKey: this.bastionKey };
     }
 
-    /** Starts an additional bastion with the same key, so that one client's connections can be paused separately. */
+    /** Starts a bastion. With an additional bastion, a test can pause one client's connections separately. */
     async addBastion(): Promise<Bastion> {
         const bastion = await Bastion.start(this.world, newSshKey(), parseKey(this.bastionKey));
-        this.otherBastions.push(bastion);
+        this.bastions.push(bastion);
         return bastion;
     }
 
@@ -186,9 +168,8 @@ export class Simulation {
 
     /** Adds a blank machine that runs sshd. */
     addHost(name: string, options: HostOptions): SimHost {
-        const host = new SimHost(this.world, name, options);
+        const host: SimHost = new SimHost(this.world, name, options, (stream) => this.acceptSsh(host, stream));
         this.world.network.add(host);
-        host.onSsh((stream) => this.acceptSsh(host, stream));
         return host;
     }
 
@@ -199,11 +180,8 @@ export class Simulation {
     }
 
     /** Instantly creates an established cluster whose first controller is the named blank machine. */
-    bootstrapController(
-        name: string,
-        config: K0sConfig = {},
-        { role = "controller+worker", flags, configPath }: FirstControllerOptions = {},
-    ): SimCluster {
+    bootstrapController(name: string, config: K0sConfig = {}, options: FirstControllerOptions = {}): SimCluster {
+        const { role = "controller+worker", flags, configPath } = options;
         const host = this.getHost(name);
         return this.world.runAtomically(() => startEstablishedNode(host, role, undefined, config, flags, configPath));
     }
@@ -213,34 +191,33 @@ export class Simulation {
         this.world.runAtomically(() => startEstablishedNode(this.getHost(name), role, this.cluster, config, flags));
     }
 
-    /** Starts a manual join through the controller `via`, with all the steps and delays of a real join. */
-    startJoin(name: string, role: SimRole, via: string, config: K0sConfig = {}): void {
-        this.world.runAtomically(() => startJoin(this.getHost(name), role, this.getHost(via), config));
+    /** Starts a manual join through the named controller, with all the steps and delays of a real join. */
+    startJoin(name: string, role: SimRole, controllerName: string, config: K0sConfig = {}): void {
+        this.world.runAtomically(() => startJoin(this.getHost(name), role, this.getHost(controllerName), config));
     }
 
     /** Sets `spec.leave` of an EtcdMember, which asks k0s to remove that controller from etcd. */
     requestLeave(name: string): void {
-        this.world.runAtomically(() =>
-            this.cluster.store.update(RESOURCES.etcdMembers, name, (object) => (object.spec = { leave: true })),
-        );
+        const setLeave = (object: KubeObject) => (object.spec = { leave: true });
+        this.world.runAtomically(() => this.cluster.store.update(RESOURCES.etcdMembers, name, setLeave));
     }
 
     /** Returns connection settings that use the bastion, which works for every address and operating system. */
     connectionArgs(name: string): SimConnection {
-        this.getHost(name);
-        return { user: this.user ?? "root", port: 22, privateKey: this.privateKey, proxy: this.bastion };
+        this.getHost(name); // Throws for an unknown host.
+        return { user: this.user ?? "root", port: PORTS.ssh, privateKey: this.privateKey, proxy: this.bastion };
     }
 
     /** Returns connection settings for a dedicated loopback port of the host's sshd, without the bastion. */
     async directConnectionArgs(name: string): Promise<SimConnection & { readonly host: string }> {
         const host = this.getHost(name);
-        const server =
-            this.directListeners.get(host) ?? createServer({ noDelay: true }, (socket) => this.acceptSsh(host, socket));
-        if (!server.listening) {
+        let server = this.directListeners.get(host);
+        if (server === undefined) {
+            server = createServer({ noDelay: true }, (socket) => this.acceptSsh(host, socket));
+            server.listen(0, host.address.startsWith("127.") ? host.address : "127.0.0.1");
             this.directListeners.set(host, server);
-            const address = host.address.startsWith("127.") ? host.address : "127.0.0.1";
-            await new Promise<void>((resolve, reject) => server.once("error", reject).listen(0, address, resolve));
         }
+        if (!server.listening) await once(server, "listening");
         const { address, port } = server.address() as AddressInfo;
         return { host: address, user: this.user ?? "root", port, privateKey: this.privateKey };
     }
@@ -251,9 +228,7 @@ export class Simulation {
 
     /** Returns the sorted names of the etcd members. A member that has never started has an empty name. */
     memberNames(): string[] {
-        return this.members()
-            .map(({ name }) => name)
-            .sort();
+        return this.cluster.etcd.members.map(({ name }) => name).sort();
     }
 
     /** Removes a member, as `k0s etcd leave --peer-address` on another controller does. */
@@ -277,11 +252,8 @@ export class Simulation {
 
     /** Adds a load balancer in front of the named controllers. `ports` maps frontend ports to backend ports. */
     addLoadBalancer(address: string, names: readonly string[], ports: Readonly<Record<number, number>> = {}): void {
-        this.world.network.addLoadBalancer(
-            address,
-            names.map((name) => this.getHost(name)),
-            ports,
-        );
+        const hosts = names.map((name) => this.getHost(name));
+        this.world.network.addLoadBalancer(address, hosts, ports);
     }
 
     /**
@@ -291,13 +263,13 @@ export class Simulation {
     addNetworkLoadBalancer(address: string, hasHairpin = true): TargetGroup<SimHost> {
         const { network, clock } = this.world;
         const group = new TargetGroup<SimHost>(hasHairpin);
-        const check = (): void => {
+        const checkHealth = (): void => {
             for (const host of group.targets)
-                group.report(host, network.route(undefined, host.address, 9443).verdict === "open");
-            clock.after(CHECK_INTERVAL_SECONDS, check);
+                group.report(host, network.route(undefined, host.address, PORTS.join).verdict === "open");
+            clock.after(CHECK_INTERVAL_SECONDS, checkHealth);
         };
         network.targetGroups.set(address, group);
-        check();
+        checkHealth();
         return group;
     }
 
@@ -319,10 +291,11 @@ export class Simulation {
      */
     async waitUntil(description: string, condition: () => boolean, withinSeconds = 600): Promise<void> {
         const { clock } = this.world;
-        const limit = Math.max(withinSeconds, MIN_REAL_TIMEOUT_SECONDS * clock.speed);
-        const end = clock.now + limit;
+        const limitSeconds = Math.max(withinSeconds, MIN_REAL_TIMEOUT_SECONDS * clock.speed);
+        const deadline = clock.now + limitSeconds;
         while (!clock.runAtomically(condition)) {
-            if (clock.now > end) throw new Error(`not seen within ${limit} simulated seconds: ${description}`);
+            if (clock.now > deadline)
+                throw new Error(`not seen within ${limitSeconds} simulated seconds: ${description}`);
             if (clock.speed === 0) clock.advance(0.1);
             else await new Promise((resolve) => setTimeout(resolve, 5));
         }
@@ -340,22 +313,21 @@ export class Simulation {
     async close(): Promise<void> {
         Simulation.open.delete(this);
         this.world.clock.close();
-        for (const { server } of this.sshServers.values()) server.disconnect();
+        this.resetSshServers();
         this.api.close();
         this.etcd.close();
         for (const server of this.directListeners.values()) server.close();
-        await this.bastionServer?.close();
-        await Promise.all(this.otherBastions.map((bastion) => bastion.close()));
+        await Promise.all(this.bastions.map((bastion) => bastion.close()));
     }
 
     private acceptSsh(host: SimHost, stream: Duplex): void {
         if (!host.powered) return void stream.destroy();
-        const existing = this.sshServers.get(host);
-        const current =
-            existing?.key === host.hostKey
-                ? existing
-                : { key: host.hostKey, server: new SshServer(host, parseKey(this.privateKey), this.user) };
-        this.sshServers.set(host, current);
-        current.server.accept(stream);
+        let entry = this.sshServers.get(host);
+        // A replaced machine has a new host key, and so needs a new server.
+        if (entry?.hostKey !== host.hostKey) {
+            entry = { hostKey: host.hostKey, server: new SshServer(host, parseKey(this.privateKey), this.user) };
+            this.sshServers.set(host, entry);
+        }
+        entry.server.accept(stream);
     }
 }

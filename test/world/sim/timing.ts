@@ -11,12 +11,12 @@ export const TIMING = {
     /** From the start of a joining controller until it requests etcd membership. */
     joinRequest: [1.3, 1.5],
     /** The membership request is tried ten times, with a backoff that doubles from 1 s up to 60 s. */
-    joinRetryFirst: 1,
-    joinRetryLongest: 60,
-    joinTries: 10,
+    joinBackoffMin: 1,
+    joinBackoffMax: 60,
+    joinAttempts: 10,
     /** The number of attempts to fetch the CA, and the delay between attempts (k0s source). */
-    fetchTries: 10,
-    fetchPause: 10,
+    fetchCaAttempts: 10,
+    fetchCaRetryDelay: 10,
     /** From the addition of a member until its etcd starts and reports a name. */
     memberStarts: [0.5, 0.7],
     /** A joining controller exits if it is not promoted within this time (k0s source). */
@@ -44,8 +44,8 @@ export const TIMING = {
     /** From the death of a kubelet until its Node is NotReady. */
     nodeNotReady: [40, 50],
     /** The duration and the renewal interval of a kubelet's Lease (kubelet defaults). */
-    kubeletLease: 40,
-    kubeletRenews: 10,
+    kubeletLeaseDuration: 40,
+    kubeletLeaseRenewal: 10,
     /** From the deletion of a Node until its pods are deleted: a quarantine of 40 s, checked every 20 s (Kubernetes source). */
     podGc: 50,
     /** The time that a Node is NotReady before its pods are evicted (the default toleration). */
@@ -66,23 +66,23 @@ export const TIMING = {
      * From the leave request (`spec.leave` of the EtcdMember) until the kubelet and API server stop, and until the
      * member is removed.
      */
-    leaveStops: 0.6,
-    leaveRemoves: 1.3,
+    leaveStopsApi: 0.6,
+    leaveRemovesMember: 1.3,
     /**
      * The renewal interval and duration of a controller's Lease (k0s source), and the downtime after which the leader
      * removes a member.
      */
-    leaseRenew: 5,
-    leaseValid: 60,
-    deadMember: 300,
+    controllerLeaseRenewal: 5,
+    controllerLeaseDuration: 60,
+    deadMemberTimeout: 300,
     /**
      * A k0s leader that is asked to leave gives up leadership for this long, so that another controller can process the
      * leave (k0s source).
      */
     yieldLeadership: 30,
     /** The time until another controller becomes k0s leader, after a clean release and after a crash (k0s source). */
-    leaderReleased: 5,
-    leaderCrashed: 60,
+    electionAfterRelease: 5,
+    electionAfterCrash: 60,
     /**
      * From a restart until etcd runs, and from then until the API, status socket and EtcdMember are back
      * (`timeline-leave-revoked`).
@@ -92,7 +92,7 @@ export const TIMING = {
     restartStatus: 3.2,
     restartEtcdMember: 5.7,
     /** The `RestartSec` of the systemd unit. */
-    restartPause: 10,
+    systemdRestartDelay: 10,
     /** k0s exits if etcd does not serve within this time, because the member was removed or no quorum exists. */
     etcdStartTimeout: 120,
     /** From the first start of a cluster until each component exists (fixture `objects-3-controllers-1-worker.json`). */
@@ -104,8 +104,8 @@ export const TIMING = {
      * After the loss of the etcd leader: the time in which no write completes (see docs/development/observed.md 4), and
      * the time until a new leader is elected (not recorded).
      */
-    writeGap: 7,
-    election: 1.5,
+    etcdWriteOutage: 7,
+    etcdElection: 1.5,
     /** The timeouts of an etcd request without a quorum, and of the API's `/readyz/etcd` while etcd hangs. */
     etcdRequest: 7,
     readyzEtcd: 2,

@@ -3,33 +3,27 @@ import { randomUUID } from "node:crypto";
 import { fixture } from "../../support/fixtures";
 import { Applications } from "../apps/applications";
 import { TIMING } from "../timing";
+import type { Endpoint } from "../model/address";
 import { EtcdCluster, type EtcdMember } from "../model/etcd";
 import type { SimHost } from "../model/host";
 import type { ClusterPki } from "../model/pki";
 import { type KubeObject, ObjectStore, type Resource, RESOURCES, type StoreChange } from "../model/store";
 import type { SimWorld } from "../model/world";
 import type { ControllerDaemon } from "./controller";
-import type { Kubelet } from "./kubelet";
+import { type Kubelet, lastRenewal, NODE_LEASES } from "./kubelet";
 import { K0sLeader } from "./leader";
 import { signApproved } from "./signer";
-import { LABELS } from "./objects";
+import { conditionOf, LABELS } from "./objects";
 import { encodeToken, type JoinToken, type TokenRole } from "./token";
 
-const CRDS = ["crd-etcdmembers.json", "crd-controlnodes.json"];
+const CRD_FIXTURES = ["crd-etcdmembers.json", "crd-controlnodes.json"];
 
 /** A controller's Lease `k0s-ctrl-<node>`. The daemon renews the Lease while it runs, and the object remains afterwards. */
-export interface ControllerLease {
-    readonly name: string;
+interface ControllerLease {
     readonly holder: ControllerDaemon;
-    readonly since: number;
-    /** When the holder exited, and whether the holder released the Lease. */
-    ended?: { readonly at: number; readonly released: boolean };
-}
-
-/** A value in etcd that is not a Kubernetes object. */
-export interface EtcdValue {
-    readonly value: Buffer;
-    readonly revision: number;
+    readonly acquiredAt: number;
+    /** Set when the holder stops renewing the Lease. A holder that is killed does not release the Lease. */
+    ended?: { readonly time: number; readonly isReleased: boolean };
 }
 
 export class SimCluster {
@@ -43,9 +37,10 @@ export class SimCluster {
     readonly store: ObjectStore;
     readonly leader: K0sLeader;
     readonly apps: Applications = new Applications(this);
+    /** The controller processes that have started their etcd and have not exited or left. */
     readonly daemons = new Set<ControllerDaemon>();
-    /** The values that direct etcd clients have stored, by key. */
-    readonly etcdValues = new Map<string, EtcdValue>();
+    /** The values that direct etcd clients have stored, by key. Kubernetes objects are in `store`. */
+    readonly etcdValues = new Map<string, { readonly value: Buffer; readonly revision: number }>();
     /** The kubelet of each Node, by Node name. */
     readonly kubelets = new Map<string, Kubelet>();
     /** Called first for every API request. If the hook throws, the API responds with that error. */
@@ -69,32 +64,31 @@ export class SimCluster {
     ) {
         this.id = backup?.get(RESOURCES.namespaces, "kube-system")?.metadata.uid ?? randomUUID();
         const { clock, random, events } = world;
-        this.etcd = new EtcdCluster(clock, random, events, () => this.membersChanged());
+        this.etcd = new EtcdCluster(clock, random, events, () => this.onMembersChanged());
         this.store = new ObjectStore(
             random,
             () => this.now(),
-            (resource, object, change) => this.objectChanged(resource, object, change),
+            (resource, object, change) => this.onObjectChanged(resource, object, change),
         );
         this.leader = new K0sLeader(this);
         if (backup !== undefined) {
             this.store.load(backup);
-            for (const other of world.clusters) other.isSuperseded ||= other.id === this.id;
+            for (const older of world.clusters) older.isSuperseded ||= older.id === this.id;
             world.clusters.unshift(this);
             return;
         }
-        for (const name of ["default", "kube-system", "kube-node-lease", "k0s-autopilot"]) {
-            this.store.create(RESOURCES.namespaces, {
-                metadata: { name, ...(name === "kube-system" && { uid: this.id }) },
-                status: { phase: "Active" },
-            });
+        for (const name of ["default", "kube-system", NODE_LEASES, "k0s-autopilot"]) {
+            const metadata = name === "kube-system" ? { name, uid: this.id } : { name };
+            this.store.create(RESOURCES.namespaces, { metadata, status: { phase: "Active" } });
         }
-        for (const crd of CRDS) this.store.create(RESOURCES.crds, fixture(crd) as KubeObject);
+        for (const crd of CRD_FIXTURES) this.store.create(RESOURCES.crds, fixture(crd) as KubeObject);
         world.clusters.push(this);
     }
 
     /** Returns the simulated time as a Kubernetes timestamp: RFC 3339 in whole seconds. */
     now(): string {
-        return new Date(this.world.clock.toEpochMs(this.world.clock.now)).toISOString().replace(/\.\d+Z$/, "Z");
+        const { clock } = this.world;
+        return new Date(clock.toEpochMs(clock.now)).toISOString().replace(/\.\d+Z$/, "Z");
     }
 
     daemonOfMember(memberId: bigint): ControllerDaemon | undefined {
@@ -106,7 +100,7 @@ export class SimCluster {
     }
 
     /** Creates a join token, which is valid while its Secret exists and has not expired. */
-    createToken(role: TokenRole, server: { host: string; port: number }, expirySeconds: number): string {
+    createToken(role: TokenRole, server: Endpoint, expirySeconds: number): string {
         const { random, clock } = this.world;
         const token: JoinToken = { role, ...server, ca: this.pki.ca, id: random.word(6), secret: random.word(16) };
         const expiration = new Date(clock.toEpochMs(clock.now + expirySeconds)).toISOString();
@@ -123,70 +117,63 @@ export class SimCluster {
     }
 
     acceptsToken({ id, secret, role }: JoinToken): boolean {
-        const data = this.store.get(RESOURCES.secrets, `bootstrap-token-${id}`, "kube-system")?.["data"] as
-            Record<string, string> | undefined;
+        const object = this.store.get(RESOURCES.secrets, `bootstrap-token-${id}`, "kube-system");
+        const data = (object?.["data"] ?? {}) as Record<string, string>;
         const { clock } = this.world;
-        const expired =
-            data?.["expiration"] !== undefined && Date.parse(data["expiration"]) < clock.toEpochMs(clock.now);
-        return data?.["token-secret"] === secret && data["role"] === role && !expired;
+        const isExpired =
+            data["expiration"] !== undefined && Date.parse(data["expiration"]) < clock.toEpochMs(clock.now);
+        return data["token-secret"] === secret && data["role"] === role && !isExpired;
     }
 
     acquireLease(holder: ControllerDaemon): void {
         const name = `k0s-ctrl-${holder.config.nodeName}`;
-        this.leases.set(name, { name, holder, since: this.world.clock.now });
-        const spec = { holderIdentity: holder.invocationId, leaseDurationSeconds: TIMING.leaseValid };
-        const before = this.store.get(RESOURCES.leases, name, "kube-node-lease");
-        if (before === undefined) {
-            this.store.create(RESOURCES.leases, { metadata: { name, namespace: "kube-node-lease" }, spec });
-        } else {
-            this.store.replace(RESOURCES.leases, before, { ...before, spec });
-        }
+        this.leases.set(name, { holder, acquiredAt: this.world.clock.now });
+        const spec = { holderIdentity: holder.invocationId, leaseDurationSeconds: TIMING.controllerLeaseDuration };
+        const existing = this.store.get(RESOURCES.leases, name, NODE_LEASES);
+        if (existing !== undefined) this.store.replace(RESOURCES.leases, existing, { ...existing, spec });
+        else this.store.create(RESOURCES.leases, { metadata: { name, namespace: NODE_LEASES }, spec });
         this.leader.onCandidateReady();
     }
 
-    endLease(holder: ControllerDaemon, released: boolean): void {
+    endLease(holder: ControllerDaemon, { isReleased }: { isReleased: boolean }): void {
         for (const lease of this.leases.values()) {
-            if (lease.holder !== holder || lease.ended !== undefined) continue;
-            lease.ended = { at: this.world.clock.now, released };
+            if (lease.holder === holder) lease.ended ??= { time: this.world.clock.now, isReleased };
         }
-        this.leader.onControllerExited(holder, released);
+        this.leader.onControllerExited(holder, isReleased);
     }
 
     /** Returns undefined if the Lease was never held or its object was deleted. */
     lease(name: string): ControllerLease | undefined {
-        return this.store.get(RESOURCES.leases, name, "kube-node-lease") && this.leases.get(name);
+        return this.store.get(RESOURCES.leases, name, NODE_LEASES) && this.leases.get(name);
     }
 
     /** Returns the simulated time of the Lease's last renewal. */
-    renewedAt({ since, ended }: ControllerLease): number {
-        const until = ended?.at ?? this.world.clock.now;
-        return since + Math.floor((until - since) / TIMING.leaseRenew) * TIMING.leaseRenew;
+    renewedAt({ acquiredAt, ended }: ControllerLease): number {
+        return lastRenewal(acquiredAt, ended?.time ?? this.world.clock.now, TIMING.controllerLeaseRenewal);
     }
 
     isLeaseValid(lease: ControllerLease): boolean {
-        if (lease.ended?.released === true) return false;
-        return this.renewedAt(lease) + TIMING.leaseValid > this.world.clock.now;
+        if (lease.ended?.isReleased === true) return false;
+        return this.renewedAt(lease) + TIMING.controllerLeaseDuration > this.world.clock.now;
     }
 
     get validLeases(): readonly ControllerLease[] {
         return [...this.leases.values()].filter((lease) => this.isLeaseValid(lease));
     }
 
-    private membersChanged(): void {
+    private onMembersChanged(): void {
         for (const daemon of [...this.daemons]) daemon.onMembersChanged();
     }
 
-    private objectChanged(resource: Resource, object: KubeObject, change: StoreChange): void {
+    private onObjectChanged(resource: Resource, object: KubeObject, change: StoreChange): void {
         for (const watcher of this.watchers) watcher(resource, object, change);
         const { events } = this.world;
         const { name } = object.metadata;
         if (resource === RESOURCES.etcdMembers) {
             events.add("object", change === "deleted" ? `EtcdMember ${name} deleted` : describeEtcdMember(object));
             const invocationIdToStop = object.metadata.labels?.[LABELS.shutdownRequestedFor];
-            for (const daemon of [...this.daemons]) {
-                if (daemon.invocationId === invocationIdToStop && change !== "deleted")
-                    daemon.onShutdownRequested(object);
-            }
+            const daemonToStop = [...this.daemons].find(({ invocationId }) => invocationId === invocationIdToStop);
+            if (change !== "deleted") daemonToStop?.onShutdownRequested(object);
             this.leader.onEtcdMemberChanged();
         } else if (resource === RESOURCES.certificateRequests) {
             if (change === "changed") signApproved(this, object);
@@ -194,11 +181,10 @@ export class SimCluster {
             events.add("object", `ControlNode ${name} ${change}`);
         } else if (resource === RESOURCES.nodes && change === "deleted") {
             events.add("node", `${name} deleted`);
-            this.store.delete(RESOURCES.leases, name, "kube-node-lease");
-            for (const pod of this.store.list(RESOURCES.pods)) {
-                const { metadata, spec } = pod;
-                if (spec?.["nodeName"] === name && this.apps.find(pod) === undefined)
-                    this.store.delete(RESOURCES.pods, metadata.name, metadata.namespace);
+            this.store.delete(RESOURCES.leases, name, NODE_LEASES);
+            // The pods of applications remain until the simulated pod garbage collector in ../apps deletes them.
+            for (const pod of this.store.podsOn(name)) {
+                if (!this.apps.find(pod)) this.store.delete(RESOURCES.pods, pod.metadata.name, pod.metadata.namespace);
             }
         }
     }
@@ -206,21 +192,15 @@ export class SimCluster {
 
 /** Formats an EtcdMember as the recorded timelines do: `c3 leave=true id=… peer=… Joined=False(No such member ID)`. */
 export function describeEtcdMember({ metadata, spec, status }: KubeObject): string {
-    const [condition] = (status?.["conditions"] ?? []) as Record<string, string>[];
+    const { memberID = "", peerAddress = "" } = (status ?? {}) as Record<string, string>;
+    const condition = conditionOf(status, "Joined");
     const leave = spec?.["leave"] === true ? "true" : "";
     const joined = condition === undefined ? "" : `Joined=${condition["status"]}(${condition["message"]})`;
-    return `${metadata.name} leave=${leave} id=${idOf(status)} peer=${textOf(status?.["peerAddress"])} ${joined}`;
+    return `${metadata.name} leave=${leave} id=${memberID} peer=${peerAddress} ${joined}`;
 }
 
+/** Returns the etcd member whose ID is in the status of an EtcdMember object. */
 export function memberOf({ etcd }: SimCluster, { status }: KubeObject): EtcdMember | undefined {
-    const id = idOf(status);
-    return id === "" ? undefined : etcd.member(BigInt(`0x${id}`));
-}
-
-function idOf(status: KubeObject["status"]): string {
-    return textOf(status?.["memberID"]);
-}
-
-function textOf(value: unknown): string {
-    return typeof value === "string" ? value : "";
+    const hexId = status?.["memberID"];
+    return typeof hexId === "string" && hexId !== "" ? etcd.member(BigInt(`0x${hexId}`)) : undefined;
 }

@@ -1,120 +1,117 @@
 /** The base class of the simulated k0s controller and worker processes. */
-import type { Duplex } from "node:stream";
-import type { SimTimer } from "../model/clock";
-import type { SimHost } from "../model/host";
+import { TimerGroup } from "../model/clock";
+import type { ConnectionHandler, SimHost } from "../model/host";
 import type { Range } from "../model/random";
-import type { Daemon, Unit } from "../model/units";
+import type { Unit } from "../model/units";
 import type { SimWorld } from "../model/world";
-import { type NodeConfig, nodeConfigOf, runtimeConfig } from "./node-config";
+import type { SimCluster } from "./cluster";
+import type { Kubelet } from "./kubelet";
+import { type NodeConfig, nodeConfigOf, RUNTIME_CONFIG_PATH, runtimeConfig } from "./node-config";
 import { unknownEtcdFlag } from "./releases";
 
+/** On SIGTERM, k0s releases its Leases and deletes its runtime configuration. */
+export type StopSignal = "SIGTERM" | "SIGKILL";
+
+const CONTAINERD_DROP_INS = "/etc/k0s/containerd.d";
+
+/** Serves a port on which clients only test whether they can connect. */
+export const discardInput: ConnectionHandler = (stream) => stream.on("error", () => undefined).resume();
+
 /** Holds the configuration, the files in `/run/k0s`, and timers that are cancelled when the process exits. */
-export abstract class K0sDaemon implements Daemon {
+export abstract class K0sDaemon {
+    readonly host: SimHost;
+    readonly world: SimWorld;
+    /** The random ID that k0s generates at each start. */
     readonly invocationId: string;
     readonly config: NodeConfig;
+    /** Whether k0s's status socket, which `k0s status` queries, responds. */
     isStatusAvailable = false;
-    protected ended = false;
-    private readonly timers = new Set<SimTimer>();
+    protected kubelet: Kubelet | undefined;
+    private readonly timers: TimerGroup;
 
     constructor(readonly unit: Unit) {
-        this.invocationId = unit.host.world.random.hex(32);
+        this.host = unit.host;
+        this.world = unit.host.world;
+        this.invocationId = this.world.random.hex(32);
         this.config = nodeConfigOf(unit);
+        this.timers = new TimerGroup(this.world.clock);
     }
 
-    get host(): SimHost {
-        return this.unit.host;
-    }
+    /** See `SimHost.listener`. */
+    abstract listener(port: number, isLocal: boolean, destinationAddress: string): ConnectionHandler | undefined;
 
-    get world(): SimWorld {
-        return this.host.world;
-    }
+    /** Begins the startup sequence of the process's components, with the delays of real k0s. */
+    protected abstract startComponents(): void;
 
-    abstract listener(port: number, fromItself: boolean, to: string): ((stream: Duplex) => void) | undefined;
+    /** Puts all components into their steady state, and returns the node's cluster. */
+    protected abstract startComponentsInstantly(existing: SimCluster | undefined): SimCluster;
 
-    prepare(): void {
-        this.writeRuntimeFiles();
-        this.extractExecutables();
-    }
-
-    private extractExecutables(): void {
-        const { dataDir, enableWorker, version } = this.config;
-        const names = [
-            ...(this.unit.name === "k0scontroller" ? ["etcd", "kube-apiserver"] : []),
-            ...(enableWorker ? ["kubelet", "containerd"] : []),
-        ];
-        for (const name of names) this.host.files.write(`${dataDir}/bin/${name}`, `${name} of k0s ${version}`, 0o750);
-    }
-
-    private writeRuntimeFiles(): void {
-        this.host.files.write("/run/k0s/k0s.yaml.lock", "");
-        this.host.files.write("/run/k0s/k0s.yaml", runtimeConfig(this.config, this.invocationId), 0o600);
-    }
+    /** Stops the components other than the kubelet. */
+    protected abstract stopComponents(signal: StopSignal): void;
 
     start(): void {
         this.writeRuntimeFiles();
-        // If one of k0s's pre-flight checks fails, k0s exits and logs the reason only to the journal (see
-        // docs/development/observed.md 1).
-        const isRejected = this.host.options.cgroup === 1 && !/^v1\.3[0-4]\./.test(this.config.version);
-        if (isRejected && this.config.enableWorker && !this.config.ignorePreflight) {
-            return this.crashSoon("Error: pre-flight checks failed: Rejected: cgroup v1 is not supported");
-        }
-        if (this.rejectsDropIn())
-            return this.crashSoon(
-                "Error: pre-flight checks failed: unsupported configuration version: expected 3, got 2",
-            );
+        // k0s logs a failed pre-flight check only to the journal (see docs/development/observed.md 1).
+        const failure = this.preflightFailure();
+        if (failure !== undefined) return this.crashSoon(`Error: pre-flight checks failed: ${failure}`);
         this.extractExecutables();
-        const unknown = this.unit.name === "k0scontroller" ? unknownEtcdFlag(this.config) : undefined;
-        if (unknown !== undefined) return this.crashSoon(`flag provided but not defined: -${unknown}`);
-        this.run();
+        const unknownFlag = this.unit.name === "k0scontroller" ? unknownEtcdFlag(this.config) : undefined;
+        if (unknownFlag !== undefined) return this.crashSoon(`flag provided but not defined: -${unknownFlag}`);
+        this.startComponents();
     }
 
-    end(how: "clean" | "killed"): void {
-        if (this.ended) return;
-        this.ended = true;
+    /** Starts the process instantly as an established node of `existing`, or of a new cluster. Used for test setup. */
+    startEstablished(existing: SimCluster | undefined): SimCluster {
+        this.writeRuntimeFiles();
+        this.extractExecutables();
+        return this.startComponentsInstantly(existing);
+    }
+
+    stop(signal: StopSignal): void {
         this.isStatusAvailable = false;
-        for (const timer of this.timers) timer.cancel();
-        this.stopped(how);
-        if (how === "clean") this.host.files.remove("/run/k0s/k0s.yaml");
+        this.timers.cancelAll();
+        this.kubelet?.stop();
+        this.stopComponents(signal);
+        if (signal === "SIGTERM") this.host.files.remove(RUNTIME_CONFIG_PATH);
     }
 
-    /** From 1.36, k0s rejects containerd drop-in files that use version 2 of the configuration format. */
-    private rejectsDropIn(): boolean {
-        const { files } = this.host;
-        const isLegacy = (name: string): boolean =>
-            files.text(`/etc/k0s/containerd.d/${name}`)?.startsWith("version = 2") === true;
-        const { enableWorker, version } = this.config;
-        return enableWorker && !/^v1\.3[0-5]\./.test(version) && files.list("/etc/k0s/containerd.d").some(isLegacy);
+    /** Runs the action after a delay in seconds, unless the process has exited by then. A range gives a random delay. */
+    schedule(delay: Range, action: () => void): void {
+        this.timers.after(this.world.random.within(delay), action);
     }
 
-    protected abstract run(): void;
-
-    /** Stops all components of the process. */
-    protected abstract stopped(how: "clean" | "killed"): void;
-
-    /** Runs the action after `seconds`, unless the process has exited by then. */
-    schedule(seconds: number, action: () => void): void {
-        const timer = this.world.clock.after(seconds, () => {
-            this.timers.delete(timer);
-            action();
-        });
-        this.timers.add(timer);
-    }
-
-    /** Exits with code 1 shortly after the call. systemd then restarts the process. */
+    /** Logs the line and exits with code 1 shortly after the call. systemd then restarts the process. */
     crashSoon(line: string): void {
         this.schedule(0.1, () => this.unit.crash(line));
     }
 
-    protected tokenText(): string | undefined {
+    protected readTokenFile(): string | undefined {
         const { tokenFile } = this.config;
         return tokenFile === undefined ? undefined : this.host.files.text(tokenFile);
     }
 
-    protected randomDelay(range: Range): number {
-        return this.world.random.within(range);
+    /** k0s rejects cgroup v1 from 1.35, and containerd drop-in files in format version 2 from 1.36. */
+    private preflightFailure(): string | undefined {
+        const { enableWorker, ignorePreflight, version } = this.config;
+        const { files, options } = this.host;
+        if (!enableWorker) return undefined;
+        const isBefore135 = /^v1\.3[0-4]\./.test(version);
+        if (options.cgroup === 1 && !isBefore135 && !ignorePreflight) return "Rejected: cgroup v1 is not supported";
+        if (isBefore135 || version.startsWith("v1.35.")) return undefined;
+        const dropIns = files.list(CONTAINERD_DROP_INS).map((name) => files.text(`${CONTAINERD_DROP_INS}/${name}`));
+        const hasVersion2 = dropIns.some((text) => text?.startsWith("version = 2"));
+        return hasVersion2 ? "unsupported configuration version: expected 3, got 2" : undefined;
     }
 
-    protected discardInput(stream: Duplex): void {
-        stream.on("error", () => undefined).resume();
+    private extractExecutables(): void {
+        const { dataDir, enableWorker, version } = this.config;
+        const names = this.unit.name === "k0scontroller" ? ["etcd", "kube-apiserver"] : [];
+        if (enableWorker) names.push("kubelet", "containerd");
+        for (const name of names) this.host.files.write(`${dataDir}/bin/${name}`, `${name} of k0s ${version}`, 0o750);
+    }
+
+    private writeRuntimeFiles(): void {
+        this.host.files.write(`${RUNTIME_CONFIG_PATH}.lock`, "");
+        this.host.files.write(RUNTIME_CONFIG_PATH, runtimeConfig(this.config, this.invocationId), 0o600);
     }
 }

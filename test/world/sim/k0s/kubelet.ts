@@ -1,15 +1,16 @@
 /** A simulated kubelet, which registers a Node and keeps the Node Ready while it runs. */
-import { TIMING } from "../timing";
-import type { SimTimer } from "../model/clock";
+import { TimerGroup } from "../model/clock";
 import type { SimHost } from "../model/host";
-import { RESOURCES } from "../model/store";
+import { type KubeObject, RESOURCES } from "../model/store";
+import type { SimWorld } from "../model/world";
+import { TIMING } from "../timing";
 import type { SimCluster } from "./cluster";
 import type { NodeConfig } from "./node-config";
-import { newNode, nodeStatus, type NodeSettings, readyCondition } from "./objects";
+import { conditionOf, newNode, nodeStatus, readyCondition } from "./objects";
 import { nextPodCidr, startRouter } from "./pod-network";
 import { syncSystemPods } from "./system-pods";
 
-/** The namespace of the kubelets' Leases. Each Lease has the name of its Node. */
+/** The namespace of the Leases of kubelets and k0s controllers. A kubelet's Lease has the name of its Node. */
 export const NODE_LEASES = "kube-node-lease";
 
 /** The delay between registration attempts while the API is unavailable. */
@@ -17,73 +18,72 @@ const RETRY_SECONDS = 1;
 
 /** A kubelet registers only when it starts, so a deleted Node does not reappear until the next start. */
 export class Kubelet {
-    private alive = false;
+    running = false;
     /** The simulated times at which the kubelet last started and stopped. */
     private startedAt = 0;
     private stoppedAt = 0;
-    private readonly timers = new Set<SimTimer>();
-    private readonly traits: NodeSettings;
+    private readonly world: SimWorld;
+    private readonly timers: TimerGroup;
+    private readonly nodeName: string;
 
     constructor(
         readonly host: SimHost,
         private readonly cluster: SimCluster,
-        config: NodeConfig,
-        controller: boolean,
+        private readonly config: NodeConfig,
+        private readonly role: "controller" | "worker",
     ) {
-        this.traits = {
-            name: config.nodeName,
-            address: config.nodeAddress,
-            kubeletVersion: config.version.replace(/\+.*$/, ""),
-            controlPlane: controller,
-            taint: controller && !config.noTaints,
-            labels: config.labels,
-            taints: config.taints,
-        };
-    }
-
-    get running(): boolean {
-        return this.alive;
+        this.world = host.world;
+        this.timers = new TimerGroup(host.world.clock);
+        this.nodeName = config.nodeName;
     }
 
     /** The simulated time at which the kubelet last renewed its Lease. */
     get renewedAt(): number {
-        const until = this.alive ? this.host.world.clock.now : this.stoppedAt;
-        return this.startedAt + Math.floor((until - this.startedAt) / TIMING.kubeletRenews) * TIMING.kubeletRenews;
+        const until = this.running ? this.world.clock.now : this.stoppedAt;
+        return lastRenewal(this.startedAt, until, TIMING.kubeletLeaseRenewal);
     }
 
-    /** Registers the Node, which becomes Ready after `readyAfter` seconds. */
-    start(readyAfter: number): void {
-        this.alive = true;
-        if (!this.cluster.etcd.isAvailable) return this.schedule(RETRY_SECONDS, () => this.start(readyAfter));
-        if (!this.mayRegister()) return;
-        const isNewNode = this.register();
-        this.schedule(readyAfter, () => this.setReady(true));
-        if (isNewNode && this.host.world.flapNewNodes)
-            this.schedule(this.randomDelay(TIMING.flapDelay), () => this.flap());
+    /** Registers the Node, which becomes Ready after `secondsUntilReady`. */
+    start(secondsUntilReady: number): void {
+        this.running = true;
+        if (!this.cluster.etcd.isAvailable)
+            return this.timers.after(RETRY_SECONDS, () => this.start(secondsUntilReady));
+        // A renamed machine has a certificate for its old Node name, so the node authorizer rejects the registration.
+        this.host.kubeletName ??= this.nodeName;
+        if (this.host.kubeletName !== this.nodeName) return;
+        const isNewNode = this.node === undefined;
+        this.register();
+        this.timers.after(secondsUntilReady, () => this.setReady(true));
+        if (isNewNode && this.world.flapNewNodes) {
+            this.timers.after(this.world.random.within(TIMING.flapDelay), () => this.flap());
+        }
     }
 
     /** Registers the Node and makes it Ready instantly. Used for test setup. */
     startEstablished(): void {
-        this.alive = true;
-        this.host.kubeletName = this.traits.name;
+        this.running = true;
+        this.host.kubeletName = this.nodeName;
         this.register();
         this.setReady(true);
     }
 
     stop(): void {
-        if (!this.alive) return;
-        this.alive = false;
-        this.stoppedAt = this.host.world.clock.now;
-        for (const timer of this.timers) timer.cancel();
-        this.timers.clear();
-        this.scheduleNotReady(this.randomDelay(TIMING.nodeNotReady));
+        if (!this.running) return;
+        this.running = false;
+        this.stoppedAt = this.world.clock.now;
+        this.timers.cancelAll();
+        this.scheduleNotReady(this.world.random.within(TIMING.nodeNotReady));
+    }
+
+    private get node(): KubeObject | undefined {
+        return this.cluster.store.get(RESOURCES.nodes, this.nodeName);
     }
 
     /** The node lifecycle controller marks the Node NotReady after the delay, or later if etcd accepts no writes. */
-    private scheduleNotReady(after: number): void {
-        this.host.world.clock.after(after, () => {
+    private scheduleNotReady(delay: number): void {
+        this.world.clock.after(delay, () => {
             // If two machines have the same name, the kubelet that registered last determines the status.
-            if (this.cluster.kubelets.get(this.traits.name)?.running === true) return;
+            if (this.cluster.kubelets.get(this.nodeName)?.running === true) return;
             if (this.cluster.etcd.isAvailable) this.setReady("unknown");
             else this.scheduleNotReady(TIMING.resync);
         });
@@ -92,71 +92,46 @@ export class Kubelet {
     /** Every new Node of a real cluster briefly becomes NotReady about a minute after it registers. */
     private flap(): void {
         this.setReady("unknown");
-        this.schedule(this.randomDelay(TIMING.flapDuration), () => this.setReady(true));
+        this.timers.after(this.world.random.within(TIMING.flapDuration), () => this.setReady(true));
     }
 
-    /** A renamed machine has a certificate for its old Node name, so the node authorizer rejects the registration. */
-    private mayRegister(): boolean {
-        this.host.kubeletName ??= this.traits.name;
-        return this.host.kubeletName === this.traits.name;
-    }
-
-    /** Returns true if the Node was newly created. */
-    private register(): boolean {
-        const { store } = this.cluster;
-        const { name } = this.traits;
-        const before = store.get(RESOURCES.nodes, name);
-        const wasReady = before !== undefined && isReady(before.status);
-        if (before === undefined) {
-            store.create(RESOURCES.nodes, newNode(this.host, this.traits, nextPodCidr(this.cluster)));
-        }
-        const ready = wasReady ? true : before === undefined ? false : ("unknown" as const);
-        store.update(RESOURCES.nodes, name, (node) => {
-            const conditions = [readyCondition(ready, this.cluster.now())];
-            node.status = { ...nodeStatus(this.host, this.traits), conditions };
-        });
-        if (before === undefined) this.host.world.events.add("node", `${name} NotReady`);
+    private register(): void {
+        const { cluster, host, config, nodeName, node: existingNode } = this;
+        let ready: boolean | "unknown" = false;
+        if (existingNode !== undefined) ready = isReady(existingNode.status) ? true : "unknown";
+        else cluster.store.create(RESOURCES.nodes, newNode(host, config, this.role, nextPodCidr(cluster)));
+        const status = { ...nodeStatus(host, config), conditions: [readyCondition(ready, cluster.now())] };
+        cluster.store.update(RESOURCES.nodes, nodeName, (node) => (node.status = status));
+        if (existingNode === undefined) this.world.events.add("node", `${nodeName} NotReady`);
         this.acquireLease();
-        startRouter(this.cluster, this.host, name);
-        syncSystemPods(this.cluster, this.host, name);
-        return before === undefined;
+        startRouter(cluster, host, nodeName);
+        syncSystemPods(cluster, host, nodeName);
     }
 
     /** The Node owns its Lease, so the Lease is created and deleted with the Node. */
     private acquireLease(): void {
         const { store, kubelets } = this.cluster;
-        const { name } = this.traits;
-        this.startedAt = this.host.world.clock.now;
-        kubelets.set(name, this);
-        if (store.get(RESOURCES.leases, name, NODE_LEASES) !== undefined) return;
-        const spec = { holderIdentity: name, leaseDurationSeconds: TIMING.kubeletLease };
-        store.create(RESOURCES.leases, { metadata: { name, namespace: NODE_LEASES }, spec });
+        this.startedAt = this.world.clock.now;
+        kubelets.set(this.nodeName, this);
+        if (store.get(RESOURCES.leases, this.nodeName, NODE_LEASES) !== undefined) return;
+        const spec = { holderIdentity: this.nodeName, leaseDurationSeconds: TIMING.kubeletLeaseDuration };
+        store.create(RESOURCES.leases, { metadata: { name: this.nodeName, namespace: NODE_LEASES }, spec });
     }
 
-    private setReady(ready: boolean | "unknown"): void {
-        const { name } = this.traits;
-        const node = this.cluster.store.get(RESOURCES.nodes, name);
+    private setReady(ready: true | "unknown"): void {
+        const { cluster, node, nodeName } = this;
         if (node === undefined || isReady(node.status) === (ready === true)) return;
-        this.cluster.store.update(RESOURCES.nodes, name, (changed) => {
-            changed.status = { ...changed.status, conditions: [readyCondition(ready, this.cluster.now())] };
-        });
-        this.host.world.events.add("node", `${name} ${ready === true ? "Ready" : "NotReady"}`);
-    }
-
-    private schedule(seconds: number, action: () => void): void {
-        const timer = this.host.world.clock.after(seconds, () => {
-            this.timers.delete(timer);
-            action();
-        });
-        this.timers.add(timer);
-    }
-
-    private randomDelay(range: readonly [number, number]): number {
-        return this.host.world.random.within(range);
+        cluster.store.patchStatus(RESOURCES.nodes, nodeName, { conditions: [readyCondition(ready, cluster.now())] });
+        this.world.events.add("node", `${nodeName} ${ready === true ? "Ready" : "NotReady"}`);
     }
 }
 
-export function isReady(status: Record<string, unknown> | undefined): boolean {
-    const conditions = (status?.["conditions"] ?? []) as Record<string, string>[];
-    return conditions.find(({ type }) => type === "Ready")?.["status"] === "True";
+/** Returns the time of the last renewal up to `until` of a Lease that is renewed every `interval` seconds. */
+export function lastRenewal(acquiredAt: number, until: number, interval: number): number {
+    return acquiredAt + Math.floor((until - acquiredAt) / interval) * interval;
+}
+
+/** Returns true if the status of a Node, pod or other object has the condition `Ready=True`. */
+export function isReady(status: KubeObject["status"]): boolean {
+    return conditionOf(status, "Ready")?.["status"] === "True";
 }

@@ -9,13 +9,14 @@ import { EtcdError } from "../model/etcd";
 import { type KubeObject, RESOURCES } from "../model/store";
 import { memberOf, type SimCluster } from "./cluster";
 import type { ControllerDaemon } from "./controller";
-import { joinedCondition, LABELS } from "./objects";
+import { conditionOf, joinedCondition, LABELS } from "./objects";
 
 /** The seconds between a change of an EtcdMember and the leader's reconciliation. */
-const RECONCILE_DELAY = 0.05;
+const RECONCILE_SECONDS = 0.05;
 
 /** Models k0s 1.35.5+ and 1.36.1+. */
 export class K0sLeader {
+    /** The controller that currently leads. */
     holder: ControllerDaemon | undefined;
     /** While true, the leader keeps its leadership but reconciles nothing. */
     isHung = false;
@@ -29,34 +30,35 @@ export class K0sLeader {
         if (this.holder === undefined && this.electionTimer === undefined) this.elect();
     }
 
-    onControllerExited(daemon: ControllerDaemon, released: boolean): void {
-        if (this.holder === daemon) this.release(released ? TIMING.leaderReleased : TIMING.leaderCrashed);
+    onControllerExited(daemon: ControllerDaemon, isLeaseReleased: boolean): void {
+        if (this.holder === daemon)
+            this.release(isLeaseReleased ? TIMING.electionAfterRelease : TIMING.electionAfterCrash);
     }
 
     onEtcdMemberChanged(): void {
-        if (this.holder !== undefined) this.scheduleReconcile(RECONCILE_DELAY);
+        if (this.holder !== undefined) this.scheduleReconcile(RECONCILE_SECONDS);
     }
 
-    private release(delay: number): void {
+    /** Ends the current leadership, and schedules an election. */
+    private release(secondsUntilElection: number): void {
         this.holder = undefined;
         this.reconcileTimer?.cancel();
         this.electionTimer?.cancel();
-        this.electionTimer = this.cluster.world.clock.after(delay, () => this.elect());
+        this.electionTimer = this.cluster.world.clock.after(secondsUntilElection, () => this.elect());
     }
 
     private elect(): void {
         const { clock, events } = this.cluster.world;
         this.electionTimer = undefined;
-        const candidates = [...this.cluster.daemons].filter(
+        this.holder = [...this.cluster.daemons].find(
             (daemon) => daemon.canLead && (this.ineligibleUntil.get(daemon) ?? 0) <= clock.now,
         );
-        this.holder = candidates[0];
         if (this.holder === undefined) {
-            if (this.cluster.daemons.size > 0) this.release(TIMING.leaderReleased);
+            if (this.cluster.daemons.size > 0) this.release(TIMING.electionAfterRelease);
             return;
         }
         events.add("leader", `k0s leader is ${this.holder.config.nodeName}`);
-        this.scheduleReconcile(RECONCILE_DELAY);
+        this.scheduleReconcile(RECONCILE_SECONDS);
     }
 
     private scheduleReconcile(delay: number): void {
@@ -77,85 +79,77 @@ export class K0sLeader {
     }
 
     private promoteLearner(): void {
-        const ready = this.cluster.etcd.members.find(({ id, learner }) => learner && this.cluster.etcd.isAlive(id));
-        if (ready !== undefined && ready.name !== "") this.cluster.etcd.promote(ready.id);
+        const { etcd } = this.cluster;
+        const liveLearner = etcd.members.find(({ id, learner }) => learner && etcd.isAlive(id));
+        if (liveLearner !== undefined && liveLearner.name !== "") etcd.promote(liveLearner.id);
     }
 
     private reconcile(object: KubeObject, holder: ControllerDaemon): void {
         if (object.status?.["memberID"] === undefined) return;
         const member = memberOf(this.cluster, object);
-        if (member === undefined) return this.setJoined(object, false, "No such member ID");
+        if (member === undefined) return this.markNotJoined(object, "No such member ID");
         if (object.spec?.["leave"] !== true) return;
         if (object.status["peerAddress"] === holder.config.peerAddress) return this.stepDown(object, holder);
-        if (this.mayRemove(object)) this.remove(object, member.id);
+        this.processLeave(object, member.id);
     }
 
     /** The leader cannot process its own leave, so it gives up leadership to another controller. */
     private stepDown(object: KubeObject, holder: ControllerDaemon): void {
         if (this.cluster.validLeases.length < 2) {
-            this.setMessage(
+            return this.setMessage(
                 object,
                 "The only active controller cannot leave the etcd cluster; either bring another controller online or clear spec.leave",
             );
-            return;
         }
         this.setMessage(object, "Waiting for another controller to take over");
         this.ineligibleUntil.set(holder, this.cluster.world.clock.now + TIMING.yieldLeadership);
-        this.release(TIMING.leaderReleased);
+        this.release(TIMING.electionAfterRelease);
     }
 
     /**
-     * Returns true if the leader may remove the member itself. A running controller is instead asked, through a label,
-     * to shut down and remove its own member. The leader takes over only after `TIMING.deadMember` without a renewal of
-     * that controller's Lease, or at once if the EtcdMember lacks the `shutdown-on-leave` label.
+     * A running controller is asked, through a label, to shut down and remove its own member. The leader removes the
+     * member only after `TIMING.deadMemberTimeout` without a renewal of that controller's Lease, or at once if the
+     * EtcdMember lacks the `shutdown-on-leave` label.
      */
-    private mayRemove(object: KubeObject): boolean {
-        const labels = object.metadata.labels ?? {};
+    private processLeave(object: KubeObject, memberId: bigint): void {
+        const { cluster } = this;
+        const { name, labels = {} } = object.metadata;
         const invocationId = labels[LABELS.controllerInvocationId];
-        if (invocationId === undefined) return true;
-        const lease = this.cluster.lease(labels[LABELS.lease] ?? `k0s-ctrl-${object.metadata.name}`);
+        if (invocationId === undefined) return this.remove(object, memberId);
+        const lease = cluster.lease(labels[LABELS.lease] ?? `k0s-ctrl-${name}`);
         if (lease === undefined) return this.setMessage(object, "No k0s controller lease found");
-        if (this.cluster.isLeaseValid(lease)) {
-            if (lease.holder.invocationId !== invocationId) return this.setMessage(object, "Unexpected lease holder");
-            if (labels[LABELS.shutdownRequestedFor] === invocationId) {
-                return this.setMessage(object, "Member is still active; waiting for it to shutdown");
-            }
-            this.cluster.store.update(RESOURCES.etcdMembers, object.metadata.name, ({ metadata }) => {
-                metadata.labels = { ...metadata.labels, [LABELS.shutdownRequestedFor]: invocationId };
-            });
-            return false;
+        if (!cluster.isLeaseValid(lease)) {
+            const offlineSeconds = cluster.world.clock.now - cluster.renewedAt(lease);
+            if (offlineSeconds >= TIMING.deadMemberTimeout) return this.remove(object, memberId);
+            return this.setMessage(object, "Member is offline; waiting for it to leave");
         }
-        if (this.cluster.world.clock.now - this.cluster.renewedAt(lease) >= TIMING.deadMember) return true;
-        return this.setMessage(object, "Member is offline; waiting for it to leave");
+        if (lease.holder.invocationId !== invocationId) return this.setMessage(object, "Unexpected lease holder");
+        if (labels[LABELS.shutdownRequestedFor] === invocationId) {
+            return this.setMessage(object, "Member is still active; waiting for it to shutdown");
+        }
+        cluster.store.update(RESOURCES.etcdMembers, name, ({ metadata }) => {
+            metadata.labels = { ...metadata.labels, [LABELS.shutdownRequestedFor]: invocationId };
+        });
     }
 
     private remove(object: KubeObject, id: bigint): void {
         try {
             this.cluster.etcd.remove(id);
-            this.setJoined(object, false, "Member removed from cluster");
+            this.markNotJoined(object, "Member removed from cluster");
         } catch (error) {
             if (!(error instanceof EtcdError)) throw error;
             this.setMessage(object, `Failed to delete member from cluster: ${error.message}`);
         }
     }
 
-    private setJoined({ metadata }: KubeObject, joined: boolean, message: string): void {
-        const object = this.cluster.store.get(RESOURCES.etcdMembers, metadata.name);
-        const [condition] = (object?.status?.["conditions"] ?? []) as Record<string, string>[];
-        if (condition?.["status"] === (joined ? "True" : "False")) return;
-        this.cluster.store.update(RESOURCES.etcdMembers, metadata.name, (changed) => {
-            const conditions = [joinedCondition(joined, message, this.cluster.now())];
-            changed.status = { ...changed.status, conditions, reconcileStatus: "Success", message };
-        });
+    private markNotJoined({ metadata: { name } }: KubeObject, message: string): void {
+        const { store } = this.cluster;
+        if (conditionOf(store.get(RESOURCES.etcdMembers, name)?.status, "Joined")?.["status"] === "False") return;
+        const conditions = [joinedCondition(false, message, this.cluster.now())];
+        store.patchStatus(RESOURCES.etcdMembers, name, { conditions, reconcileStatus: "Success", message });
     }
 
-    /** Always returns false, so that `mayRemove` can report a reason and decline in one statement. */
-    private setMessage({ metadata, status }: KubeObject, message: string): false {
-        if (status?.["message"] !== message) {
-            this.cluster.store.update(RESOURCES.etcdMembers, metadata.name, (changed) => {
-                changed.status = { ...changed.status, message };
-            });
-        }
-        return false;
+    private setMessage({ metadata: { name }, status }: KubeObject, message: string): void {
+        if (status?.["message"] !== message) this.cluster.store.patchStatus(RESOURCES.etcdMembers, name, { message });
     }
 }

@@ -1,8 +1,8 @@
-/** Builders for the Node, ControlNode and EtcdMember fields that k0s 1.36.3 and its kubelet write. */
+/** Builds the Nodes, conditions and labels that k0s 1.36.3 and its kubelet write. */
+import { PORTS } from "../model/address";
 import type { SimHost } from "../model/host";
-import type { KubeObject, ObjectMeta } from "../model/store";
-
-type NewObject = Partial<KubeObject> & { metadata: ObjectMeta };
+import type { KubeObject, NewObject } from "../model/store";
+import type { NodeConfig } from "./node-config";
 
 /** The labels that k0s sets on EtcdMember objects (fixture `objects-3-controllers-1-worker.json`). */
 export const LABELS = {
@@ -14,57 +14,45 @@ export const LABELS = {
     shutdownRequestedFor: "k0s.k0sproject.io/shutdown",
 } as const;
 
-export interface NodeSettings {
-    readonly name: string;
-    readonly address: string;
-    readonly kubeletVersion: string;
-    readonly controlPlane: boolean;
-    readonly taint: boolean;
-    readonly labels: Readonly<Record<string, string>>;
-    readonly taints: readonly string[];
-}
+const CONTROL_PLANE_KEY = "node-role.kubernetes.io/control-plane";
 
-export function newNode(host: SimHost, traits: NodeSettings, podCIDR: string): NewObject {
-    const taints = [
-        ...(traits.taint ? [{ effect: "NoSchedule", key: "node-role.kubernetes.io/control-plane" }] : []),
-        ...traits.taints.map(parseTaint),
-    ];
+/** The variants of a Node's `Ready` condition. */
+const READY_STATES = {
+    true: { status: "True", reason: "KubeletReady", message: "kubelet is posting ready status" },
+    false: { status: "False", reason: "KubeletNotReady", message: "container runtime network not ready" },
+    unknown: { status: "Unknown", reason: "NodeStatusUnknown", message: "Kubelet stopped posting node status." },
+};
+
+export function newNode(host: SimHost, config: NodeConfig, role: "controller" | "worker", podCIDR: string): NewObject {
+    const taints = config.taints.map(parseTaint);
+    if (role === "controller" && !config.noTaints) taints.unshift({ effect: "NoSchedule", key: CONTROL_PLANE_KEY });
+    const labels = {
+        "kubernetes.io/arch": host.options.arch ?? "amd64",
+        "kubernetes.io/hostname": config.nodeName,
+        "kubernetes.io/os": "linux",
+        ...(role === "controller" && { [CONTROL_PLANE_KEY]: "true", "node.k0sproject.io/role": "control-plane" }),
+        ...config.labels,
+    };
     return {
-        metadata: {
-            name: traits.name,
-            annotations: { "node.alpha.kubernetes.io/ttl": "0" },
-            labels: {
-                "kubernetes.io/arch": host.options.arch ?? "amd64",
-                "kubernetes.io/hostname": traits.name,
-                "kubernetes.io/os": "linux",
-                ...(traits.controlPlane && {
-                    "node-role.kubernetes.io/control-plane": "true",
-                    "node.k0sproject.io/role": "control-plane",
-                }),
-                ...traits.labels,
-            },
-        },
+        metadata: { name: config.nodeName, annotations: { "node.alpha.kubernetes.io/ttl": "0" }, labels },
         spec: { podCIDR, podCIDRs: [podCIDR], ...(taints.length > 0 && { taints }) },
         status: {},
     };
 }
 
 /** Returns the status that the kubelet writes at each start. The kubelet sets labels and taints only on a new Node. */
-export function nodeStatus(host: SimHost, { address, name, kubeletVersion }: NodeSettings): Record<string, unknown> {
-    const { arch = "amd64", cpus = 2, memoryMiB = 8192 } = host.options;
-    const amount = { cpu: String(cpus), memory: `${memoryMiB * 1024}Ki`, pods: "110" };
+export function nodeStatus(host: SimHost, { nodeAddress, nodeName, version }: NodeConfig): Record<string, unknown> {
+    const { arch = "amd64", cpus, memoryMiB = 8192 } = host.options;
+    const capacity = { cpu: String(cpus), memory: `${memoryMiB * 1024}Ki`, pods: "110" };
     return {
-        addresses: [
-            ...address.split(",").map((ip) => ({ address: ip, type: "InternalIP" })),
-            { address: name, type: "Hostname" },
-        ],
-        capacity: amount,
-        allocatable: amount,
-        daemonEndpoints: { kubeletEndpoint: { Port: 10250 } },
+        addresses: statusAddresses(nodeAddress.split(","), nodeName),
+        capacity,
+        allocatable: capacity,
+        daemonEndpoints: { kubeletEndpoint: { Port: PORTS.kubelet } },
         nodeInfo: {
             architecture: arch,
             containerRuntimeVersion: "containerd://1.7.28",
-            kubeletVersion,
+            kubeletVersion: version.replace(/\+.*$/, ""),
             machineID: host.machineId,
             systemUUID: host.machineId,
             operatingSystem: "linux",
@@ -73,37 +61,22 @@ export function nodeStatus(host: SimHost, { address, name, kubeletVersion }: Nod
     };
 }
 
+/** Returns `status.addresses` of a Node or ControlNode. */
+export function statusAddresses(ips: readonly string[], hostName: string): object[] {
+    return [...ips.map((address) => ({ address, type: "InternalIP" })), { address: hostName, type: "Hostname" }];
+}
+
+export function conditionOf(status: KubeObject["status"], type: string): Record<string, string> | undefined {
+    const conditions = (status?.["conditions"] ?? []) as Record<string, string>[];
+    return conditions.find((condition) => condition["type"] === type);
+}
+
 export function readyCondition(ready: boolean | "unknown", now: string): Record<string, unknown> {
-    const status = ready === "unknown" ? "Unknown" : ready ? "True" : "False";
-    const [reason, message] =
-        ready === "unknown"
-            ? ["NodeStatusUnknown", "Kubelet stopped posting node status."]
-            : ready
-              ? ["KubeletReady", "kubelet is posting ready status"]
-              : ["KubeletNotReady", "container runtime network not ready"];
-    return { type: "Ready", status, reason, message, lastTransitionTime: now, lastHeartbeatTime: now };
+    const state = READY_STATES[String(ready) as keyof typeof READY_STATES];
+    return { type: "Ready", ...state, lastTransitionTime: now, lastHeartbeatTime: now };
 }
 
-export function newControlNode(name: string, withWorker: boolean): NewObject {
-    return {
-        metadata: {
-            name,
-            annotations: { "autopilot.k0sproject.io/mode": withWorker ? "controller+worker" : "controller" },
-            labels: { "kubernetes.io/hostname": name, "kubernetes.io/os": "linux" },
-        },
-    };
-}
-
-export function controlNodeStatus(name: string, address: string, k0sVersion: string): Record<string, unknown> {
-    return {
-        addresses: [
-            { address, type: "InternalIP" },
-            { address: name, type: "Hostname" },
-        ],
-        k0sVersion,
-    };
-}
-
+/** Returns the only condition of an EtcdMember. */
 export function joinedCondition(joined: boolean, message: string, now: string): Record<string, unknown> {
     return { type: "Joined", status: joined ? "True" : "False", message, lastTransitionTime: now };
 }

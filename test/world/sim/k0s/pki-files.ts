@@ -7,14 +7,14 @@ import { type ClusterPki, kubeconfig } from "../model/pki";
 const PLACEHOLDER_KEY = "-----BEGIN PRIVATE KEY-----\nc2ltdWxhdGVk\n-----END PRIVATE KEY-----\n";
 
 /** Writes the cluster's CA and the certificates that k0s issues before it joins etcd. */
-export function writeKubernetesPki(host: SimHost, dataDir: string, pki: ClusterPki, localApi: string): void {
+export function writeKubernetesPki(host: SimHost, dataDir: string, pki: ClusterPki, localApiUrl: string): void {
     const write = (name: string, content: string): void => host.files.write(`${dataDir}/pki/${name}`, content, 0o640);
     write("ca.crt", pki.ca);
     for (const name of ["ca.key", "sa.key", "front-proxy-ca.key", "server.key", "k0s-api.key"])
         write(name, PLACEHOLDER_KEY);
     write("admin.crt", pki.admin.cert);
     write("admin.key", pki.admin.key);
-    write("admin.conf", kubeconfig(localApi, pki.ca, pki.admin));
+    write("admin.conf", kubeconfig(localApiUrl, pki.ca, pki.admin));
     write("server.crt", pki.apiServer.cert);
 }
 
@@ -31,7 +31,7 @@ export function writeEtcdPki(host: SimHost, dataDir: string, pki: ClusterPki): v
 }
 
 /** The content of a simulated etcd database, with which a restarted controller finds its cluster and member. */
-export interface EtcdData {
+interface EtcdData {
     readonly clusterId: string;
     /** The member ID in hexadecimal. */
     readonly memberId: string;
@@ -67,6 +67,7 @@ export function readEtcdData(host: SimHost, dataDir: string): EtcdData | undefin
     try {
         return JSON.parse(text) as EtcdData;
     } catch {
+        // A database that the simulation did not write belongs to no known cluster.
         return { clusterId: "", memberId: "0" };
     }
 }

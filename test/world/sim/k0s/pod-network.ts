@@ -2,23 +2,24 @@
 import type { SimHost } from "../model/host";
 import { type KubeObject, RESOURCES } from "../model/store";
 import type { SimCluster } from "./cluster";
-import { podSyncErrorLine } from "./system-pods";
+import { POD_RETRY_SECONDS, podSyncErrorLine } from "./system-pods";
 
 export const ROUTER_CONFIG = "/etc/cni/net.d/10-kuberouter.conflist";
 const NAMESPACE = "kube-system";
 
-const allocated = new WeakMap<SimCluster, number>();
+/** The index of the next /24 range that each cluster tries to allocate. */
+const nextCidrIndex = new WeakMap<SimCluster, number>();
 
 /**
  * Allocates the next range after the last allocation, as the controller manager does, so a deleted Node's range is not
  * reused soon.
  */
 export function nextPodCidr(cluster: SimCluster): string {
-    const used = cluster.store.list(RESOURCES.nodes).map(({ spec }) => spec?.["podCIDR"]);
-    for (let index = allocated.get(cluster) ?? 0; ; index += 1) {
+    const usedCidrs = cluster.store.list(RESOURCES.nodes).map(({ spec }) => spec?.["podCIDR"]);
+    for (let index = nextCidrIndex.get(cluster) ?? 0; ; index += 1) {
         const cidr = `10.${244 + Math.floor(index / 256)}.${index % 256}.0/24`;
-        if (used.includes(cidr)) continue;
-        allocated.set(cluster, index + 1);
+        if (usedCidrs.includes(cidr)) continue;
+        nextCidrIndex.set(cluster, index + 1);
         return cidr;
     }
 }
@@ -29,15 +30,16 @@ export function startRouter({ store }: SimCluster, host: SimHost, nodeName: stri
     const ranges = [...new Set([...rangesOn(host), cidr])].map((subnet) => [{ subnet }]);
     const bridge = { type: "bridge", bridge: "kube-bridge", ipam: { type: "host-local", ranges } };
     host.files.write(ROUTER_CONFIG, JSON.stringify({ name: "mynet", plugins: [bridge] }));
-    addPod(host);
+    attachPodToBridge(host);
 }
 
+/** Returns the pod CIDRs in the host's CNI file. */
 export function rangesOn({ files }: SimHost): string[] {
-    return [...(files.text(ROUTER_CONFIG) ?? "").matchAll(/"subnet":"([^"]+)"/g)].map(([, cidr = ""]) => cidr);
+    return [...(files.text(ROUTER_CONFIG)?.match(/(?<="subnet":")[^"]+/g) ?? [])];
 }
 
 /** Simulates the bridge CNI plugin. Returns the error if the pod gets no address. */
-function addPod(host: SimHost): string | undefined {
+function attachPodToBridge(host: SimHost): string | undefined {
     if (host.cniError !== undefined) return host.cniError;
     for (const gateway of rangesOn(host).map((cidr) => cidr.replace(".0/", ".1/"))) {
         if (host.gateways.length === 0) host.gateways.push(gateway);
@@ -57,8 +59,8 @@ export function enableSandboxes(cluster: SimCluster): void {
     if (cluster.store.get(RESOURCES.configMaps, metadata.name, NAMESPACE) === undefined)
         cluster.store.create(RESOURCES.configMaps, { metadata, data });
     cluster.watchers.push((resource, object, change) => {
-        if (resource === RESOURCES.pods && change === "created" && object.status === undefined)
-            cluster.world.clock.after(1, () => startSandbox(cluster, object));
+        const isUnstartedPod = resource === RESOURCES.pods && change === "created" && object.status === undefined;
+        if (isUnstartedPod) cluster.world.clock.after(1, () => startSandbox(cluster, object));
     });
 }
 
@@ -66,22 +68,18 @@ function startSandbox(cluster: SimCluster, pod: KubeObject): void {
     const { name, namespace } = pod.metadata;
     if (cluster.store.get(RESOURCES.pods, name, namespace) === undefined) return;
     const kubelet = cluster.kubelets.get(String(pod.spec?.["nodeName"]));
-    const error = kubelet?.running === true ? addPod(kubelet.host) : "";
-    if (kubelet !== undefined && error === undefined) {
-        const status = kubelet.host.hasDiskPressure
-            ? { phase: "Failed", reason: "Evicted", message: "The node had condition: [DiskPressure]." }
-            : { phase: "Running", podIP: rangesOn(kubelet.host)[0]?.replace(".0/24", ".2") };
-        return cluster.store.update(RESOURCES.pods, name, (changed) => void (changed.status = status), namespace);
+    const retry = (): void => void cluster.world.clock.after(POD_RETRY_SECONDS, () => startSandbox(cluster, pod));
+    if (kubelet?.running !== true) return retry();
+    const { host } = kubelet;
+    const cniError = attachPodToBridge(host);
+    if (cniError !== undefined) {
+        const message = JSON.stringify(`failed to setup network for sandbox: ${cniError}`);
+        const error = `failed to "CreatePodSandbox" for "${name}" with CreatePodSandboxError: ${message}`;
+        host.units.installed?.log(podSyncErrorLine(name, error, cluster.now()));
+        return retry();
     }
-    if (error) kubelet?.host.units.installed?.log(sandboxErrorLine(name, error, cluster.now()));
-    cluster.world.clock.after(12, () => startSandbox(cluster, pod));
-}
-
-function sandboxErrorLine(pod: string, cause: string, time: string): string {
-    const message = JSON.stringify(`failed to setup network for sandbox: ${cause}`);
-    return podSyncErrorLine(
-        pod,
-        `failed to "CreatePodSandbox" for "${pod}" with CreatePodSandboxError: ${message}`,
-        time,
-    );
+    const status = host.hasDiskPressure
+        ? { phase: "Failed", reason: "Evicted", message: "The node had condition: [DiskPressure]." }
+        : { phase: "Running", podIP: rangesOn(host)[0]?.replace(".0/24", ".2") };
+    cluster.store.update(RESOURCES.pods, name, (object) => (object.status = status), namespace);
 }

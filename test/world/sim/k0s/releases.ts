@@ -4,7 +4,7 @@ import { isOlder } from "../../../../provider/model/k0s-version";
 import type { NodeConfig } from "./node-config";
 
 /** Each entry applies from its k0s release onwards. Releases that no version rule distinguishes are omitted. */
-const ETCD = [
+const ETCD_BY_K0S_RELEASE = [
     ["v1.32.2+k0s.0", "3.5.18"],
     ["v1.33.1+k0s.0", "3.5.21"],
     ["v1.33.8+k0s.1", "3.5.27"],
@@ -15,15 +15,16 @@ const ETCD = [
 ] as const;
 
 export function embeddedEtcdVersion(k0sVersion: string): string {
-    return ETCD.findLast(([first]) => !isOlder(k0sVersion, first))?.[1] ?? "3.5.17";
+    const [, etcdVersion = "3.5.17"] = ETCD_BY_K0S_RELEASE.findLast(([release]) => !isOlder(k0sVersion, release)) ?? [];
+    return etcdVersion;
 }
 
 /** Returns the first flag in `extraArgs` that makes this release's etcd exit, if any. */
 export function unknownEtcdFlag({ version, raw }: NodeConfig): string | undefined {
-    const etcd = embeddedEtcdVersion(version);
-    return Object.keys(objectOrEmpty(objectOrEmpty(raw.spec?.storage?.etcd)["extraArgs"])).find(
-        (name) =>
-            (name === "enable-v2" && !isOlder(etcd, "3.6.0")) ||
-            (name.startsWith("experimental-") && !isOlder(etcd, "3.7.0")),
-    );
+    const etcdVersion = embeddedEtcdVersion(version);
+    const wasRemoved = (flag: string): boolean =>
+        (flag === "enable-v2" && !isOlder(etcdVersion, "3.6.0")) ||
+        (flag.startsWith("experimental-") && !isOlder(etcdVersion, "3.7.0"));
+    const { extraArgs } = objectOrEmpty(raw.spec?.storage?.etcd);
+    return Object.keys(objectOrEmpty(extraArgs)).find(wasRemoved);
 }

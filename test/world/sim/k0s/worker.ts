@@ -1,83 +1,81 @@
 /** A simulated `k0s worker` process. */
-import type { Duplex } from "node:stream";
-import { parse } from "yaml";
-import { httpsUrl, serverOf } from "../model/address";
-import { kubeconfig } from "../model/pki";
+import { type Endpoint, serverOf, httpsUrl, PORTS } from "../model/address";
+import type { ConnectionHandler } from "../model/host";
+import { kubeconfig, parseKubeconfig } from "../model/pki";
 import { TIMING } from "../timing";
 import type { SimCluster } from "./cluster";
-import { K0sDaemon } from "./daemon";
+import { discardInput, K0sDaemon } from "./daemon";
 import { Kubelet } from "./kubelet";
 import { tokenServer } from "./node-config";
-import { missingImageLine } from "./system-pods";
+import { missingImageLine, POD_RETRY_SECONDS } from "./system-pods";
 import { decodeToken } from "./token";
 
-const RETRY_SECONDS = 5;
-const POD_RETRY_SECONDS = 12;
+const API_RETRY_SECONDS = 5;
 /**
  * The kubelet's kubeconfig with node-local load balancing (NLLB), in which a proxy pod on each worker forwards to the
  * API servers. k0s 1.36.3 leaves kubelet.conf unchanged in that case.
  */
 export const NLLB_KUBECONFIG = "/run/k0s/nllb/kubeconfig.yaml";
-const NODE_LOCAL_URL = "https://127.0.0.1:7443";
-
-interface Kubeconfig {
-    readonly clusters?: readonly { readonly cluster?: Readonly<Record<string, string>> }[];
-}
+const NLLB_URL = "https://127.0.0.1:7443";
 
 /** The worker bootstraps with a join token, or starts with its existing kubelet.conf. */
 export class WorkerDaemon extends K0sDaemon {
-    private kubelet: Kubelet | undefined;
-
-    listener(port: number): ((stream: Duplex) => void) | undefined {
-        return port === 10250 && this.kubelet?.running === true ? (stream) => this.discardInput(stream) : undefined;
+    listener(port: number): ConnectionHandler | undefined {
+        return port === PORTS.kubelet && this.kubelet?.running === true ? discardInput : undefined;
     }
 
-    /** Starts the worker instantly as an established node of the cluster. Used for test setup. */
-    startEstablished(cluster: SimCluster): SimCluster {
-        const [controller] = cluster.daemons;
-        if (controller === undefined) throw new Error("a worker needs a controller");
-        const { host, port } = tokenServer(controller.config, "worker");
-        this.writeFiles(cluster, httpsUrl(host, port));
+    protected startComponentsInstantly(cluster: SimCluster | undefined): SimCluster {
+        const [controller] = cluster?.daemons ?? [];
+        if (cluster === undefined || controller === undefined) throw new Error("a worker needs a running controller");
+        const serverUrl = httpsUrl(tokenServer(controller.config, "worker"));
+        this.writeFiles(cluster, serverUrl);
         this.newKubelet(cluster).startEstablished();
-        this.watchBalancer(httpsUrl(host, port));
+        this.watchBalancer(serverOf(serverUrl));
         this.isStatusAvailable = true;
         return cluster;
     }
 
-    protected run(): void {
-        this.schedule(this.randomDelay(TIMING.workerRegisters), () => this.bootstrap());
+    protected startComponents(): void {
+        this.schedule(TIMING.workerRegisters, () => this.connect());
     }
 
-    protected stopped(): void {
+    protected stopComponents(): void {
         this.host.files.remove(NLLB_KUBECONFIG);
-        this.kubelet?.stop();
     }
 
-    private bootstrap(): void {
+    private connect(): void {
         const kubeletConf = this.host.files.text(`${this.config.dataDir}/kubelet.conf`);
-        const token = decodeToken(this.tokenText());
-        if (kubeletConf === undefined && token === undefined) {
+        if (kubeletConf !== undefined) return this.connectWithKubeconfig(kubeletConf);
+        const token = decodeToken(this.readTokenFile());
+        if (token === undefined) {
             return this.crashSoon(
                 "Error: neither regular nor bootstrap kubeconfig files exist and no join token given; dunno how to make kubelet authenticate to API server",
             );
         }
-        const server =
-            kubeletConf === undefined ? httpsUrl(token?.host ?? "", token?.port ?? 0) : serverIn(kubeletConf);
-        const cluster =
-            this.clusterAt(server) ?? (kubeletConf === undefined ? undefined : this.cachedCluster(kubeletConf));
-        const accepted = kubeletConf !== undefined || (token !== undefined && cluster?.acceptsToken(token) === true);
-        if (cluster === undefined || !accepted) {
-            this.unit.log(`failed to reach the API server ${server}`);
-            return this.schedule(RETRY_SECONDS, () => this.bootstrap());
-        }
-        if (kubeletConf !== undefined && caIn(kubeletConf) !== cluster.pki.ca) {
-            return this.crashSoon(
-                "Error: the k0s worker node credentials are invalid, the node needs to be rejoined into the cluster with a fresh bootstrap token",
-            );
-        }
-        this.writeFiles(cluster, server);
+        const cluster = this.clusterAt(httpsUrl(token));
+        if (cluster?.acceptsToken(token) === true) this.onConnected(cluster, httpsUrl(token));
+        else this.retryConnect(httpsUrl(token));
+    }
+
+    private connectWithKubeconfig(kubeletConf: string): void {
+        const { server, ca } = parseKubeconfig(kubeletConf);
+        const cluster = this.clusterAt(server) ?? this.clusterAtCachedServers(ca);
+        if (cluster === undefined) return this.retryConnect(server);
+        if (cluster.pki.ca === ca) return this.onConnected(cluster, server);
+        this.crashSoon(
+            "Error: the k0s worker node credentials are invalid, the node needs to be rejoined into the cluster with a fresh bootstrap token",
+        );
+    }
+
+    private retryConnect(serverUrl: string): void {
+        this.unit.log(`failed to reach the API server ${serverUrl}`);
+        this.schedule(API_RETRY_SECONDS, () => this.connect());
+    }
+
+    private onConnected(cluster: SimCluster, serverUrl: string): void {
+        this.writeFiles(cluster, serverUrl);
         this.startKubelet(cluster);
-        this.watchBalancer(server);
+        this.watchBalancer(serverOf(serverUrl));
         this.schedule(TIMING.workerReady + TIMING.workerStatus, () => (this.isStatusAvailable = true));
     }
 
@@ -85,62 +83,58 @@ export class WorkerDaemon extends K0sDaemon {
      * If `server` is a network load balancer, checks periodically whether the balancer leads to an API server. While it
      * does not, the kubelet is stopped, which simulates a kubelet that cannot renew its Lease.
      */
-    private watchBalancer(server: string): void {
-        const { host, port } = serverOf(server);
+    private watchBalancer(server: Endpoint): void {
         const { network } = this.world;
-        const attempts = network.targetGroups
-            .get(host)
-            ?.targets.map(() => network.route(this.host, host, port).verdict);
-        if (attempts?.includes("open") === false) this.kubelet?.stop();
-        else if (attempts !== undefined && this.kubelet?.running === false) this.kubelet.start(TIMING.workerReady);
-        if (attempts !== undefined) this.schedule(TIMING.kubeletRenews, () => this.watchBalancer(server));
+        const targetGroup = network.targetGroups.get(server.host);
+        if (targetGroup === undefined) return;
+        // The balancer uses its targets in turn, so one connection per target tries them all.
+        const routes = targetGroup.targets.map(() => network.route(this.host, server.host, server.port));
+        if (!routes.some(({ verdict }) => verdict === "open")) this.kubelet?.stop();
+        else if (this.kubelet?.running === false) this.kubelet.start(TIMING.workerReady);
+        this.schedule(TIMING.kubeletLeaseRenewal, () => this.watchBalancer(server));
     }
 
     /** Without the node-local balancer's image, the kubelet cannot reach the API, and only the log shows the cause. */
     private startKubelet(cluster: SimCluster): void {
-        if (!hasNodeLocalBalancing(cluster) || !this.host.missingImages.has("nllb"))
-            return this.newKubelet(cluster).start(TIMING.workerReady);
+        const lacksBalancerImage = hasNodeLocalBalancing(cluster) && this.host.missingImages.has("nllb");
+        if (!lacksBalancerImage) return this.newKubelet(cluster).start(TIMING.workerReady);
         this.unit.log(missingImageLine("nllb", this.config.nodeName, cluster.now()));
         this.schedule(POD_RETRY_SECONDS, () => this.startKubelet(cluster));
     }
 
-    private writeFiles(cluster: SimCluster, server: string): void {
+    private writeFiles(cluster: SimCluster, serverUrl: string): void {
         const { files } = this.host;
         const { dataDir, kubeletRootDir } = this.config;
-        files.write(`${dataDir}/kubelet.conf`, kubeconfig(server, cluster.pki.ca, cluster.pki.kubelet), 0o600);
+        files.write(`${dataDir}/kubelet.conf`, kubeconfig(serverUrl, cluster.pki.ca, cluster.pki.kubelet), 0o600);
         files.write(`${dataDir}/worker-profile.yaml`, "{}\n");
         files.write("/run/k0s/kubelet/ca.crt", cluster.pki.ca);
         if (hasNodeLocalBalancing(cluster)) {
-            files.write(NLLB_KUBECONFIG, kubeconfig(NODE_LOCAL_URL, cluster.pki.ca, cluster.pki.kubelet), 0o600);
+            files.write(NLLB_KUBECONFIG, kubeconfig(NLLB_URL, cluster.pki.ca, cluster.pki.kubelet), 0o600);
         }
         files.mkdir(kubeletRootDir);
     }
 
     private newKubelet(cluster: SimCluster): Kubelet {
-        this.kubelet = new Kubelet(this.host, cluster, this.config, false);
+        this.kubelet = new Kubelet(this.host, cluster, this.config, "worker");
         return this.kubelet;
     }
 
-    private clusterAt(server: string): SimCluster | undefined {
-        const { host, port } = serverOf(server);
+    /** Returns the cluster whose API server responds at the URL, if any. */
+    private clusterAt(serverUrl: string): SimCluster | undefined {
+        const { host, port } = serverOf(serverUrl);
         const route = this.world.network.route(this.host, host, port);
         if (route.verdict !== "open") return undefined;
-        return this.world.clusters.find(
-            (cluster) => cluster.daemonOnHost(route.host) !== undefined && cluster.etcd.isAvailable,
-        );
+        return this.world.clusters.find((cluster) => cluster.daemonOnHost(route.host) && cluster.etcd.isAvailable);
     }
 
     /** With node-local load balancing, k0s also tries the API servers in its cached worker profile (`loadProfile` in its source). */
-    private cachedCluster(kubeletConf: string): SimCluster | undefined {
-        const cached = this.world.clusters.find(
-            (cluster) => cluster.pki.ca === caIn(kubeletConf) && hasNodeLocalBalancing(cluster),
-        );
+    private clusterAtCachedServers(ca: string): SimCluster | undefined {
+        const cluster = this.world.clusters.find((known) => known.pki.ca === ca && hasNodeLocalBalancing(known));
+        if (cluster === undefined) return undefined;
         // The cache lists the controllers of a restored cluster only after the worker has reached that cluster.
-        if (cached?.backup !== undefined && !cached.kubelets.has(this.config.nodeName)) return undefined;
-        const servers = [...(cached?.daemons ?? [])].map(({ config }) => tokenServer(config, "worker"));
-        return servers
-            .map(({ host, port }) => this.clusterAt(httpsUrl(host, port)))
-            .find((cluster) => cluster === cached);
+        if (cluster.backup !== undefined && !cluster.kubelets.has(this.config.nodeName)) return undefined;
+        const serverUrls = [...cluster.daemons].map(({ config }) => httpsUrl(tokenServer(config, "worker")));
+        return serverUrls.map((url) => this.clusterAt(url)).includes(cluster) ? cluster : undefined;
     }
 }
 
@@ -148,13 +142,4 @@ export class WorkerDaemon extends K0sDaemon {
 function hasNodeLocalBalancing({ daemons }: SimCluster): boolean {
     const [controller] = daemons;
     return controller?.config.raw.spec?.network?.nodeLocalLoadBalancing?.enabled === true;
-}
-
-function serverIn(text: string): string {
-    return (parse(text) as Kubeconfig).clusters?.[0]?.cluster?.["server"] ?? "";
-}
-
-function caIn(text: string): string {
-    const data = (parse(text) as Kubeconfig).clusters?.[0]?.cluster?.["certificate-authority-data"];
-    return Buffer.from(data ?? "", "base64").toString();
 }

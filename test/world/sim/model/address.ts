@@ -1,17 +1,29 @@
-/** Formats, parses and normalizes IPv4 and IPv6 addresses. */
+/** Formats, parses and normalizes IPv4 and IPv6 addresses, and names the ports of a k0s node. */
 import { isIP } from "node:net";
 
-/** Joins host and port like Go's `net.JoinHostPort`: `10.77.0.11:2380`, `[fd00::11]:2380`. */
-function hostPort(host: string, port: number): string {
-    return `${host.includes(":") ? `[${host}]` : host}:${port}`;
+/** k0s.yaml can override `api` (the Kubernetes API) and `join` (k0s's API for joining controllers). */
+export const PORTS = {
+    ssh: 22,
+    etcdClient: 2379,
+    etcdPeer: 2380,
+    api: 6443,
+    konnectivity: 8132,
+    join: 9443,
+    kubelet: 10250,
+};
+
+export interface Endpoint {
+    readonly host: string;
+    readonly port: number;
 }
 
-export function httpsUrl(host: string, port: number): string {
-    return `https://${hostPort(host, port)}`;
+/** Returns a URL such as `https://10.77.0.11:2380` or `https://[fd00::11]:2380`. */
+export function httpsUrl({ host, port }: Endpoint): string {
+    return host.includes(":") ? `https://[${host}]:${port}` : `https://${host}:${port}`;
 }
 
-/** Returns the host and port of a URL. An IPv6 host is returned without brackets. */
-export function serverOf(url: string): { readonly host: string; readonly port: number } {
+/** Parses a URL. An IPv6 host is returned without brackets, and a missing port as 0. */
+export function serverOf(url: string): Endpoint {
     const { hostname, port } = new URL(url);
     return { host: withoutBrackets(hostname), port: Number(port) };
 }

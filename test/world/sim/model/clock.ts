@@ -1,12 +1,10 @@
 /** The simulation's clock and timer queue. */
 
+/** The longest delay that `setTimeout` accepts. */
+const MAX_TIMEOUT_MS = 2 ** 31 - 1;
+
 export interface SimTimer {
     cancel(): void;
-}
-
-interface ScheduledAction {
-    readonly due: number;
-    readonly action: () => void;
 }
 
 /**
@@ -14,26 +12,26 @@ interface ScheduledAction {
  * due time while that timer runs, so intervals do not depend on CPU load. Real time only sets the pace.
  */
 export class SimClock {
-    private readonly queue: ScheduledAction[] = [];
-    private readonly startedAt = performance.now();
-    private readonly epoch = Date.now();
+    private readonly queue: { readonly due: number; readonly action: () => void }[] = [];
+    private readonly realStartMs = performance.now();
+    private readonly startEpochMs = Date.now();
     /** The total seconds that `advance` has added. */
-    private skipped = 0;
-    private current = 0;
-    private isRunningAction = false;
-    private closed = false;
+    private advancedSeconds = 0;
+    /** The time that the clock shows while an action runs. Undefined between actions. */
+    private frozenTime: number | undefined;
+    private isClosed = false;
     private realTimer: NodeJS.Timeout | undefined;
 
     /** `speed` is the number of simulated seconds per real second. At 0, only `advance` moves the clock. */
     constructor(readonly speed: number) {}
 
     get now(): number {
-        return this.isRunningAction ? this.current : this.pacedTime;
+        return this.frozenTime ?? this.pacedTime;
     }
 
     /** Converts a simulated time to milliseconds since 1970, as the simulated servers store it. */
     toEpochMs(seconds: number): number {
-        return this.epoch + seconds * 1000;
+        return this.startEpochMs + seconds * 1000;
     }
 
     /**
@@ -45,13 +43,13 @@ export class SimClock {
     }
 
     after(seconds: number, action: () => void): SimTimer {
-        const event = { due: this.now + Math.max(0, seconds), action };
-        const index = this.queue.findIndex(({ due }) => due > event.due);
-        this.queue.splice(index < 0 ? this.queue.length : index, 0, event);
+        const timer = { due: this.now + Math.max(0, seconds), action };
+        const firstLater = this.queue.findIndex(({ due }) => due > timer.due);
+        this.queue.splice(firstLater < 0 ? this.queue.length : firstLater, 0, timer);
         this.scheduleRealTimer();
         return {
             cancel: () => {
-                const index = this.queue.indexOf(event);
+                const index = this.queue.indexOf(timer);
                 if (index >= 0) this.queue.splice(index, 1);
             },
         };
@@ -63,7 +61,7 @@ export class SimClock {
 
     /** Runs all timers that are due, then runs the action with the clock stopped. External calls into the model use this method. */
     runAtomically<T>(action: () => T): T {
-        if (this.isRunningAction) return action();
+        if (this.frozenTime !== undefined) return action();
         this.runUntil(this.pacedTime);
         return this.runAt(this.now, action);
     }
@@ -71,18 +69,19 @@ export class SimClock {
     /** Moves the clock forward and runs the timers that become due. */
     advance(seconds: number): void {
         const target = this.now + seconds;
-        this.skipped += seconds;
+        this.advancedSeconds += seconds;
         this.runUntil(target);
     }
 
     close(): void {
-        this.closed = true;
+        this.isClosed = true;
         this.queue.length = 0;
         clearTimeout(this.realTimer);
     }
 
+    /** The simulated time that follows from the elapsed real time and all calls of `advance`. */
     private get pacedTime(): number {
-        return this.skipped + ((performance.now() - this.startedAt) / 1000) * this.speed;
+        return this.advancedSeconds + ((performance.now() - this.realStartMs) / 1000) * this.speed;
     }
 
     private runUntil(target: number): void {
@@ -94,21 +93,40 @@ export class SimClock {
     }
 
     private runAt<T>(time: number, action: () => T): T {
-        const nested = this.isRunningAction;
-        this.isRunningAction = true;
-        this.current = time;
+        const isNested = this.frozenTime !== undefined;
+        this.frozenTime = time;
         try {
             return action();
         } finally {
-            this.isRunningAction = nested;
+            if (!isNested) this.frozenTime = undefined;
         }
     }
 
     private scheduleRealTimer(): void {
         clearTimeout(this.realTimer);
         const next = this.queue[0];
-        if (next === undefined || this.speed === 0 || this.closed) return;
-        const delay = Math.max(0, ((next.due - this.pacedTime) / this.speed) * 1000);
-        this.realTimer = setTimeout(() => this.runUntil(this.pacedTime), Math.min(delay, 2 ** 31 - 1)).unref();
+        if (next === undefined || this.speed === 0 || this.isClosed) return;
+        const delayMs = Math.max(0, ((next.due - this.pacedTime) / this.speed) * 1000);
+        this.realTimer = setTimeout(() => this.runUntil(this.pacedTime), Math.min(delayMs, MAX_TIMEOUT_MS)).unref();
+    }
+}
+
+/** The timers of one simulated process, which are all cancelled when the process stops. */
+export class TimerGroup {
+    private readonly pending = new Set<SimTimer>();
+
+    constructor(private readonly clock: SimClock) {}
+
+    after(seconds: number, action: () => void): void {
+        const timer = this.clock.after(seconds, () => {
+            this.pending.delete(timer);
+            action();
+        });
+        this.pending.add(timer);
+    }
+
+    cancelAll(): void {
+        for (const timer of this.pending) timer.cancel();
+        this.pending.clear();
     }
 }

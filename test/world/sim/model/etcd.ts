@@ -1,6 +1,6 @@
 /** A model of etcd's membership, quorum and leader election. */
 import { TIMING } from "../timing";
-import { httpsUrl } from "./address";
+import { httpsUrl, PORTS } from "./address";
 import type { SimClock, SimTimer } from "./clock";
 import type { EventLog } from "./events";
 import type { Random } from "./random";
@@ -17,11 +17,14 @@ export interface EtcdMember {
 export interface EtcdProcess {
     /** True if the machine is powered on and the process is not hung. */
     readonly alive: boolean;
-    reaches(other: EtcdProcess): boolean;
+    reaches(peer: EtcdProcess): boolean;
 }
 
 /** The gRPC status codes that the simulated etcd returns. */
 export const GRPC = { unknown: 2, notFound: 5, failedPrecondition: 9, unimplemented: 12, unavailable: 14 } as const;
+
+/** The text of the event that is logged when a cluster loses its quorum. */
+export const NO_QUORUM = "etcd has no quorum";
 
 /** An error response of etcd, as gRPC clients see it. */
 export class EtcdError extends Error {
@@ -37,18 +40,20 @@ export class EtcdError extends Error {
 export class EtcdCluster {
     /** The cluster ID, which a restore changes. */
     id: bigint;
+    /** The Raft term. */
     term = 2;
     leaderId: bigint | undefined;
     /** The simulated duration of each request. */
     latencySeconds = 0;
+    /** The size of the database in bytes. */
     dbSize = 3_000_000;
     alarms: { readonly memberId: bigint; readonly alarm: "NOSPACE" | "CORRUPT" }[] = [];
     private readonly membersById = new Map<bigint, EtcdMember>();
     private readonly processes = new Map<bigint, EtcdProcess>();
     private wasQuorumLost = false;
     private writesBlockedUntil = 0;
-    private hasFailedWrite = true;
-    private election: SimTimer | undefined;
+    private failsNextBlockedWrite = false;
+    private electionTimer: SimTimer | undefined;
 
     constructor(
         private readonly clock: SimClock,
@@ -76,15 +81,14 @@ export class EtcdCluster {
     }
 
     /** Returns true if the member reaches a majority of the voters, counting itself, and can therefore commit. */
-    hasQuorum(from: bigint): boolean {
-        const own = this.processes.get(from);
-        if (own?.alive !== true) return false;
-        const reached = this.voters.filter(({ id }) => {
-            const other = this.processes.get(id);
-            if (other === own) return true;
-            return other?.alive === true && own.reaches(other) && other.reaches(own);
+    hasQuorum(memberId: bigint): boolean {
+        const process = this.processes.get(memberId);
+        if (process?.alive !== true) return false;
+        const reachedVoters = this.voters.filter(({ id }) => {
+            const peer = this.processes.get(id);
+            return peer === process || (peer?.alive === true && process.reaches(peer) && peer.reaches(process));
         });
-        return reached.length >= majority(this.voters.length);
+        return reachedVoters.length >= majority(this.voters.length);
     }
 
     /** True if at least one member has a quorum. */
@@ -92,18 +96,18 @@ export class EtcdCluster {
         return this.members.some(({ id }) => this.hasQuorum(id));
     }
 
-    /** Resolves when a request to the member `from` is committed. Without a quorum, rejects after etcd's request timeout. */
-    async waitForCommit(from: bigint): Promise<void> {
+    /** Resolves when a request to the member is committed. Without a quorum, rejects after etcd's request timeout. */
+    async waitForCommit(memberId: bigint): Promise<void> {
         if (this.latencySeconds > 0) await this.clock.wait(this.latencySeconds);
-        if (this.clock.now < this.writesBlockedUntil) return this.waitForNewLeader(from);
-        if (this.hasQuorum(from) && this.leaderId !== undefined) return;
+        if (this.clock.now < this.writesBlockedUntil) return this.waitForNewLeader(memberId);
+        if (this.hasQuorum(memberId) && this.leaderId !== undefined) return;
         await this.clock.wait(TIMING.etcdRequest);
-        if (!this.hasQuorum(from)) throw new EtcdError(GRPC.unavailable, "request timed out");
+        if (!this.hasQuorum(memberId)) throw new EtcdError(GRPC.unavailable, "request timed out");
     }
 
     /** Creates the first member of a new cluster. */
     bootstrap(name: string, peerAddress: string): EtcdMember {
-        const member = this.insert({ id: this.random.id(), name, peerAddress, learner: false });
+        const member = this.insert({ name, peerAddress, learner: false });
         this.leaderId = member.id;
         return member;
     }
@@ -115,16 +119,10 @@ export class EtcdCluster {
         if (learner && this.members.some((member) => member.learner)) {
             throw new EtcdError(GRPC.failedPrecondition, "too many learner members in cluster");
         }
-        return this.insert({ id: this.random.id(), name: "", peerAddress, learner });
+        return this.insert({ name: "", peerAddress, learner });
     }
 
-    /** Adds a member directly, without etcd's checks. */
-    insert(member: EtcdMember): EtcdMember {
-        this.membersById.set(member.id, member);
-        this.onMemberChanged(member);
-        return member;
-    }
-
+    /** Records that the member's process has started. */
     start(id: bigint, name: string, process: EtcdProcess): void {
         const member = this.membersById.get(id);
         if (member === undefined) throw new Error(`member ${id} was removed`);
@@ -141,11 +139,11 @@ export class EtcdCluster {
      * keep their names.
      */
     restore(): void {
-        const before = this.members;
+        const oldMembers = this.members;
         this.membersById.clear();
         this.processes.clear();
         this.id = this.random.id();
-        for (const member of before) this.insert({ ...member, id: this.random.id() });
+        for (const member of oldMembers) this.insert(member);
     }
 
     /** Records that the member's process has exited or become unreachable. */
@@ -155,8 +153,7 @@ export class EtcdCluster {
     }
 
     promote(id: bigint): void {
-        const member = this.membersById.get(id);
-        if (member === undefined) throw new EtcdError(GRPC.notFound, "member not found");
+        const member = this.requireMember(id);
         member.learner = false;
         this.onMemberChanged(member);
     }
@@ -167,8 +164,7 @@ export class EtcdCluster {
      * check separately that the current quorum can commit the removal.
      */
     remove(id: bigint): void {
-        const member = this.membersById.get(id);
-        if (member === undefined) throw new EtcdError(GRPC.notFound, "member not found");
+        const member = this.requireMember(id);
         if (!member.learner) this.checkRemoval(member);
         this.membersById.delete(id);
         this.processes.delete(id);
@@ -177,13 +173,12 @@ export class EtcdCluster {
         this.onMembersChanged();
     }
 
-    moveLeader(receiver: bigint, to: bigint): void {
-        if (receiver !== this.leaderId) throw new EtcdError(GRPC.failedPrecondition, "not leader");
-        const target = this.membersById.get(to);
-        if (target === undefined || target.learner) {
-            throw new EtcdError(GRPC.failedPrecondition, "bad leader transferee");
-        }
-        this.setLeader(to);
+    /** Transfers the leadership. Only the leader accepts this request. */
+    moveLeader(receiverId: bigint, targetId: bigint): void {
+        if (receiverId !== this.leaderId) throw new EtcdError(GRPC.failedPrecondition, "not leader");
+        const isVoter = this.voters.some(({ id }) => id === targetId);
+        if (!isVoter) throw new EtcdError(GRPC.failedPrecondition, "bad leader transferee");
+        this.setLeader(targetId);
     }
 
     /** Starts an election if the leader has lost its quorum. Call this after a change of power, firewall or process state. */
@@ -193,22 +188,36 @@ export class EtcdCluster {
         if (leaderId !== undefined && this.membersById.has(leaderId) && this.hasQuorum(leaderId)) return;
         if (leaderId !== undefined) {
             this.leaderId = undefined;
-            this.writesBlockedUntil = this.clock.now + TIMING.writeGap;
-            this.hasFailedWrite = false;
+            this.writesBlockedUntil = this.clock.now + TIMING.etcdWriteOutage;
+            this.failsNextBlockedWrite = true;
             this.events.add("leader", "etcd has no leader");
         }
-        this.election?.cancel();
-        this.election = this.clock.after(TIMING.election, () => {
+        this.electionTimer?.cancel();
+        this.electionTimer = this.clock.after(TIMING.etcdElection, () => {
             const next = this.voters.find(({ id }) => this.hasQuorum(id));
             if (next !== undefined) this.setLeader(next.id);
         });
     }
 
+    /** Adds a member with a new ID, without etcd's checks. */
+    private insert({ name, peerAddress, learner }: Omit<EtcdMember, "id">): EtcdMember {
+        const member = { id: this.random.id(), name, peerAddress, learner };
+        this.membersById.set(member.id, member);
+        this.onMemberChanged(member);
+        return member;
+    }
+
+    private requireMember(id: bigint): EtcdMember {
+        const member = this.membersById.get(id);
+        if (member === undefined) throw new EtcdError(GRPC.notFound, "member not found");
+        return member;
+    }
+
     /** Logs an event when the cluster loses its quorum, for any reason. */
     private recordQuorumLoss(): void {
-        const lost = this.membersById.size > 0 && !this.isAvailable;
-        if (lost && !this.wasQuorumLost) this.events.add("leader", "etcd has no quorum");
-        this.wasQuorumLost = lost;
+        const isLost = this.membersById.size > 0 && !this.isAvailable;
+        if (isLost && !this.wasQuorumLost) this.events.add("leader", NO_QUORUM);
+        this.wasQuorumLost = isLost;
     }
 
     private setLeader(id: bigint): void {
@@ -218,30 +227,29 @@ export class EtcdCluster {
     }
 
     private checkRemoval(member: EtcdMember): void {
-        const others = this.voters.filter((voter) => voter !== member);
-        const needed = majority(others.length);
-        if (others.filter(({ name }) => name !== "").length < needed) {
-            const reason = "re-configuration failed due to not enough started members";
-            throw new EtcdError(GRPC.failedPrecondition, reason);
+        const remaining = this.voters.filter((voter) => voter !== member);
+        const quorum = majority(remaining.length);
+        const startedCount = remaining.filter(({ name }) => name !== "").length;
+        if (startedCount < quorum) {
+            throw new EtcdError(GRPC.failedPrecondition, "re-configuration failed due to not enough started members");
         }
-        const alive = others.filter(({ id }) => this.isAlive(id)).length;
-        if (this.isAlive(member.id) && alive < needed) throw new EtcdError(GRPC.unavailable, "unhealthy cluster");
+        const aliveCount = remaining.filter(({ id }) => this.isAlive(id)).length;
+        if (this.isAlive(member.id) && aliveCount < quorum) throw new EtcdError(GRPC.unavailable, "unhealthy cluster");
     }
 
     /**
      * After the loss of the leader, requests wait until writes resume. The first request then fails and the others
      * complete, as on a real cluster (see docs/development/observed.md 4).
      */
-    private async waitForNewLeader(from: bigint): Promise<void> {
-        const first = !this.hasFailedWrite;
-        this.hasFailedWrite = true;
+    private async waitForNewLeader(memberId: bigint): Promise<void> {
+        const isFirstRequest = this.failsNextBlockedWrite;
+        this.failsNextBlockedWrite = false;
         await this.clock.wait(this.writesBlockedUntil - this.clock.now);
-        if (first) throw new EtcdError(GRPC.unavailable, "leader changed");
-        await this.waitForCommit(from);
+        if (isFirstRequest) throw new EtcdError(GRPC.unavailable, "leader changed");
+        await this.waitForCommit(memberId);
     }
 
-    private onMemberChanged(member: EtcdMember): void {
-        const { id, name, peerAddress, learner } = member;
+    private onMemberChanged({ id, name, peerAddress, learner }: EtcdMember): void {
         const state = name === "" ? "unstarted" : "started";
         this.events.add("etcd", `${id.toString(16)}, ${state}, ${name}, ${peerUrl(peerAddress)}, ${learner}`);
         this.onMembersChanged();
@@ -250,7 +258,7 @@ export class EtcdCluster {
 
 /** Builds the URL like k0s's `EtcdConfig.GetPeerURL` (storage.go in k0s 1.36.3). */
 export function peerUrl(peerAddress: string): string {
-    return httpsUrl(peerAddress, 2380);
+    return httpsUrl({ host: peerAddress, port: PORTS.etcdPeer });
 }
 
 export function majority(voters: number): number {

@@ -30,6 +30,7 @@ export interface SimEvent {
         | "problem";
     readonly host?: string;
     readonly detail: string;
+    /** Details of the event, such as the variables that a script received. */
     readonly values?: Readonly<Record<string, string>>;
 }
 
@@ -41,7 +42,7 @@ export class EventLog {
     constructor(private readonly clock: SimClock) {}
 
     add(kind: SimEvent["kind"], detail: string, fields: Pick<SimEvent, "host" | "values"> = {}): void {
-        const event: SimEvent = { at: this.clock.now, kind, detail, ...fields };
+        const event = { at: this.clock.now, kind, detail, ...fields };
         this.all.push(event);
         this.listener?.(event);
     }

@@ -1,7 +1,8 @@
 /** The in-memory file system of a simulated host. */
+import { constants } from "node:fs";
 import { sha256Hex } from "./checksum";
 
-export interface Owner {
+interface Owner {
     readonly user: string;
     readonly group: string;
     readonly mode: number;
@@ -9,11 +10,8 @@ export interface Owner {
 
 /** Paths must be absolute and normalized. Writing a file creates its parent directories. */
 export class FileSystem {
-    private readonly files = new Map<
-        string,
-        { readonly content: Buffer; readonly mode: number; readonly mtime: number }
-    >();
-    private readonly directories = new Set<string>(["/"]);
+    private readonly files = new Map<string, { content: Buffer; mode: number; mtime: number }>();
+    private readonly directories = new Set(["/"]);
     /** The owners of paths that root does not own, and the modes of directories. */
     private readonly owners = new Map<string, Owner>();
     /** Serves as the modification time: each write counts as one second. */
@@ -32,8 +30,7 @@ export class FileSystem {
     }
 
     owner(path: string): Owner {
-        const known = this.owners.get(path);
-        return known ?? { user: "root", group: "root", mode: this.mode(path) ?? 0o755 };
+        return this.owners.get(path) ?? { user: "root", group: "root", mode: this.mode(path) ?? 0o755 };
     }
 
     /** Returns the file's size and modification time, separated by a space. */
@@ -74,24 +71,24 @@ export class FileSystem {
     }
 
     isExecutable(path: string): boolean {
-        return ((this.mode(path) ?? 0) & 0o100) !== 0;
+        return ((this.mode(path) ?? 0) & constants.S_IXUSR) !== 0;
     }
 
     /** Returns the sorted names of a directory's entries. */
     list(directory: string): string[] {
         const prefix = directory === "/" ? "/" : `${directory}/`;
-        const inside = [...this.files.keys(), ...this.directories].filter(
-            (path) => path !== directory && path.startsWith(prefix),
-        );
-        return [...new Set(inside.map((path) => path.slice(prefix.length).split("/")[0] ?? ""))].sort();
+        const allPaths = [...this.files.keys(), ...this.directories];
+        const descendants = allPaths.filter((path) => path !== directory && path.startsWith(prefix));
+        const names = descendants.map((path) => path.slice(prefix.length).split("/")[0] ?? "");
+        return [...new Set(names)].sort();
     }
 
     /** Returns one line per file and directory, so that a test can compare two states. */
     inventory(): string[] {
-        const files = [...this.files].map(([path, { content, mode }]) => {
-            return `${path} ${mode.toString(8)} ${sha256Hex(content)}`;
-        });
-        return [...files, ...[...this.directories].map((path) => `${path}/`)].sort();
+        const lines = [...this.directories].map((path) => `${path}/`);
+        for (const [path, { content, mode }] of this.files)
+            lines.push(`${path} ${mode.toString(8)} ${sha256Hex(content)}`);
+        return lines.sort();
     }
 
     remove(path: string): void {

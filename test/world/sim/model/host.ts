@@ -1,10 +1,11 @@
 /** A simulated machine with files, services, power state, a firewall and injectable faults. */
 import type { Duplex } from "node:stream";
+import { newSshKey } from "../../support/ssh-key";
+import { PORTS } from "./address";
 import { FileSystem } from "./file-system";
-import { fakeK0sBinary } from "./k0s-binary";
+import { installK0sBinary } from "./k0s-binary";
 import { ServiceManager } from "./units";
 import type { SimWorld } from "./world";
-import { newSshKey } from "../../support/ssh-key";
 
 export interface HostOptions {
     /** The primary address, which tests pass to the provider as `host`. */
@@ -16,7 +17,9 @@ export interface HostOptions {
     readonly machineId?: string;
     /** The architecture as Go names it. Default: `amd64`. */
     readonly arch?: "amd64" | "arm64" | "arm";
+    /** The content of `/etc/os-release`. Default: Debian 12. */
     readonly osRelease?: string;
+    /** The CPU count that both the host and its Node report. Default: 2. */
     readonly cpus?: number;
     readonly memoryMiB?: number;
     readonly diskFreeMiB?: number;
@@ -36,21 +39,21 @@ export interface HostOptions {
 }
 
 /** Selects packets that a host drops. An omitted field matches every packet. */
-export interface FirewallRule {
+interface FirewallRule {
     readonly port?: number;
     /** The sender's address, or `outside` for any client that is not a simulated host. */
     readonly from?: string;
 }
 
 /** Accepts a connection to one of the host's ports. */
-type ConnectionHandler = (stream: Duplex) => void;
+export type ConnectionHandler = (stream: Duplex) => void;
 
-const DEBIAN = 'ID=debian\nVERSION_ID="12"\nPRETTY_NAME="Debian GNU/Linux 12 (bookworm)"\n';
-const SSH_PORT = 22;
+const DEBIAN_OS_RELEASE = 'ID=debian\nVERSION_ID="12"\nPRETTY_NAME="Debian GNU/Linux 12 (bookworm)"\n';
 
 export class SimHost {
+    readonly options: HostOptions;
     files = new FileSystem();
-    units: ServiceManager;
+    units: ServiceManager = new ServiceManager(this);
     powered = true;
     /** The number of reboots, from which the boot ID is derived. */
     bootCount = 0;
@@ -87,7 +90,7 @@ export class SimHost {
     readonly missingImages = new Set<string>();
     /** If set, the CNI plugin fails with this message. */
     cniError: string | undefined;
-    /** The addresses of `kube-bridge`, which a reboot deletes. */
+    /** The addresses of the pod network's bridge `kube-bridge`, which a reboot deletes. */
     gateways: string[] = [];
     /** The pod CIDRs that kube-router still routes to deleted nodes. A reboot deletes these routes. */
     routes: string[] = [];
@@ -106,21 +109,21 @@ export class SimHost {
     rejectedPorts: readonly number[] = [];
     runsCloudInit = false;
     hasCloudInitFailed = false;
-    /** The free space of volumes in MiB, by mount point. */
+    /** The free space of mounted volumes in MiB, by mount point. */
     readonly volumes = new Map<string, number>();
     /** If true, sshd_config has `AllowTcpForwarding no`. */
     forbidsForwarding = false;
-    private readonly rules: FirewallRule[] = [];
-    private acceptSsh: ConnectionHandler | undefined;
+    private firewallRules: FirewallRule[] = [];
 
     constructor(
         readonly world: SimWorld,
         readonly name: string,
-        readonly options: HostOptions,
+        options: HostOptions,
+        private readonly acceptSsh: ConnectionHandler,
     ) {
+        this.options = { cpus: 2, ...options };
         this.machineId = options.machineId ?? world.random.hex(32);
         this.hostName = options.hostName ?? name;
-        this.units = new ServiceManager(this);
         this.createBaseFiles();
     }
 
@@ -136,42 +139,31 @@ export class SimHost {
         return this.options.mounts ?? [];
     }
 
-    onSsh(accept: ConnectionHandler): void {
-        this.acceptSsh = accept;
+    /** Returns the handler that listens on the port, if any. A local connection is one that this host opened. */
+    listener(port: number, isLocal: boolean, destinationAddress: string): ConnectionHandler | undefined {
+        if (port === PORTS.ssh) return this.acceptSsh;
+        if (!isLocal && this.rejectedPorts.includes(port)) return undefined;
+        return this.units.daemon?.listener(port, isLocal, destinationAddress);
     }
 
-    /** Returns the handler that listens on the port, if any. `to` is the connection's destination address. */
-    listener(port: number, fromItself: boolean, to: string): ConnectionHandler | undefined {
-        if (port === SSH_PORT) return this.acceptSsh;
-        if (!fromItself && this.rejectedPorts.includes(port)) return undefined;
-        return this.units.daemon?.listener(port, fromItself, to);
-    }
-
-    dropsPackets(from: SimHost | undefined, port: number): boolean {
-        if (from === this) return false;
-        const sender = from?.addresses ?? ["outside"];
-        return this.rules.some(
-            (rule) =>
-                (rule.port === undefined || rule.port === port) &&
-                (rule.from === undefined || sender.includes(rule.from)),
-        );
+    dropsPackets(sender: SimHost | undefined, port: number): boolean {
+        if (sender === this) return false;
+        const senderAddresses = sender?.addresses ?? ["outside"];
+        const rulesForPort = this.firewallRules.filter((rule) => rule.port === undefined || rule.port === port);
+        return rulesForPort.some(({ from }) => from === undefined || senderAddresses.includes(from));
     }
 
     /** Silently drops all packets that match the rule. */
     addFirewallRule(rule: FirewallRule): void {
-        this.world.runAtomically(() => {
-            this.rules.push(rule);
-            this.recordEvent(`firewall ${JSON.stringify(rule)}`);
-            this.world.connectivityChanged();
-        });
+        this.changeConnectivity(`firewall ${JSON.stringify(rule)}`, () => this.firewallRules.push(rule));
     }
 
     clearFirewall(): void {
-        this.world.runAtomically(() => {
-            this.rules.length = 0;
-            this.recordEvent("firewall off");
-            this.world.connectivityChanged();
-        });
+        this.changeConnectivity("firewall off", () => (this.firewallRules = []));
+    }
+
+    hangEtcd(isHung = true): void {
+        this.changeConnectivity(isHung ? "etcd hangs" : "etcd resumes", () => (this.etcdHung = isHung));
     }
 
     /** Cuts the power, so that the host stops responding. */
@@ -199,39 +191,21 @@ export class SimHost {
 
     /** Stops the k0s service as an administrator would. */
     stopService(): void {
-        this.world.runAtomically(() => {
-            this.recordEvent("service stopped by hand");
-            this.units.installed?.stop();
-        });
+        this.recordAndRun("service stopped by hand", () => this.units.installed?.stop());
     }
 
     startService(): void {
-        this.world.runAtomically(() => {
-            this.recordEvent("service started by hand");
-            this.units.installed?.start();
-        });
+        this.recordAndRun("service started by hand", () => this.units.installed?.start());
     }
 
     /** Kills the k0s process with SIGKILL. systemd restarts the process after 10 s. */
     killK0s(): void {
-        this.world.runAtomically(() => {
-            this.recordEvent("k0s killed");
-            this.units.installed?.crash("killed");
-        });
-    }
-
-    hangEtcd(hung = true): void {
-        this.world.runAtomically(() => {
-            this.etcdHung = hung;
-            this.recordEvent(hung ? "etcd hangs" : "etcd goes on");
-            this.world.connectivityChanged();
-        });
+        this.recordAndRun("k0s killed", () => this.units.installed?.crash("killed"));
     }
 
     /** Replaces the machine. The address and name stay the same; the machine ID and host key change, and the disk is empty. */
     replaceWithBlankMachine(): void {
-        this.world.runAtomically(() => {
-            this.recordEvent("replaced by a blank machine");
+        this.recordAndRun("replaced by a blank machine", () => {
             this.units.powerOff();
             this.world.disconnect(this);
             this.files = new FileSystem();
@@ -250,11 +224,26 @@ export class SimHost {
         this.world.events.add("host", description, { host: this.name });
     }
 
+    private recordAndRun(event: string, action: () => void): void {
+        this.world.runAtomically(() => {
+            this.recordEvent(event);
+            action();
+        });
+    }
+
+    /** Applies a change that can separate etcd members, and lets each cluster check its quorum. */
+    private changeConnectivity(event: string, change: () => void): void {
+        this.world.runAtomically(() => {
+            change();
+            this.recordEvent(event);
+            for (const { etcd } of this.world.clusters) etcd.checkLeader();
+        });
+    }
+
     private createBaseFiles(): void {
-        this.files.write("/etc/os-release", this.options.osRelease ?? DEBIAN);
+        this.files.write("/etc/os-release", this.options.osRelease ?? DEBIAN_OS_RELEASE);
         for (const directory of ["/usr/local/bin", "/var/lib", "/var/log", "/run", "/tmp"]) this.files.mkdir(directory);
         for (const mount of this.mounts) this.files.mkdir(mount);
-        if (this.options.k0s !== undefined)
-            this.files.write("/usr/local/bin/k0s", fakeK0sBinary(this.options.k0s), 0o755);
+        if (this.options.k0s !== undefined) installK0sBinary(this.files, this.options.k0s);
     }
 }

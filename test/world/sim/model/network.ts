@@ -1,16 +1,18 @@
 /** The simulated network: routing, DNS names, load balancers and floating addresses. */
-import type { Duplex } from "node:stream";
 import type { TargetGroup } from "../../support/target-group";
 import { canonicalAddress } from "./address";
-import type { SimHost } from "./host";
+import type { ConnectionHandler, SimHost } from "./host";
 
 /**
  * The result of a connection attempt: `refused` fails at once, whereas `blocked` gets no response. `host` is the
  * machine that the address leads to.
  */
-export type Route =
-    | { readonly verdict: "open"; readonly host: SimHost; readonly accept: (stream: Duplex) => void }
+type Route =
+    | { readonly verdict: "open"; readonly host: SimHost; readonly accept: ConnectionHandler }
     | { readonly verdict: "refused" | "blocked"; readonly host: SimHost | undefined };
+
+const BLOCKED: Route = { verdict: "blocked", host: undefined };
+const REFUSED: Route = { verdict: "refused", host: undefined };
 
 interface Balancer {
     readonly hosts: readonly SimHost[];
@@ -22,6 +24,7 @@ interface Balancer {
 
 /** All machines of a simulation share one network. */
 export class Network {
+    /** The machines and the plain load balancers, by address. */
     private readonly machines = new Map<string, SimHost>();
     private readonly balancers = new Map<string, Balancer>();
     /** Network load balancers by address. */
@@ -42,11 +45,11 @@ export class Network {
         return [...new Set(this.machines.values())];
     }
 
-    /** Adds a load balancer that forwards each connection to the next host on which the port is open. */
+    /** Adds a load balancer that uses the hosts with an open port in turn, or with `isFailover` always the first such host. */
     addLoadBalancer(
         address: string,
         hosts: readonly SimHost[],
-        ports: Readonly<Record<number, number>> = {},
+        ports: Balancer["ports"] = {},
         isFailover = false,
     ): void {
         this.balancers.set(canonicalAddress(address), { hosts, ports, nextIndex: isFailover ? undefined : 0 });
@@ -79,66 +82,61 @@ export class Network {
         return this.movedAddresses.size > 0;
     }
 
+    /** Returns the addresses to which a DNS name or a machine's host name resolves. */
     addressesOf(name: string): readonly string[] {
         return this.dnsRecords.get(name) ?? this.findByHostName(name)?.addresses ?? [];
     }
 
-    /** Routes a connection. `from` is undefined for an external client, which connects through the bastion. */
-    route(from: SimHost | undefined, destination: string, port: number): Route {
+    /** Routes a connection. `source` is undefined for an external client, which connects through the bastion. */
+    route(source: SimHost | undefined, destination: string, port: number): Route {
         const address = canonicalAddress(destination);
-        if (from !== undefined && !from.powered) return { verdict: "blocked", host: undefined };
-        if (from !== undefined && isLoopback(address)) return this.connectTo(from, port, true, address);
-        const zones = this.dnsRecords
-            .get(address)
-            ?.filter((zone) => this.targetGroups.has(zone) || this.balancers.has(zone));
-        if (zones !== undefined && zones.length > 0) return this.firstOpen(from, zones, port);
-        const group = this.targetGroups.get(address);
-        if (group !== undefined) {
-            const target = group.pick(from);
-            return target ? this.route(undefined, target.address, port) : { verdict: "blocked", host: undefined };
+        if (source !== undefined && !source.powered) return BLOCKED;
+        if (source !== undefined && isLoopback(address)) return connect(source, source, address, port);
+
+        const records = this.dnsRecords.get(address) ?? [];
+        const balancerAddresses = records.filter((ip) => this.targetGroups.has(ip) || this.balancers.has(ip));
+        if (balancerAddresses.length > 0) return this.firstOpenRoute(source, balancerAddresses, port);
+        const targetGroup = this.targetGroups.get(address);
+        if (targetGroup !== undefined) {
+            const target = targetGroup.pick(source);
+            return target ? this.route(undefined, target.address, port) : BLOCKED;
         }
         const balancer = this.balancers.get(address);
-        if (balancer !== undefined) return this.routeThroughBalancer(from, balancer, port);
-        const moved = from === undefined ? this.movedAddresses.get(address) : undefined;
-        const host = moved ?? this.machines.get(address) ?? this.resolve(address);
-        if (host === undefined && from !== undefined) return this.routeToPod(from, address);
-        if (host === undefined || !host.powered || host.dropsPackets(from, port)) return { verdict: "blocked", host };
-        const to = host.addresses.map(canonicalAddress).includes(address) ? address : host.address;
-        return this.connectTo(host, port, host === from, to);
+        if (balancer !== undefined) return this.routeThroughBalancer(source, balancer, port);
+
+        const movedTo = source === undefined ? this.movedAddresses.get(address) : undefined;
+        const host = movedTo ?? this.machines.get(address) ?? this.resolve(address);
+        if (host === undefined) return source === undefined ? BLOCKED : this.routeToPod(source, address);
+        if (!host.powered || host.dropsPackets(source, port)) return { verdict: "blocked", host };
+        const isHostsOwnAddress = host.addresses.map(canonicalAddress).includes(address);
+        return connect(source, host, isHostsOwnAddress ? address : host.address, port);
     }
 
     /** Tries the addresses of a DNS name in order, as a client does. */
-    private firstOpen(from: SimHost | undefined, [first = "", ...rest]: readonly string[], port: number): Route {
-        const route = this.route(from, first, port);
-        return route.verdict === "open" || rest.length === 0 ? route : this.firstOpen(from, rest, port);
+    private firstOpenRoute(source: SimHost | undefined, [first = "", ...rest]: readonly string[], port: number): Route {
+        const route = this.route(source, first, port);
+        return route.verdict === "open" || rest.length === 0 ? route : this.firstOpenRoute(source, rest, port);
     }
 
-    /** No simulated pod listens, so a connection that arrives is refused. */
-    private routeToPod(from: SimHost, address: string): Route {
-        const network = address.replace(/\d+$/, "");
-        const host = [from, ...this.hosts].find(({ gateways }) => gateways.includes(`${network}1/24`));
-        const isDropped = host !== from && (from.dropsPodTraffic === "outbound" || host?.dropsPodTraffic === "inbound");
-        const arrives = host !== undefined && !isDropped && !host.routes.includes(`${network}0/24`);
-        return { verdict: arrives ? "refused" : "blocked", host };
+    /** Each Node has a /24 pod network with the gateway `.1`. No simulated pod listens, so a connection that arrives is refused. */
+    private routeToPod(source: SimHost, address: string): Route {
+        const prefix = address.replace(/\d+$/, "");
+        const host = [source, ...this.hosts].find(({ gateways }) => gateways.includes(`${prefix}1/24`));
+        if (host === undefined) return BLOCKED;
+        const isDropped =
+            host !== source && (source.dropsPodTraffic === "outbound" || host.dropsPodTraffic === "inbound");
+        const hasStaleRoute = host.routes.includes(`${prefix}0/24`);
+        return { verdict: isDropped || hasStaleRoute ? "blocked" : "refused", host };
     }
 
-    private routeThroughBalancer(from: SimHost | undefined, balancer: Balancer, frontendPort: number): Route {
+    private routeThroughBalancer(source: SimHost | undefined, balancer: Balancer, frontendPort: number): Route {
         const { hosts, ports } = balancer;
-        const port = Object.keys(ports).length === 0 ? frontendPort : ports[frontendPort];
-        if (port === undefined) return { verdict: "refused", host: undefined };
-        const routes = hosts.map((backend) => this.route(from, backend.address, port));
-        const open = routes.filter(({ verdict }) => verdict === "open");
-        return (
-            open[balancer.nextIndex === undefined ? 0 : balancer.nextIndex++ % open.length] ?? {
-                verdict: "refused",
-                host: undefined,
-            }
-        );
-    }
-
-    private connectTo(host: SimHost, port: number, fromItself: boolean, to: string): Route {
-        const accept = host.listener(port, fromItself, to);
-        return accept === undefined ? { verdict: "refused", host } : { verdict: "open", host, accept };
+        const backendPort = Object.keys(ports).length === 0 ? frontendPort : ports[frontendPort];
+        if (backendPort === undefined) return REFUSED;
+        const routes = hosts.map(({ address }) => this.route(source, address, backendPort));
+        const openRoutes = routes.filter(({ verdict }) => verdict === "open");
+        const index = balancer.nextIndex === undefined ? 0 : balancer.nextIndex++ % openRoutes.length;
+        return openRoutes[index] ?? REFUSED;
     }
 
     private resolve(name: string): SimHost | undefined {
@@ -149,6 +147,11 @@ export class Network {
     private findByHostName(name: string): SimHost | undefined {
         return this.hosts.find((host) => host.hostName.toLowerCase() === name.toLowerCase());
     }
+}
+
+function connect(source: SimHost | undefined, host: SimHost, address: string, port: number): Route {
+    const accept = host.listener(port, source === host, address);
+    return accept === undefined ? { verdict: "refused", host } : { verdict: "open", host, accept };
 }
 
 function isLoopback(address: string): boolean {

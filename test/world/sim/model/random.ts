@@ -1,7 +1,7 @@
 /** A seeded pseudo-random number generator. */
 
 /** A duration in `TIMING` (../timing.ts): a fixed value or a range. */
-export type Range = number | readonly [from: number, to: number];
+export type Range = number | readonly [min: number, max: number];
 
 /** The same seed produces the same sequence, and therefore the same cluster. */
 export class Random {
@@ -17,7 +17,8 @@ export class Random {
 
     within(range: Range): number {
         if (typeof range === "number") return range;
-        return range[0] + this.next() * (range[1] - range[0]);
+        const [min, max] = range;
+        return min + this.next() * (max - min);
     }
 
     hex(digits: number): string {

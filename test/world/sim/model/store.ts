@@ -1,4 +1,5 @@
 /** The in-memory store of a simulated cluster's Kubernetes objects. */
+import { omitUndefined } from "../../../../provider/basics/omit-undefined";
 import type { Random } from "./random";
 
 /** A Kubernetes object as JSON. */
@@ -10,6 +11,9 @@ export interface KubeObject {
     status?: Record<string, unknown>;
     [field: string]: unknown;
 }
+
+/** An object to create. The store adds the API version and the kind. */
+export type NewObject = Partial<KubeObject> & { metadata: ObjectMeta };
 
 export interface ObjectMeta {
     name: string;
@@ -42,63 +46,39 @@ export interface Resource {
 }
 
 export const RESOURCES = {
-    namespaces: { group: "", version: "v1", plural: "namespaces", kind: "Namespace", namespaced: false },
-    nodes: { group: "", version: "v1", plural: "nodes", kind: "Node", namespaced: false },
-    pods: { group: "", version: "v1", plural: "pods", kind: "Pod", namespaced: true },
-    configMaps: { group: "", version: "v1", plural: "configmaps", kind: "ConfigMap", namespaced: true },
-    secrets: { group: "", version: "v1", plural: "secrets", kind: "Secret", namespaced: true },
-    claims: {
-        group: "",
-        version: "v1",
-        plural: "persistentvolumeclaims",
-        kind: "PersistentVolumeClaim",
-        namespaced: true,
-    },
-    volumes: { group: "", version: "v1", plural: "persistentvolumes", kind: "PersistentVolume", namespaced: false },
-    budgets: {
-        group: "policy",
-        version: "v1",
-        plural: "poddisruptionbudgets",
-        kind: "PodDisruptionBudget",
-        namespaced: true,
-    },
-    deployments: { group: "apps", version: "v1", plural: "deployments", kind: "Deployment", namespaced: true },
-    replicaSets: { group: "apps", version: "v1", plural: "replicasets", kind: "ReplicaSet", namespaced: true },
-    daemonSets: { group: "apps", version: "v1", plural: "daemonsets", kind: "DaemonSet", namespaced: true },
-    statefulSets: { group: "apps", version: "v1", plural: "statefulsets", kind: "StatefulSet", namespaced: true },
-    jobs: { group: "batch", version: "v1", plural: "jobs", kind: "Job", namespaced: true },
-    leases: { group: "coordination.k8s.io", version: "v1", plural: "leases", kind: "Lease", namespaced: true },
-    certificateRequests: {
-        group: "certificates.k8s.io",
-        version: "v1",
-        plural: "certificatesigningrequests",
-        kind: "CertificateSigningRequest",
-        namespaced: false,
-    },
-    crds: {
-        group: "apiextensions.k8s.io",
-        version: "v1",
-        plural: "customresourcedefinitions",
-        kind: "CustomResourceDefinition",
-        namespaced: false,
-    },
-    etcdMembers: {
-        group: "etcd.k0sproject.io",
-        version: "v1beta1",
-        plural: "etcdmembers",
-        kind: "EtcdMember",
-        namespaced: false,
-        custom: true,
-    },
-    controlNodes: {
-        group: "autopilot.k0sproject.io",
-        version: "v1beta2",
-        plural: "controlnodes",
-        kind: "ControlNode",
-        namespaced: false,
-        custom: true,
-    },
-} as const satisfies Readonly<Record<string, Resource>>;
+    namespaces: builtIn("v1", "namespaces", "Namespace", "Cluster"),
+    nodes: builtIn("v1", "nodes", "Node", "Cluster"),
+    pods: builtIn("v1", "pods", "Pod", "Namespaced"),
+    configMaps: builtIn("v1", "configmaps", "ConfigMap", "Namespaced"),
+    secrets: builtIn("v1", "secrets", "Secret", "Namespaced"),
+    claims: builtIn("v1", "persistentvolumeclaims", "PersistentVolumeClaim", "Namespaced"),
+    volumes: builtIn("v1", "persistentvolumes", "PersistentVolume", "Cluster"),
+    budgets: builtIn("policy/v1", "poddisruptionbudgets", "PodDisruptionBudget", "Namespaced"),
+    deployments: builtIn("apps/v1", "deployments", "Deployment", "Namespaced"),
+    replicaSets: builtIn("apps/v1", "replicasets", "ReplicaSet", "Namespaced"),
+    daemonSets: builtIn("apps/v1", "daemonsets", "DaemonSet", "Namespaced"),
+    statefulSets: builtIn("apps/v1", "statefulsets", "StatefulSet", "Namespaced"),
+    jobs: builtIn("batch/v1", "jobs", "Job", "Namespaced"),
+    leases: builtIn("coordination.k8s.io/v1", "leases", "Lease", "Namespaced"),
+    certificateRequests: builtIn(
+        "certificates.k8s.io/v1",
+        "certificatesigningrequests",
+        "CertificateSigningRequest",
+        "Cluster",
+    ),
+    crds: builtIn("apiextensions.k8s.io/v1", "customresourcedefinitions", "CustomResourceDefinition", "Cluster"),
+    etcdMembers: customResource("etcd.k0sproject.io/v1beta1", "etcdmembers", "EtcdMember", "Cluster"),
+    controlNodes: customResource("autopilot.k0sproject.io/v1beta2", "controlnodes", "ControlNode", "Cluster"),
+} as const;
+
+function builtIn(apiVersion: string, plural: string, kind: string, scope: "Cluster" | "Namespaced"): Resource {
+    const [version = "", group = ""] = apiVersion.split("/").reverse();
+    return { group, version, plural, kind, namespaced: scope === "Namespaced" };
+}
+
+export function customResource(...definition: Parameters<typeof builtIn>): Resource {
+    return { ...builtIn(...definition), custom: true };
+}
 
 export function apiVersionOf({ group, version }: Resource): string {
     return group === "" ? version : `${group}/${version}`;
@@ -108,8 +88,9 @@ export type StoreChange = "created" | "changed" | "deleted";
 
 /** The objects of one cluster. As in etcd, all objects share one revision counter. */
 export class ObjectStore {
+    /** All objects by key: `<plural>/<name>`, or `<plural>/<namespace>/<name>`. */
     private readonly objects = new Map<string, KubeObject>();
-    /** The same objects by kind, and by kind and namespace. */
+    /** The same objects by key prefix: `<plural>/`, and `<plural>/<namespace>/`. */
     private readonly collections = new Map<string, Map<string, KubeObject>>();
     /** The pods by Node name, as kube-apiserver indexes them. */
     private readonly podsByNode = new Map<unknown, Map<string, KubeObject>>();
@@ -152,9 +133,9 @@ export class ObjectStore {
     }
 
     /** Copies the objects of another store, without reporting changes. */
-    load(other: ObjectStore): void {
-        for (const [key, object] of other.objects) this.put(key, structuredClone(object));
-        this.revision = other.revision;
+    load(source: ObjectStore): void {
+        for (const [key, object] of source.objects) this.put(key, structuredClone(object));
+        this.revision = source.revision;
     }
 
     /** Returns all objects of all kinds. */
@@ -163,7 +144,7 @@ export class ObjectStore {
     }
 
     /** The object must not exist yet. */
-    create(resource: Resource, object: Partial<KubeObject> & { metadata: ObjectMeta }): KubeObject {
+    create(resource: Resource, object: NewObject): KubeObject {
         const created: KubeObject = {
             ...structuredClone(object),
             apiVersion: apiVersionOf(resource),
@@ -191,11 +172,7 @@ export class ObjectStore {
             kind: before.kind,
             metadata: {
                 ...structuredClone(content.metadata),
-                name,
-                ...(namespace !== undefined && { namespace }),
-                ...(uid !== undefined && { uid }),
-                ...(creationTimestamp !== undefined && { creationTimestamp }),
-                ...(deletionTimestamp !== undefined && { deletionTimestamp }),
+                ...omitUndefined({ name, namespace, uid, creationTimestamp, deletionTimestamp }),
                 generation: specChanged ? generation + 1 : generation,
                 resourceVersion: this.nextRevision(),
             },
@@ -212,8 +189,14 @@ export class ObjectStore {
         const copy = structuredClone(before);
         change(copy);
         const { deletionTimestamp } = copy.metadata;
+        // `replace` keeps the stored deletionTimestamp, so a new timestamp must be stored first.
         if (deletionTimestamp !== undefined) before.metadata = { ...before.metadata, deletionTimestamp };
         this.replace(resource, before, copy);
+    }
+
+    /** Merges the fields into the status of the object, if the object exists. */
+    patchStatus(resource: Resource, name: string, fields: Record<string, unknown>, namespace?: string): void {
+        this.update(resource, name, (object) => (object.status = { ...object.status, ...fields }), namespace);
     }
 
     delete(resource: Resource, name: string, namespace?: string): void {
@@ -230,6 +213,7 @@ export class ObjectStore {
         for (const map of this.mapsOf(key, object)) map.set(key, object);
     }
 
+    /** Returns every map in which the object belongs. */
     private mapsOf(key: string, { kind, spec }: KubeObject): Map<string, KubeObject>[] {
         const prefixes = [...key.matchAll(/\//g)].map(({ index }) => key.slice(0, index + 1));
         const collections = prefixes.map((prefix) => ensureIndex(this.collections, prefix));

@@ -1,46 +1,28 @@
 /** A model of systemd and the k0s units on a simulated host. */
-import type { Duplex } from "node:stream";
 import { splitCommandLine } from "../../../../provider/adapters/host/unit-command";
+import type { K0sDaemon, StopSignal } from "../k0s/daemon";
 import { TIMING } from "../timing";
 import type { SimTimer } from "./clock";
 import type { SimHost } from "./host";
 
 export type UnitName = "k0scontroller" | "k0sworker";
 
-/** A running k0s process. */
-export interface Daemon {
-    /** The random ID that k0s generates at each start. */
-    readonly invocationId: string;
-    /** Whether k0s's status socket, which `k0s status` queries, responds. */
-    readonly isStatusAvailable: boolean;
-    /** Returns the handler that listens on the port, if any. `to` is the connection's destination address. */
-    listener(port: number, fromItself: boolean, to: string): ((stream: Duplex) => void) | undefined;
-    /** Writes the files that k0s creates at every start. */
-    prepare(): void;
-    start(): void;
-    /** Stops the process. A `clean` stop corresponds to SIGTERM and releases Leases; `killed` corresponds to SIGKILL. */
-    end(how: "clean" | "killed"): void;
-}
-
 /** A systemd unit as `k0s install` writes it: Restart=always, RestartSec=10, KillMode=process. */
 export class Unit {
     active: "active" | "inactive" | "activating" | "failed" = "inactive";
     enabled = true;
+    /** The number of automatic restarts since the last explicit start. */
     restarts = 0;
-    daemon: Daemon | undefined;
+    daemon: K0sDaemon | undefined;
     readonly journal: string[] = [];
     private restartTimer: SimTimer | undefined;
 
     constructor(
         readonly host: SimHost,
         readonly name: UnitName,
-        private loadedArgs: readonly string[],
+        /** The command line that systemd has loaded. */
+        public args: readonly string[],
     ) {}
-
-    /** The command line that systemd has loaded. */
-    get args(): readonly string[] {
-        return this.loadedArgs;
-    }
 
     /** The command line in the current unit file. */
     get command(): string {
@@ -49,7 +31,7 @@ export class Unit {
 
     /** Simulates `systemctl daemon-reload`. */
     reload(): void {
-        this.loadedArgs = splitCommandLine(this.command);
+        this.args = splitCommandLine(this.command);
     }
 
     get file(): string {
@@ -60,6 +42,7 @@ export class Unit {
         return { active: "running", inactive: "dead", activating: "auto-restart", failed: "failed" }[this.active];
     }
 
+    /** Returns the value of `--<name>=<value>` on the command line. */
     flag(name: string): string | undefined {
         const prefix = `--${name}=`;
         return this.args.find((arg) => arg.startsWith(prefix))?.slice(prefix.length);
@@ -72,17 +55,17 @@ export class Unit {
         this.run();
     }
 
-    /** Starts the unit without the startup sequence. `initialize` puts the daemon directly into its steady state. */
-    startEstablished<T>(initialize: (daemon: Daemon) => T): T {
+    /** Activates the unit and returns a new daemon, which the caller must start. */
+    spawnDaemon(): K0sDaemon {
         this.active = "active";
-        this.daemon = this.newDaemon();
-        this.daemon.prepare();
-        return initialize(this.daemon);
+        this.daemon = this.host.world.newDaemon(this);
+        return this.daemon;
     }
 
-    stop(): void {
+    /** Stops the daemon without a restart or a log line. A power loss corresponds to SIGKILL. */
+    stop(signal: StopSignal = "SIGTERM"): void {
         this.restartTimer?.cancel();
-        this.end("clean");
+        this.stopDaemon(signal);
         this.active = "inactive";
     }
 
@@ -90,19 +73,12 @@ export class Unit {
     crash(line: string): void {
         if (this.active !== "active") return;
         this.log(line);
-        this.end("killed");
+        this.stopDaemon("SIGKILL");
         this.active = "activating";
-        this.restartTimer = this.host.world.clock.after(TIMING.restartPause, () => {
+        this.restartTimer = this.host.world.clock.after(TIMING.systemdRestartDelay, () => {
             this.restarts += 1;
             this.run();
         });
-    }
-
-    /** Kills the daemon without a restart or a log line, as a power loss does. */
-    kill(): void {
-        this.restartTimer?.cancel();
-        this.end("killed");
-        this.active = "inactive";
     }
 
     log(line: string): void {
@@ -112,21 +88,17 @@ export class Unit {
     private run(): void {
         this.active = "active";
         this.host.recordEvent(`${this.name} runs`);
-        this.daemon = this.newDaemon();
-        this.daemon.start();
+        this.spawnDaemon().start();
     }
 
-    private newDaemon(): Daemon {
-        return this.host.world.newDaemon(this);
-    }
-
-    private end(how: "clean" | "killed"): void {
+    private stopDaemon(signal: StopSignal): void {
         const { daemon } = this;
         this.daemon = undefined;
-        daemon?.end(how);
+        daemon?.stop(signal);
     }
 }
 
+/** The k0s units of one host. */
 export class ServiceManager {
     private readonly units = new Map<UnitName, Unit>();
 
@@ -140,7 +112,7 @@ export class ServiceManager {
         return this.units.get("k0scontroller") ?? this.units.get("k0sworker");
     }
 
-    get daemon(): Daemon | undefined {
+    get daemon(): K0sDaemon | undefined {
         return this.running?.daemon;
     }
 
@@ -160,13 +132,13 @@ export class ServiceManager {
     remove(name: UnitName): void {
         const unit = this.units.get(name);
         if (unit === undefined) return;
-        unit.kill();
+        unit.stop("SIGKILL");
         this.units.delete(name);
         this.host.files.remove(unit.file);
     }
 
     powerOff(): void {
-        for (const unit of this.units.values()) unit.kill();
+        for (const unit of this.units.values()) unit.stop("SIGKILL");
     }
 
     powerOn(): void {
