@@ -8,7 +8,7 @@
 import { Queue } from "../basics/queue";
 import type { ReachableNode } from "../decide/plans/plan-restore";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
-import { checkDropIns, dropInsOfInstall } from "../stages/files/drop-ins";
+import { checkCurrentDropIns, checkDropIns, dropInsOfInstall, listUnmanagedDropIns } from "../stages/files/drop-ins";
 import { checkFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { stageBootstrapBinary } from "../stages/files/stage-binary";
 import { setFileOwners } from "../stages/files/sync-configuration";
@@ -47,7 +47,10 @@ export const fenceController = pipeline((_: HostContext) => [stopService, moveEt
 
 export const checkRestoreTarget = pipeline((context: RestoreContext) => [
     checkFiles,
-    step(checkDropIns, dropInsOfInstall(context, context.plan.version)),
+    step(checkDropIns, {
+        ...dropInsOfInstall(context, context.plan.version),
+        existingPaths: listUnmanagedDropIns(context),
+    }),
     checkArchivedFiles,
 ]);
 
@@ -55,9 +58,11 @@ export const checkRestoreTarget = pipeline((context: RestoreContext) => [
  * Copies files and the k0s binary to the target. Unless the target itself must be fenced, this runs before any
  * controller is fenced, so that a missing file fails the restore early.
  */
-export const prepareRestoreTarget = pipeline(({ plan }: RestoreContext) => [
+export const prepareRestoreTarget = pipeline(({ plan, inputs }: RestoreContext) => [
     checkRestoreTarget,
     runBeforeAdd,
+    // Covers the drop-ins that the hook changed, and those that an earlier installation left.
+    step(checkCurrentDropIns, { version: plan.version }, Object.keys(inputs.files)),
     recordRestore,
     writeManagedFiles,
     // Move the k0s binary into place if it is already staged on the host. Otherwise the next step fetches it.

@@ -89,6 +89,17 @@ describe("pulumi-mke restore", function () {
         await assertUnchanged(() => restore("c4", gone("c1", "c2")), 0, plan);
     });
 
+    it("refuses a target with a containerd drop-in that k0s rejects, before it resets the survivor", async () => {
+        lose("c1", "c2");
+        const { files } = sim.getHost("c4");
+        files.write("/etc/k0s/containerd.d/old.toml", "version = 2\n");
+        const run = (): Promise<Ended> => restore("c4", [...gone("c1", "c2"), ...confirmed()]);
+        await assertUnchanged(run, 3, /containerd\.d\/old\.toml/);
+        files.remove("/etc/k0s/containerd.d/old.toml");
+        const { code, stderr } = await run();
+        assert.equal(code, 0, stderr);
+    });
+
     it("restores an encrypted archive on a new machine, fences the survivor and redirects the worker", async () => {
         writeFileSync(
             archive,

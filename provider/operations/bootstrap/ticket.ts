@@ -19,7 +19,7 @@ import { isRefusal, toRefusedError } from "../../decide/plans/refusal";
 import { NO_CLUSTER_YET, NO_TICKET, findTicketMarker } from "../../model/bootstrap";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { checkDropIns, dropInsOfInstall, listDropInsExcept } from "../../stages/files/drop-ins";
+import { checkDropIns, dropInsOfInstall, listUnmanagedDropIns } from "../../stages/files/drop-ins";
 import { cleanFolders, cleanUpPartialJoin, resetHost, stopService } from "../../stages/service/reset-host";
 import { commandDeadline } from "../../stages/timing";
 import { hostKeyToPin } from "../observed-outputs";
@@ -80,9 +80,9 @@ export async function issueTicket(inputs: NodeInputs): Promise<IssuedTicket> {
  */
 async function checkUnmanagedDropIns(target: HostView, inputs: NodeInputs, plan: BootstrapPlan): Promise<void> {
     const { host, version, isAlreadyRunning } = plan;
-    if (isAlreadyRunning || host.runsCloudInit === true || inputs.hooks.beforeAdd.length > 0) return;
+    if (isAlreadyRunning || host.runsCloudInit === true) return;
     const context = { ...hostContextOf(target, inputs, host), wasAlreadyChanged: false };
-    const existingPaths = listDropInsExcept(host, host.marker?.put?.files ?? []);
+    const existingPaths = listUnmanagedDropIns(context);
     await checkDropIns(context, { ...dropInsOfInstall(context, version), existingPaths });
 }
 

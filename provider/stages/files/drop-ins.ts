@@ -38,6 +38,14 @@ export function dropInsOfInstall({ inputs }: Pick<HostContext, "inputs">, versio
     return { version, files: inputs.files, existingPaths: [], startsK0s: true, isUpdate: false };
 }
 
+/**
+ * The drop-ins that stay on the host whatever pulumi-mke writes or deletes. Empty if `hooks.beforeAdd` may correct them.
+ */
+export function listUnmanagedDropIns({ hostFacts, inputs }: Pick<HostContext, "hostFacts" | "inputs">): string[] {
+    if (inputs.hooks.beforeAdd.length > 0) return [];
+    return listDropInsExcept(hostFacts, [...Object.keys(inputs.files), ...(hostFacts.marker?.put?.files ?? [])]);
+}
+
 /** The host's drop-ins, without those that the operation overwrites or deletes (`replacedPaths`). */
 export function listDropInsExcept({ dropIns = [] }: HostFacts, replacedPaths: readonly string[]): string[] {
     return dropIns.filter((path) => !replacedPaths.includes(path));
