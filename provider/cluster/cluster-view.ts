@@ -25,8 +25,6 @@ import { parseUpgradeRecord } from "../model/upgrade";
  */
 const HEALTH_PROBE_TIMEOUT = 10_000;
 
-export { NODE_LEASE_NAMESPACE } from "./heartbeats";
-
 export interface ViewOptions {
     /**
      * The Lease that the calling operation holds as its lock, as last written. A member counts as healthy only if its

@@ -32,9 +32,8 @@ export async function mayRecoverAfterUpdate(host: NodeHealthContext, node: NodeO
     // The Node's annotations show an upgrade in progress. The user's `beforeUpgrade` hook may have paused the add-on
     // until `afterUpgrade` runs.
     if (listUnfinishedUpdates(node).includes("upgrade") && hasUpgradeHooks(host)) return true;
-    // The add-on may need another pod that stays Pending while pulumi-mke has this Node cordoned. `podsOn("")` lists
-    // the unscheduled pods.
-    return CORDON_ANNOTATION in node.annotations && (await host.cluster.kube.podsOn("")).length > 0;
+    // The add-on may need another pod that stays Pending while pulumi-mke has this Node cordoned.
+    return CORDON_ANNOTATION in node.annotations && (await host.cluster.kube.workloads.unscheduledPods()).length > 0;
 }
 
 export function hasUpgradeHooks(host: NodeHealthContext): boolean {

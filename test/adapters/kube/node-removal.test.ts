@@ -51,6 +51,17 @@ describeReal("@long node removal, with the objects", (real) => {
         });
     });
 
+    it("lists the pods without a Node, in one namespace or in all", async () => {
+        await create(NAMESPACES, { metadata: { name: "queue" } });
+        await createPod({ name: "waiting" }, {}, "queue");
+        await createPod({ name: "placed" }, { nodeName: "w7" }, "queue");
+        await createPod({ name: "elsewhere" }, {});
+        const { workloads } = real.open();
+        const namesIn = async (namespace?: string): Promise<string[]> =>
+            (await workloads.unscheduledPods(namespace)).map(({ name }) => name).sort();
+        assert.deepEqual([await namesIn("queue"), await namesIn()], [["waiting"], ["elsewhere", "waiting"]]);
+    });
+
     it("distinguishes a toleration of the cordon from the default tolerations", async () => {
         const tolerations = {
             all: [{ operator: "Exists" }],

@@ -146,7 +146,7 @@ describe("draining a node", () => {
             pod("static", { mirror: true, ownerKind: "Node" }),
         ]);
         assert.equal(await drain(world), "2 pods evicted");
-        assert.deepEqual(evictions(world), ["kube evict shop/web as it says", "kube evict shop/bare as it says"]);
+        assert.deepEqual(evictions(world), ["kube evict shop/web default-grace", "kube evict shop/bare default-grace"]);
     });
 
     for (const [how, traits, expected] of [

@@ -1,6 +1,6 @@
 /** A fake Kubernetes client for unit tests, backed by objects in memory. */
 import type { Annotations, Kube, LeaseObject, PodObject } from "../../../provider/adapters/kube";
-import { NODE_LEASE_NAMESPACE } from "../../../provider/cluster/cluster-view";
+import { NODE_LEASE_NAMESPACE } from "../../../provider/cluster/heartbeats";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject } from "../../../provider/model/cluster";
 import { CLUSTER_ID, NOW } from "../../decide/build";
 import { type Calls, recordCalls } from "./fake-calls";
@@ -104,7 +104,7 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
         close: () => undefined,
     };
     const kube = recordCalls("kube", calls, defaults, overrides, {
-        evict: ({ namespace, name }, grace) => `${namespace}/${name} ${grace ?? "as it says"}`,
+        evict: ({ namespace, name }, grace) => `${namespace}/${name} ${grace ?? "default-grace"}`,
         deletePod: ({ namespace, name }) => `${namespace}/${name}`,
         setUnschedulable: (name, unschedulable) => `${name} ${unschedulable}`,
         patchEtcdMember: (name, uid, { leave }) =>
