@@ -7,6 +7,7 @@ import type { EngineEvent } from "@pulumi/pulumi/automation";
 import { Clock } from "./chaos/clock";
 import { ChaosDriver } from "./chaos/driver";
 import { generatePlan, type Step } from "./chaos/plan";
+import type { EngineOptions } from "../support/engine";
 import { describeOnOwnLab } from "./lab";
 import { c1, c2, c3, c4, LAB_DIR, w1 } from "./machines";
 
@@ -17,7 +18,7 @@ const LOG = join(LAB_DIR, "chaos.log");
 
 const clock = new Clock(join(LAB_DIR, "clock"));
 const errors: string[] = [];
-const engine = {
+const engine: EngineOptions = {
     // Faults are timed by counting the steps that the provider logs, and only the debug level logs them all.
     env: { ...clock.environment, PULUMI_MKE_LOG: "debug" },
     show: (text: string): void => appendFileSync(LOG, text),

@@ -35,6 +35,8 @@ export interface EngineOptions {
     readonly verbose?: boolean;
     /** Interrupts the running command, as Ctrl-C does, and prevents further commands. */
     readonly signal?: AbortSignal;
+    /** Additional environment variables for the CLI and the provider. */
+    readonly env?: Readonly<Record<string, string>>;
     /** Files that Node.js loads first in each provider process. */
     readonly preload?: readonly string[];
     /**
@@ -264,7 +266,7 @@ export class Engine {
 async function createStack(pulumi: string, folder: string, options: EngineOptions): Promise<Stack> {
     const { name = "test", verbose = false, preload = [], fastStart = false } = options;
     const vault = fastStart ? await keyService() : undefined;
-    const envVars: Record<string, string> = { ...vault?.envVars, ...backendEnvironment(folder) };
+    const envVars: Record<string, string> = { ...vault?.envVars, ...backendEnvironment(folder), ...options.env };
     if (fastStart) Object.assign(envVars, FAST_START_ENV);
     const preloadedFiles = fastStart ? [join(__dirname, "fast-start/preload.js"), ...preload] : preload;
     if (preloadedFiles.length > 0)
