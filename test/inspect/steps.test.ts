@@ -16,7 +16,7 @@ describe("the steps of a dry run", function () {
     this.timeout("10m");
     let world: TestCluster;
 
-    before(async () => (world = await TestCluster.start(["c2"], 20)));
+    before(async () => (world = await TestCluster.start(["c2"], { speed: 20 })));
     after(() => world.close());
 
     async function reportOn(name: string, outs?: NodeOutputs): Promise<HostReport> {

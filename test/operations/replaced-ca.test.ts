@@ -14,7 +14,7 @@ describe("a cluster whose CA was replaced", function () {
     afterEach(() => world.close());
 
     it("is updated once the program pins the new CA, and only then", async () => {
-        world = await TestCluster.start(["w1"], 100);
+        world = await TestCluster.start(["w1"], { speed: 100 });
         const { sim } = world;
         const [c1, w1] = [sim.getHost("c1"), sim.getHost("w1")];
         const { cluster } = world.inputs("w1");

@@ -31,7 +31,7 @@ describe("restarting running nodes", function () {
     }
 
     async function startWithTwoWorkers(speed: number): Promise<void> {
-        world = await TestCluster.start(["w1"], speed);
+        world = await TestCluster.start(["w1"], { speed });
         world.sim.addHost("w2", { address: world.sim.getHost("w1").address.replace(/31$/, "32") });
         world.sim.addJoinedNode("w2", "worker");
     }

@@ -52,7 +52,7 @@ describe("reverting a failed update", function () {
     const breakDropIn = (name: string) => (): void => world.sim.getHost(name).files.write(DROP_IN, LEGACY_DROP_IN);
 
     it("rolls back a controller whose new minor version never started", async () => {
-        world = await TestCluster.start(["c2", "c3"], 40, 0, PREVIOUS_MINOR);
+        world = await TestCluster.start(["c2", "c3"], { k0s: PREVIOUS_MINOR });
         const { id, outs } = await failUpgrade("c2", K0S_VERSION, breakDropIn("c2"));
         const { status, drift } = await world.update("c2", id, outs, upgradeTo(world.sim, PREVIOUS_MINOR));
         assert.deepEqual([status, drift, runningVersion(world.sim.getHost("c2"))], ["ready", [], PREVIOUS_MINOR]);
@@ -61,7 +61,7 @@ describe("reverting a failed update", function () {
     });
 
     it("refuses to roll back a controller whose newer etcd may have run, and resumes as advised", async () => {
-        world = await TestCluster.start(["c2", "c3"], 40, 0, PREVIOUS_MINOR);
+        world = await TestCluster.start(["c2", "c3"], { k0s: PREVIOUS_MINOR });
         const c2 = world.sim.getHost("c2");
         const { id, outs } = await failUpgrade("c2", K0S_VERSION, breakDropIn("c2"));
         c2.files.write("/var/lib/k0s/bin/etcd", "a newer etcd");
@@ -76,7 +76,7 @@ describe("reverting a failed update", function () {
     });
 
     it("rolls back a worker that never started if the opt-in and the version are removed", async () => {
-        world = await TestCluster.start(["w1"], 40, 0, PREVIOUS_MINOR);
+        world = await TestCluster.start(["w1"], { k0s: PREVIOUS_MINOR });
         await upgradeController(K0S_VERSION);
         const { id, outs } = await failUpgrade("w1", K0S_VERSION, breakDropIn("w1"));
         const { drift } = await world.update("w1", id, outs);
@@ -92,7 +92,7 @@ describe("reverting a failed update", function () {
     ] as const) {
         const isPatch = to === NEXT_PATCH;
         it(`${isPatch ? "rolls back a patch" : "keeps a minor"} upgrade of a worker whose new k0s runs`, async () => {
-            world = await TestCluster.start(["w1"], 10, 0, from);
+            world = await TestCluster.start(["w1"], { speed: 10, k0s: from });
             const w1 = world.sim.getHost("w1");
             await upgradeController(to);
             const failed = await failUpgrade("w1", to, () => void (w1.hostName = "other"));
@@ -124,7 +124,7 @@ describe("reverting a failed update", function () {
     });
 
     it("stores a failed settings change with the old values as secrets, and clears it without another restart", async () => {
-        world = await TestCluster.start(["w1"], 10);
+        world = await TestCluster.start(["w1"], { speed: 10 });
         const { sim } = world;
         const good = { environment: { PASSWORD: "old" } };
         const made = await world.create("w1");

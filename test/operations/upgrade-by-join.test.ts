@@ -22,7 +22,7 @@ describe("a node that joins at the target version", function () {
     afterEach(() => world.close());
 
     async function startOld(): Promise<Simulation> {
-        world = await TestCluster.start([], 40, 0, PREVIOUS_MINOR);
+        world = await TestCluster.start([], { k0s: PREVIOUS_MINOR });
         return world.sim;
     }
 

@@ -44,7 +44,7 @@ describe("a minor upgrade", function () {
         [V37, "v1.38.0+k0s.0", { allowUnknownMinor: "1.38" }, " @long"],
     ] as const) {
         it(`takes a cluster from ${from} to ${to}, with a controller that joins at the target${mark}`, async () => {
-            world = await TestCluster.start(["c2", "w1"], 40, 0, from);
+            world = await TestCluster.start(["c2", "w1"], { k0s: from });
             const target = upgradeTo(world.sim, to);
             const inputs = { ...target, k0s: { ...target.k0s, ...k0s } };
             await adopt(["c1", "c2", "w1"]);
@@ -57,7 +57,7 @@ describe("a minor upgrade", function () {
     }
 
     it("is refused for upgrades and joins if another member runs an older etcd than its k0s embeds", async () => {
-        world = await TestCluster.start(["c2"], 40, 0, V33);
+        world = await TestCluster.start(["c2"], { k0s: V33 });
         const { sim } = world;
         Object.assign(sim.getHost("c2").options, { etcd: "3.5.21" });
         await adopt(["c1"]);
@@ -84,7 +84,7 @@ describe("a minor upgrade", function () {
     });
 
     it("to 1.33 warns that a controller's kubelet may reach an older API server through the balancer", async () => {
-        world = await TestCluster.start(["c2"], 40, 0, V32);
+        world = await TestCluster.start(["c2"], { k0s: V32 });
         const k0sConfig = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
         for (const name of ["c1", "c2"]) world.sim.getHost(name).files.write(CONFIG, JSON.stringify(k0sConfig));
         await adopt(["c1"]);

@@ -63,7 +63,7 @@ describe("upgrading a node", function () {
     });
 
     it("stops at a worker whose new kubelet never reports, although its Node is still Ready", async () => {
-        world = await TestCluster.start(["w1"], 5);
+        world = await TestCluster.start(["w1"], { speed: 5 });
         const { sim } = world;
         const target = upgradeTo(sim, NEXT_PATCH);
         const [c1, w1] = await Promise.all([world.create("c1"), world.create("w1")]);

@@ -88,7 +88,7 @@ describe("an operation", () => {
     });
 
     it("names the ways out if a vanished worker of no resource defers its upgrade @long", async () => {
-        world = await TestCluster.start(["w1"], 100);
+        world = await TestCluster.start(["w1"], { speed: 100 });
         const { sim } = world;
         sim.addHost("w2", { address: sim.getHost("w1").address.replace(/31$/, "32") });
         const [c1, w1] = [await world.create("c1"), await world.create("w1")];

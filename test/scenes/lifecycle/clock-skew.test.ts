@@ -14,7 +14,7 @@ describe("clock skew", function () {
     afterEach(() => world.close());
 
     it("does not affect joins or the age of a NotReady Node if the machine that runs Pulumi is two hours behind", async () => {
-        world = await TestCluster.start(["c2"], 40, 2 * HOUR_SECONDS);
+        world = await TestCluster.start(["c2"], { clockSkew: 2 * HOUR_SECONDS });
         const { sim } = world;
         await world.create("w1");
         sim.getHost("w1").powerOff();

@@ -26,7 +26,7 @@ describe("the replacement of an unreachable node", function () {
 
     async function adopt(node: string, overrides: RawObject = {}, successor: Partial<HostOptions> = {}): Promise<void> {
         name = node;
-        world = await TestCluster.start(["c2", "c3", "w1"], 80);
+        world = await TestCluster.start(["c2", "c3", "w1"], { speed: 80 });
         failFast(world.sim);
         world.sim.addHost("new", { address: world.sim.getHost("c1").address.replace(/\d+$/, "99"), ...successor });
         old = await world.create(name, { ...connectionInputs(), ...overrides });

@@ -7,7 +7,7 @@ import type { RawObject } from "../../../provider/model/raw-object";
 import type { HostMarker } from "../../../provider/model/host";
 import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
-import { RESOURCES, type SimEvent, type SimHost, Simulation, startSimulation } from "../sim";
+import { RESOURCES, type SimEvent, type SimHost, Simulation, type SimulationOptions, startSimulation } from "../sim";
 import { K0sDaemon } from "../sim/k0s/daemon";
 import type { KubeObject } from "../sim/model/store";
 import { checkedInputs, checkAndCreate } from "../sim/node-inputs";
@@ -22,6 +22,11 @@ const SETTLE_SECONDS = 90;
 const ADDRESS_SUFFIXES = { c1: 11, c2: 12, c3: 13, w1: 31 };
 let clusterCount = 0;
 
+interface TestClusterOptions extends Pick<SimulationOptions, "speed" | "clockSkew"> {
+    /** The k0s version on all machines. */
+    readonly k0s?: string;
+}
+
 /** A simulated cluster with the machines c1, c2, c3 and w1, and methods that call the provider as Pulumi does. */
 export class TestCluster {
     /** The provider's memory of one Pulumi command. Until a kill sets this field, a test's clusters share one run. */
@@ -29,12 +34,9 @@ export class TestCluster {
 
     private constructor(readonly sim: Simulation) {}
 
-    /**
-     * Bootstraps c1 and joins the machines in `joined`; the other machines stay blank. `speed` is in simulated seconds
-     * per real second. `clockSkew` is how many seconds the machines' clocks are ahead of this process. `k0s` is the
-     * version on all machines.
-     */
-    static async start(joined: readonly string[], speed = 40, clockSkew = 0, k0s?: string): Promise<TestCluster> {
+    /** Bootstraps c1 and joins the machines in `joined`. The other machines stay blank. */
+    static async start(joined: readonly string[], options: TestClusterOptions = {}): Promise<TestCluster> {
+        const { speed = 40, clockSkew = 0, k0s } = options;
         const seed = (clusterCount += 1);
         const subnet = `10.${78 + Math.floor(seed / 250)}.${seed % 250}`;
         const sim = await startSimulation({ speed, flapNewNodes: false, seed, clockSkew });
