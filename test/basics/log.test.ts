@@ -5,7 +5,7 @@ import { type Log, LOG_VARIABLE, readLogLevel, prefixedLog } from "../../provide
 import type { LogLevel } from "../../provider/basics/log-levels";
 import { loggedStage, nothingToDo, type Outcome, stage, withWarning } from "../../provider/stages/stage";
 import { buildOperation } from "../world/support/fake-operation";
-import { setLogLevel } from "../world/support/log-level";
+import { setLogLevel } from "../world/support/environment";
 
 const TIME = / after \d+\.\d s$/;
 

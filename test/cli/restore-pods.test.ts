@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { K0S_VERSION, RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import { failFast } from "../world/sim/fail-fast";
-import { enableSandboxes, rangesOn } from "../world/sim/k0s/pod-network";
+import { enableSandboxes, podCidrsOn } from "../world/sim/k0s/pod-network";
 import { publishRelease } from "../world/sim/release";
 import { type Ended, HostsFolder, pulumiMke } from "./command";
 
@@ -47,12 +47,12 @@ describe("restoring a backup that predates a worker", function () {
     }
 
     it("moves the worker to the pod CIDR of its new Node", async () => {
-        const before = rangesOn(sim.getHost("w1"));
+        const before = podCidrsOn(sim.getHost("w1"));
         const { code, stderr } = await restore();
         assert.equal(code, 0, stderr);
         const assigned = [sim.cluster.store.get(RESOURCES.nodes, "w1")?.spec?.["podCIDR"]];
         assert.notDeepEqual(assigned, before);
-        assert.deepEqual(rangesOn(sim.getHost("w1")), assigned);
+        assert.deepEqual(podCidrsOn(sim.getHost("w1")), assigned);
     });
 
     it("fails with the cause if the worker cannot start a pod", async () => {

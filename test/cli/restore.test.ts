@@ -13,7 +13,7 @@ import { failFast } from "../world/sim/fail-fast";
 import { publishRelease } from "../world/sim/release";
 import { differences } from "../world/engine/convergence";
 import { etcdSnapshot } from "../world/support/etcd-snapshot";
-import { entriesOf } from "../world/support/unpack";
+import { archiveEntries } from "../world/support/unpack";
 import { type Ended, HostsFolder, pulumiMke } from "./command";
 
 const OLD = ["c1", "c2", "c3"];
@@ -49,7 +49,10 @@ describe("pulumi-mke restore", function () {
     }
 
     async function editArchive(edit: (entry: TarEntry) => TarEntry[]): Promise<void> {
-        writeFileSync(archive, Buffer.concat([...packTarGz((await entriesOf(readFileSync(archive))).flatMap(edit))]));
+        writeFileSync(
+            archive,
+            Buffer.concat([...packTarGz((await archiveEntries(readFileSync(archive))).flatMap(edit))]),
+        );
     }
 
     beforeEach(async () => {

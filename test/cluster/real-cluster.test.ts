@@ -9,7 +9,7 @@ import { connectCluster } from "../../provider/cluster/helper";
 import type { Connection } from "../../provider/model/inputs";
 import { CONTROL_PLANE_LEASE, type LockRequest, withLock } from "../../provider/lock";
 import { silentLog } from "../../provider/basics/log";
-import { KUBE_SERVER_PARTS, KubeServer } from "../world/support/kube-server";
+import { KUBE_SERVER_PREREQUISITES, KubeServer } from "../world/support/kube-server";
 import { loopbackHost } from "../world/support/loopback-host";
 import { skipWithout } from "../world/support/prerequisites";
 import { controllerFacts } from "./fakes";
@@ -21,7 +21,7 @@ describe("a controller with real etcd and API", function () {
     const cleanUps: (() => unknown)[] = [];
 
     before(async function () {
-        skipWithout(this, ...KUBE_SERVER_PARTS);
+        skipWithout(this, ...KUBE_SERVER_PREREQUISITES);
         server = await KubeServer.start();
         cleanUps.push(() => server.stop());
         cluster = await connectCluster(

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, describe, it } from "mocha";
-import { captureStages, TestCluster } from "../world/support/interruption";
+import { captureStages, TestCluster } from "../world/support/test-cluster";
 import { root } from "../world/support/root";
 
 interface Row {

@@ -9,7 +9,7 @@ import { writesIn } from "../scenes/e2e/scene";
 import { K0S_VERSION, type Simulation, startSimulation } from "../world/sim";
 import { checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
 import { publishRelease } from "../world/sim/release";
-import { captureLog, captureStages } from "../world/support/interruption";
+import { captureLog, captureStages } from "../world/support/test-cluster";
 import { controller } from "../world/support/provider";
 
 describe("before a bootstrap", function () {

@@ -6,7 +6,7 @@ import { type HostReport, buildHostReport } from "../../provider/inspect/host-re
 import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../provider/state/outputs";
-import { captureStages, TestCluster } from "../world/support/interruption";
+import { captureStages, TestCluster } from "../world/support/test-cluster";
 
 const HOOKS = { beforeAdd: ["true"], afterAdd: ["true"], beforeRemove: ["true"], afterRemove: ["true"] };
 /** At the same time as others. */

@@ -3,7 +3,7 @@ import { afterEach, describe, it } from "mocha";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { REMOVE_UNREACHABLE_ENV } from "../../provider/model/intent";
 import { failFast } from "../world/sim/fail-fast";
-import { TestCluster } from "../world/support/interruption";
+import { TestCluster } from "../world/support/test-cluster";
 import { controller, newRun, worker } from "../world/support/provider";
 
 describe("deleting a dead host whose cluster may have been destroyed", function () {

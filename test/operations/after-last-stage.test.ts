@@ -3,7 +3,7 @@ import { after, afterEach, before, describe, it } from "mocha";
 import { DEFAULT_TIMING } from "../../provider/lock/timing";
 import { RESOURCES, type SimEvent } from "../world/sim";
 import type { RawObject } from "../../provider/model/raw-object";
-import { TestCluster } from "../world/support/interruption";
+import { TestCluster } from "../world/support/test-cluster";
 
 const MARKER = "/etc/pulumi-mke/node.json";
 

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
 import type { RawObject } from "../../provider/model/raw-object";
 import type { SimHost } from "../world/sim";
-import { useShortLockRelease, TestCluster } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/test-cluster";
 import { newRun, worker } from "../world/support/provider";
 
 /** safety.md 15: the directories of the program are those that a reset empties, whatever k0s runs with. */

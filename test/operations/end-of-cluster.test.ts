@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { RESOURCES } from "../world/sim";
-import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../world/support/interruption";
+import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../world/support/test-cluster";
 import { controller, newRun, worker } from "../world/support/provider";
 
 const PROGRAM = { onLastController: "reset", backup: { skip: true } };
@@ -76,7 +76,7 @@ describe("the end of a cluster, on a simulated one", function () {
         const { sim } = world;
         const itself = { host: sim.getHost("c1").address, connection: sim.connectionArgs("c1") };
         const one = await world.create("c1", { ...PROGRAM, cluster: { controllers: [itself] } });
-        new ChangeRecorder(sim, { what: "program c1 service disable", nth: 1 });
+        new ChangeRecorder(sim, { change: "program c1 service disable", occurrence: 1 });
         await runUntilKilled(world, () => controller.delete(one.id, one.outs));
         const c1 = sim.getHost("c1");
         await sim.runFor(60);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
-import { TestCluster } from "../world/support/interruption";
+import { TestCluster } from "../world/support/test-cluster";
 
 const NODES = ["c1", "c2", "c3", "w1"] as const;
 

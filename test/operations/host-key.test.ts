@@ -5,7 +5,7 @@ import { fingerprintOf } from "../../provider/adapters/ssh/host-key";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import { RefusedError } from "../../provider/basics/errors";
 import type { RawObject } from "../../provider/model/raw-object";
-import { useShortLockRelease, TestCluster } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/test-cluster";
 import { newRun } from "../world/support/provider";
 import { newSshKey } from "../world/support/ssh-key";
 

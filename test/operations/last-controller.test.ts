@@ -3,7 +3,7 @@ import { afterEach, describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES } from "../world/sim";
 import { READ_ONLY_SCRIPTS } from "../world/support/read-only-scripts";
-import { useShortLockRelease, TestCluster } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/test-cluster";
 import { controller, newRun } from "../world/support/provider";
 import { NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 

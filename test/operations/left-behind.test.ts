@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
 import { RESOURCES } from "../world/sim";
-import { useShortLockRelease, TestCluster } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/test-cluster";
 import { currentRun } from "../world/support/provider";
 
 describe("the Node of a wiped host", function () {

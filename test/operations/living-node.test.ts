@@ -7,7 +7,7 @@ import { RefusedError } from "../../provider/basics/errors";
 import { newRun } from "../world/support/provider";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES } from "../world/sim";
-import { useShortLockRelease, TestCluster } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/test-cluster";
 import { newSshKey } from "../world/support/ssh-key";
 
 const SKIP = { backup: { skip: true } };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import type { SimEvent } from "../world/sim";
-import { TestCluster } from "../world/support/interruption";
+import { TestCluster } from "../world/support/test-cluster";
 import { controller } from "../world/support/provider";
 
 describe("a controller that helps and goes meanwhile", () => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { takeNodeListings } from "../world/sim/servers/api-objects";
-import { TestCluster } from "../world/support/interruption";
+import { TestCluster } from "../world/support/test-cluster";
 
 describe("Node listings when adding workers", () => {
     let world: TestCluster;

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import { CONTROL_PLANE_LEASE } from "../../provider/lock";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type SimEvent } from "../world/sim";
-import { useShortLockRelease, runUntilKilled, TestCluster } from "../world/support/interruption";
+import { useShortLockRelease, runUntilKilled, TestCluster } from "../world/support/test-cluster";
 import { controller, newRun } from "../world/support/provider";
 
 const NAMES = ["c2", "c3"];

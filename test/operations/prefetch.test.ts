@@ -9,7 +9,7 @@ import { Run } from "../../provider/run/run";
 import { PARALLEL_COPIES } from "../../provider/stages/files/stage-binary";
 import { inputsFromOutputs } from "../../provider/state/outputs";
 import { K0S_VERSION } from "../world/sim";
-import { TestCluster } from "../world/support/interruption";
+import { TestCluster } from "../world/support/test-cluster";
 
 describe("copying k0s to a large pool in advance", function () {
     this.timeout("2m");

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, it } from "mocha";
 import { closeAll } from "../../provider/adapters/ssh/pool";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES } from "../world/sim";
-import { useShortLockRelease, TestCluster } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/test-cluster";
 import { controller, newRun } from "../world/support/provider";
 
 const [PUBLIC, PRIVATE] = ["203.0.113.14", "10.99.0.14"];

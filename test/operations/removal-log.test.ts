@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import { captureLog, TestCluster } from "../world/support/interruption";
-import { setLogLevel } from "../world/support/log-level";
+import { captureLog, TestCluster } from "../world/support/test-cluster";
+import { setLogLevel } from "../world/support/environment";
 
 describe("the log of a removal at the normal level", function () {
     this.timeout("2m");

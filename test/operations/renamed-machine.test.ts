@@ -3,9 +3,9 @@ import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
 import { RESOURCES } from "../world/sim";
 import { ControllerDaemon } from "../world/sim/k0s/controller";
-import { publishControlNode, publishEtcdMember, publishStatus } from "../world/sim/k0s/controller-objects";
+import { publishControlNode, publishEtcdMember, publishEtcdMemberStatus } from "../world/sim/k0s/controller-objects";
 import { isReady } from "../world/sim/k0s/kubelet";
-import { useShortLockRelease, captureLog, TestCluster } from "../world/support/interruption";
+import { useShortLockRelease, captureLog, TestCluster } from "../world/support/test-cluster";
 import { newRun } from "../world/support/provider";
 import { isRestart, NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 
@@ -81,7 +81,7 @@ describe("a machine that was renamed", function () {
             assert.ok(daemon instanceof ControllerDaemon);
             // As its k0s does when it starts.
             Object.assign(daemon, { config: { ...daemon.config, nodeName: host.hostName } });
-            for (const publish of [publishEtcdMember, publishStatus, publishControlNode]) publish(daemon);
+            for (const publish of [publishEtcdMember, publishEtcdMemberStatus, publishControlNode]) publish(daemon);
             sim.cluster.acquireLease(daemon);
         });
         await TestCluster.providerFor("c3").delete(id, outs);

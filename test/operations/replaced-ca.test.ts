@@ -4,7 +4,7 @@ import { caFingerprint } from "../../provider/adapters/host/probe";
 import { type RawObject, objectOrEmpty } from "../../provider/model/raw-object";
 import { writeKubernetesPki } from "../world/sim/k0s/pki-files";
 import { createPki, kubeconfig } from "../world/sim/model/pki";
-import { TestCluster } from "../world/support/interruption";
+import { TestCluster } from "../world/support/test-cluster";
 import { newRun } from "../world/support/provider";
 import { isRestart } from "../world/support/upgrade";
 

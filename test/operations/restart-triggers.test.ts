@@ -6,7 +6,7 @@ import { withDryRun } from "../../provider/operations/dry-run";
 import { effectOfUpdate } from "../../provider/preview/effects";
 import { Run } from "../../provider/run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../provider/state/outputs";
-import { useShortLockRelease, runUntilKilled, TestCluster } from "../world/support/interruption";
+import { useShortLockRelease, runUntilKilled, TestCluster } from "../world/support/test-cluster";
 import { checkedInputs, storedOutputs } from "../world/support/node-builders";
 import { newRun } from "../world/support/provider";
 import { isRestart, runningVersion, upgradeTo, NEXT_PATCH } from "../world/support/upgrade";

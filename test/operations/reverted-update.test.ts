@@ -4,7 +4,7 @@ import type { RawObject } from "../../provider/model/raw-object";
 import { driftOf } from "../../provider/model/drift";
 import { SECRET_SIGNATURE } from "../../provider/state/failed-update";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
-import { TestCluster } from "../world/support/interruption";
+import { TestCluster } from "../world/support/test-cluster";
 import { newRun } from "../world/support/provider";
 import { outputsAfterFailure } from "../world/support/stored-failure";
 import {

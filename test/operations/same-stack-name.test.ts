@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import { logInto } from "../../provider/basics/log";
-import { TestCluster } from "../world/support/interruption";
-import { setLogLevel } from "../world/support/log-level";
+import { TestCluster } from "../world/support/test-cluster";
+import { setLogLevel } from "../world/support/environment";
 import { newRun } from "../world/support/provider";
 
 describe("creating a resource for a node that is marked with the same owner", () => {

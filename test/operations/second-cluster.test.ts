@@ -4,7 +4,7 @@ import { RefusedError } from "../../provider/basics/errors";
 import type { RawObject } from "../../provider/model/raw-object";
 import { RESOURCES, type SimHost } from "../world/sim";
 import { startStandalone } from "../world/engine/manual-changes";
-import { useShortLockRelease, TestCluster } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/test-cluster";
 import { controller } from "../world/support/provider";
 
 /** c3 lost its data and started without its token: it serves a cluster of its own, with the same CA (safety.md 2). */

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
 import { differences } from "../world/engine/convergence";
-import { loseData } from "../world/engine/manual-changes";
-import { serverOf } from "../world/engine/queries";
-import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../world/support/interruption";
+import { deleteEtcdData } from "../world/engine/manual-changes";
+import { apiServerOf } from "../world/engine/queries";
+import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../world/support/test-cluster";
 import { controller } from "../world/support/provider";
 
 const KUBELET_CONF = "/var/lib/k0s/kubelet.conf";
@@ -23,14 +23,14 @@ describe("a worker whose only controller is down", () => {
     const repairWorker = (): Promise<RawObject> => world.update("w1", worker.id, worker.outs);
 
     async function breakController(): Promise<void> {
-        loseData(world.sim.getHost("c1"));
+        deleteEtcdData(world.sim.getHost("c1"));
         world.sim.getHost("w1").stopService();
         await world.sim.runFor(180);
     }
 
     function assertRedirected(outs: RawObject): void {
         const { sim } = world;
-        const server = serverOf(sim.getHost("w1"));
+        const server = apiServerOf(sim.getHost("w1"));
         assert.ok([sim.getHost("c2").address, sim.getHost("c3").address].includes(server), server);
         assert.deepEqual([outs["status"], outs["apiServer"]], ["ready", `https://${server}:6443`]);
     }
@@ -53,7 +53,7 @@ describe("a worker whose only controller is down", () => {
     for (const program of ["service stop", `write-file ${KUBELET_CONF}`]) {
         it(`is redirected by the next run after a kill at ${program} @long`, async () => {
             await breakController();
-            const watch = new ChangeRecorder(world.sim, { what: `program w1 ${program}`, nth: 1 });
+            const watch = new ChangeRecorder(world.sim, { change: `program w1 ${program}`, occurrence: 1 });
             await runUntilKilled(world, repairWorker);
             assert.ok(watch.hasKilled);
             assertRedirected(await repairWorker());
@@ -64,12 +64,12 @@ describe("a worker whose only controller is down", () => {
         const host = world.sim.getHost("w1");
         const virtual = host.address.replace(/\d+$/, "9");
         world.sim.addLoadBalancer(virtual, ["c2", "c3"]);
-        host.files.write(KUBELET_CONF, (host.files.text(KUBELET_CONF) ?? "").replace(serverOf(host), virtual));
+        host.files.write(KUBELET_CONF, (host.files.text(KUBELET_CONF) ?? "").replace(apiServerOf(host), virtual));
         host.stopService();
         const connection = { ...world.sim.connectionArgs("c2"), dialErrorLimit: 0, perDialTimeout: 1 };
         const cluster = { controllers: [{ host: virtual, connection }] };
         await world.update("w1", worker.id, { ...worker.outs, cluster });
-        assert.equal(serverOf(host), virtual);
+        assert.equal(apiServerOf(host), virtual);
     });
 
     it("keeps the address of a load balancer that k0s does not know", async () => {
@@ -77,9 +77,9 @@ describe("a worker whose only controller is down", () => {
         const host = sim.getHost("w1");
         const balancer = host.address.replace(/\d+$/, "9");
         sim.addLoadBalancer(balancer, ["c2", "c3"]);
-        host.files.write(KUBELET_CONF, (host.files.text(KUBELET_CONF) ?? "").replace(serverOf(host), balancer));
+        host.files.write(KUBELET_CONF, (host.files.text(KUBELET_CONF) ?? "").replace(apiServerOf(host), balancer));
         host.stopService();
         assert.equal((await repairWorker())["status"], "ready");
-        assert.equal(serverOf(host), balancer);
+        assert.equal(apiServerOf(host), balancer);
     });
 });

@@ -8,7 +8,7 @@ import type { RawObject } from "../../provider/model/raw-object";
 import { InitFailure } from "../../provider/state/outputs";
 import { RESOURCES } from "../world/sim";
 import { replaceWithForeignNode } from "../world/engine/manual-changes";
-import { useShortLockRelease, TestCluster } from "../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../world/support/test-cluster";
 import { controller } from "../world/support/provider";
 
 /** c3's create failed before it was a member; somebody else re-imaged the machine and joined it by hand. */

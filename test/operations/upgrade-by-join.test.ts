@@ -3,7 +3,7 @@ import { afterEach, describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
 import { K0S_VERSION, type Simulation } from "../world/sim";
 import { publishRelease } from "../world/sim/release";
-import { TestCluster } from "../world/support/interruption";
+import { TestCluster } from "../world/support/test-cluster";
 import {
     DROP_IN,
     NEXT_PATCH,

@@ -7,7 +7,7 @@ import { newRun } from "../world/support/provider";
 import { CORRUPT_BUNDLE } from "../world/sim/scripts/managed-files";
 import { K0S_VERSION } from "../world/sim";
 import { addDaemonSet, syncSystemPods } from "../world/sim/k0s/system-pods";
-import { TestCluster } from "../world/support/interruption";
+import { TestCluster } from "../world/support/test-cluster";
 import { isRestart, NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 
 const IMAGES = "/var/lib/k0s/images";

@@ -3,7 +3,7 @@ import { afterEach, describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
 import { driftOf } from "../../provider/model/drift";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
-import { captureLog, TestCluster } from "../world/support/interruption";
+import { captureLog, TestCluster } from "../world/support/test-cluster";
 import { newRun } from "../world/support/provider";
 import { isRestart, NEXT_PATCH, runningVersion, upgradeLeftovers, upgradeTo } from "../world/support/upgrade";
 

@@ -6,7 +6,7 @@ import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
 import { inputsFromOutputs } from "../../provider/state/outputs";
 import { K0S_VERSION, RESOURCES } from "../world/sim";
-import { captureLog, captureStages, TestCluster } from "../world/support/interruption";
+import { captureLog, captureStages, TestCluster } from "../world/support/test-cluster";
 import { isRestart, NEXT_PATCH, runningVersion, upgradeTo, upgradeLeftovers } from "../world/support/upgrade";
 import { versionOfBinary } from "../world/sim/model/k0s-binary";
 

@@ -5,7 +5,7 @@ import type { RawObject } from "../../provider/model/raw-object";
 import { K0S_VERSION, RESOURCES, type Simulation, startSimulation } from "../world/sim";
 import type { HostOptions } from "../world/sim/model/host";
 import { checkedInputs, checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
-import { captureLog, TestCluster } from "../world/support/interruption";
+import { captureLog, TestCluster } from "../world/support/test-cluster";
 import { controller, newRun } from "../world/support/provider";
 import { isRestart, NEXT_PATCH, runningVersion, upgradeTo } from "../world/support/upgrade";
 

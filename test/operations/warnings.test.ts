@@ -11,7 +11,7 @@ import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
 import { inputsFromOutputs } from "../../provider/state/outputs";
 import { RESOURCES } from "../world/sim";
-import { captureLog, TestCluster } from "../world/support/interruption";
+import { captureLog, TestCluster } from "../world/support/test-cluster";
 import { TestCa } from "../world/support/pki";
 import { isRestart, NEXT_PATCH, upgradeTo } from "../world/support/upgrade";
 

@@ -8,7 +8,7 @@ import { blankHost, cluster, controllerHost, etcdMember, member, memberId } from
 import { callsStartingWith } from "../world/support/fake-calls";
 import { memberListEntry } from "../world/support/fake-etcd";
 import {
-    ownServers,
+    fakeTargetServers,
     type OperationFixture,
     type OperationFixtureOptions,
     stagesOf,
@@ -188,7 +188,7 @@ describe("adding a controller", () => {
 
     it("marks nothing when the new etcd serves another cluster", async () => {
         const world = joining();
-        ownServers(world, { clusterId: 0xbadn });
+        fakeTargetServers(world, { clusterId: 0xbadn });
         await assert.rejects(add(world), RefusedError);
         assert.deepEqual(callsStartingWith(world.calls, "kube annotate", "c3 writeMarker controller settled"), []);
     });

@@ -1,7 +1,7 @@
 import { cluster, controlNode, etcdMember, member, node } from "../decide/build";
 import { memberListEntry } from "../world/support/fake-etcd";
 import {
-    ownServers,
+    fakeTargetServers,
     type OperationFixture,
     type OperationFixtureOptions,
     buildOperation,
@@ -19,7 +19,7 @@ export function joining(options: OperationFixtureOptions = {}): OperationFixture
             ...options.target,
         },
     });
-    ownServers(world);
+    fakeTargetServers(world);
     return world;
 }
 

@@ -1,7 +1,7 @@
 import { type ControllerRemoval, removeController } from "../../provider/pipelines/remove-controller";
 import { controllerHost, controlNode, etcdMember, member, memberId, node } from "../decide/build";
 import {
-    ownServers,
+    fakeTargetServers,
     type OperationFixture,
     type OperationFixtureOptions,
     buildOperation,
@@ -18,7 +18,7 @@ export function leaving(options: OperationFixtureOptions = {}): OperationFixture
             ...options.kube,
         },
     });
-    ownServers(world);
+    fakeTargetServers(world);
     return world;
 }
 

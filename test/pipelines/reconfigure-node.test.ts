@@ -9,7 +9,7 @@ import { reconfigureNode } from "../../provider/pipelines/reconfigure-node";
 import type { ReconfigurePlan } from "../../provider/stages/service/plan-reconfigure";
 import { cluster, controllerHost, node, stopped, workerHost } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
-import { ownServers, type OperationFixture, buildOperation, stagesOf } from "../world/support/fake-operation";
+import { fakeTargetServers, type OperationFixture, buildOperation, stagesOf } from "../world/support/fake-operation";
 import { freePort } from "../world/support/server-process";
 
 const UNIT = "/etc/systemd/system/k0scontroller.service";
@@ -182,7 +182,7 @@ describe("a settings change that breaks the kubelet of a Ready Node", () => {
                 },
             });
             world.files.set(UNIT, "old");
-            ownServers(world);
+            fakeTargetServers(world);
             return world;
         };
 

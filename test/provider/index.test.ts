@@ -5,7 +5,7 @@ import { type NodeProvider, createNodeProvider } from "../../provider/node-provi
 import { RefusedError } from "../../provider/basics/errors";
 import { Run } from "../../provider/run/run";
 import { SCHEMA_VERSION } from "../../provider/state/migrations";
-import { setLogLevel } from "../world/support/log-level";
+import { setLogLevel } from "../world/support/environment";
 import { checkedInputs, OBSERVED_OUTPUTS, storedOutputs } from "../world/support/node-builders";
 
 /** What the action answers, and the lines about node n that Pulumi shows meanwhile. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
 import { type Simulation, startSimulation } from "../world/sim";
-import { enableSandboxes, rangesOn, ROUTER_CONFIG } from "../world/sim/k0s/pod-network";
+import { enableSandboxes, podCidrsOn, KUBE_ROUTER_CNI_FILE } from "../world/sim/k0s/pod-network";
 import { addDaemonSet, syncSystemPods } from "../world/sim/k0s/system-pods";
 import { RESOURCES } from "../world/sim/model/store";
 import { checkedInputs, checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
@@ -52,7 +52,7 @@ describe("a worker's pod network", () => {
     const assertRange = (cidr: string): void => {
         assert.equal(sim.cluster.store.get(RESOURCES.nodes, "w1")?.spec?.["podCIDR"], cidr);
         assert.deepEqual(
-            [rangesOn(sim.getHost("w1")), sim.getHost("w1").gateways],
+            [podCidrsOn(sim.getHost("w1")), sim.getHost("w1").bridgeAddresses],
             [[cidr], [cidr.replace(".0/", ".1/")]],
         );
     };
@@ -168,8 +168,11 @@ describe("a worker's pod network", () => {
     it("is drift if it disagrees with the Node, and up restarts only kube-router and the pods", async () => {
         const joined = await join();
         const host = sim.getHost("w1");
-        host.files.write(ROUTER_CONFIG, host.files.text(ROUTER_CONFIG)?.replace("244.1.", "244.7.") ?? "");
-        host.gateways = ["10.244.7.1/24"];
+        host.files.write(
+            KUBE_ROUTER_CNI_FILE,
+            host.files.text(KUBE_ROUTER_CNI_FILE)?.replace("244.1.", "244.7.") ?? "",
+        );
+        host.bridgeAddresses = ["10.244.7.1/24"];
         addDaemonSet(sim.cluster, "kube-router");
         const { store, watchers } = sim.cluster;
         const ownerReferences = [{ kind: "DaemonSet", name: "kube-router" }];

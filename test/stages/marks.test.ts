@@ -17,7 +17,7 @@ import {
 import { blankHost, cluster, CLUSTER_ID, memberId, NOW, TOKEN } from "../decide/build";
 import { callsStartingWith } from "../world/support/fake-calls";
 import { type OperationFixture, type OperationFixtureOptions, buildOperation } from "../world/support/fake-operation";
-import { stageOutcome } from "../world/support/outcome";
+import { stageOutcome } from "../world/support/stage-outcome";
 
 const soon = (): Deadline => Deadline.after(5000);
 const OWNER = "organization/mke/test/n";

@@ -4,7 +4,7 @@ import { awaitWithDeadline, type Deadline } from "../../provider/basics/deadline
 import { ConnectionError, TimeoutError } from "../../provider/basics/errors";
 import { type TimeLimit, stage, type StageContext } from "../../provider/stages/stage";
 import { buildOperation } from "../world/support/fake-operation";
-import { withTimeouts } from "../world/support/outcome";
+import { withTimeouts } from "../world/support/stage-outcome";
 
 const DETAILS = { stage: "working", what: "no response" };
 const RESET: TimeLimit = ({ timeouts }) => timeouts.reset;

@@ -4,7 +4,7 @@ import type { Upgrade } from "../../provider/decide/plans/plan-upgrade";
 import { verifyVersion } from "../../provider/stages/upgrade/progress";
 import { cluster, node, workerHost } from "../decide/build";
 import { buildOperation } from "../world/support/fake-operation";
-import { withTimeouts } from "../world/support/outcome";
+import { withTimeouts } from "../world/support/stage-outcome";
 
 describe("verifying the version after an upgrade", () => {
     const to = "v1.36.4+k0s.1";

@@ -15,7 +15,7 @@ import { type TarEntry, packTarGz } from "../../../provider/adapters/backup/tar"
 import { encryptWithPassphrase } from "../../../provider/adapters/local/age";
 import { etcdSnapshot } from "../../world/support/etcd-snapshot";
 import { temporaryFolder } from "../../world/support/server-process";
-import { entriesOf } from "../../world/support/unpack";
+import { archiveEntries } from "../../world/support/unpack";
 
 const KEY = "/etc/k0s/encryption.yaml";
 const CONFIG = JSON.stringify({ spec: { api: { extraArgs: { "encryption-provider-config": KEY } } } });
@@ -72,7 +72,7 @@ describe("reading a backup archive", function () {
     }
 
     async function uploadedPaths(archive: Archive, peerAddress: string, externalHost?: string): Promise<string[]> {
-        const uploaded = await entriesOf(await buffer(archive.repack(CONFIG, { peerAddress, externalHost })));
+        const uploaded = await archiveEntries(await buffer(archive.repack(CONFIG, { peerAddress, externalHost })));
         return uploaded.map((entry) => entry.path);
     }
 

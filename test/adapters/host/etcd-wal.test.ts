@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { parseEtcdIds } from "../../../provider/adapters/host/etcd-wal";
-import { etcdLog } from "../../world/sim/k0s/etcd-log";
+import { etcdWalHeader } from "../../world/sim/k0s/etcd-log";
 
 /** Written by etcd 3.6.14's own code. */
 const WRITTEN = Buffer.from(
@@ -24,7 +24,7 @@ describe("the member and cluster IDs of an etcd database", () => {
     });
 
     it("are written in etcd's format by the simulation", () => {
-        assert.deepEqual(parseEtcdIds(etcdLog(IDS.memberId, IDS.clusterId)), IDS);
-        assert.deepEqual(parseEtcdIds(etcdLog(0xf03n, 1n)), { memberId: 0xf03n, clusterId: 1n });
+        assert.deepEqual(parseEtcdIds(etcdWalHeader(IDS.memberId, IDS.clusterId)), IDS);
+        assert.deepEqual(parseEtcdIds(etcdWalHeader(0xf03n, 1n)), { memberId: 0xf03n, clusterId: 1n });
     });
 });

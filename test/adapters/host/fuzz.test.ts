@@ -16,7 +16,7 @@ import { decodeResult } from "../../../provider/adapters/host/script-protocol";
 import { buildScriptBody } from "../../../provider/adapters/host/scripts";
 import { CommandError } from "../../../provider/basics/errors";
 import type { HostFacts } from "../../../provider/model/host";
-import { etcdLog } from "../../world/sim/k0s/etcd-log";
+import { etcdWalHeader } from "../../world/sim/k0s/etcd-log";
 import { encodeResult } from "../../world/sim/servers/command-decoder";
 import { textFixture } from "../../world/support/fixtures";
 import { mutatedDocument, corruptedText, FEWER_RUNS, FUZZ_SETTINGS } from "../../world/support/fuzz";
@@ -172,7 +172,7 @@ describe(`corrupted host output (${FUZZ_SETTINGS})`, () => {
         const id = fc.bigInt({ min: 1n, max: 2n ** 64n - 1n });
         fc.assert(
             fc.property(id, id, fc.nat(100), (memberId, clusterId, end) => {
-                const log = etcdLog(memberId, clusterId);
+                const log = etcdWalHeader(memberId, clusterId);
                 assert.deepEqual(parseEtcdIds(log), { memberId, clusterId });
                 const found = parseEtcdIds(log.subarray(0, end));
                 assert.ok(found === undefined || found.memberId === memberId);

@@ -4,7 +4,7 @@ import { parseHostProbe } from "../../../provider/adapters/host/probe";
 import { messageOf } from "../../../provider/basics/errors";
 import { Random } from "../../world/sim/model/random";
 import { FUZZ_SEED } from "../../world/support/fuzz-seed";
-import { answer, base64 } from "../../world/support/probe-answer";
+import { probeOutput, base64 } from "../../world/support/probe-output";
 import { marker } from "../../decide/build";
 
 const ROUNDS = 1000;
@@ -23,7 +23,7 @@ const EVIL = [
 const CONTROL = /[^\P{Cc}\n\t]|[\u202a-\u202e\u2066-\u2069]/u;
 
 /** All that a host can say. */
-const WHOLE = answer({
+const WHOLE = probeOutput({
     "unit-worker": "yes active running 2",
     "unit-worker-command-b64": base64('/usr/local/bin/k0s "worker" "--labels=a=b" "--profile=x"'),
     "status-silent": undefined,

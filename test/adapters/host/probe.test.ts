@@ -13,8 +13,8 @@ import type { HostFacts } from "../../../provider/model/host";
 import { splitCommandLine } from "../../../provider/adapters/host/unit-command";
 import { runStepsInNamespace } from "../../world/support/namespace";
 import { type Prerequisite, skipWithout } from "../../world/support/prerequisites";
-import { answer, base64 } from "../../world/support/probe-answer";
-import { etcdLog } from "../../world/sim/k0s/etcd-log";
+import { probeOutput, base64 } from "../../world/support/probe-output";
+import { etcdWalHeader } from "../../world/sim/k0s/etcd-log";
 
 const MARKER = {
     version: 1,
@@ -26,8 +26,8 @@ const MARKER = {
     machineId: "m",
 };
 
-const parse = (changes?: Parameters<typeof answer>[0]): HostFacts =>
-    parseHostProbe(answer(changes), "c2", "/var/lib/k0s");
+const parse = (changes?: Parameters<typeof probeOutput>[0]): HostFacts =>
+    parseHostProbe(probeOutput(changes), "c2", "/var/lib/k0s");
 
 describe("the host probe's parser", () => {
     it("reads a host without k0s", () => {
@@ -157,16 +157,16 @@ describe("the host probe's parser", () => {
 
     it("fails on whatever it does not understand", () => {
         const wrong = [
-            answer({ format: "2" }),
-            answer({ "new-key": "x" }),
-            answer({ cpus: "many" }),
-            answer({ cpus: ["1", "2"] }),
-            answer({ init: "runit" }),
-            answer({ end: undefined }),
-            answer({ "status-silent": undefined }),
-            answer({ "ca-pki-b64": "!!" }),
-            answer({ "unit-worker": "perhaps" }),
-            `${answer()}\nsh: something went wrong`,
+            probeOutput({ format: "2" }),
+            probeOutput({ "new-key": "x" }),
+            probeOutput({ cpus: "many" }),
+            probeOutput({ cpus: ["1", "2"] }),
+            probeOutput({ init: "runit" }),
+            probeOutput({ end: undefined }),
+            probeOutput({ "status-silent": undefined }),
+            probeOutput({ "ca-pki-b64": "!!" }),
+            probeOutput({ "unit-worker": "perhaps" }),
+            `${probeOutput()}\nsh: something went wrong`,
         ];
         for (const text of wrong) {
             assert.throws(() => parseHostProbe(text, "c2", "/var/lib/k0s"), CommandError, text.slice(-60));
@@ -219,8 +219,8 @@ describe("the host probe, run on this machine", () => {
             writeFileSync(join(directory, "data/etcd/member/snap/db"), "");
             mkdirSync(join(directory, "data/etcd/member/wal"));
             const log = (name: string): string => join(directory, `data/etcd/member/wal/${name}`);
-            writeFileSync(log("0000000000000000-0000000000000000.wal"), etcdLog(1n, 2n));
-            writeFileSync(log("0000000000000001-000000000000a000.wal"), etcdLog(0xf03n, 0xabcn));
+            writeFileSync(log("0000000000000000-0000000000000000.wal"), etcdWalHeader(1n, 2n));
+            writeFileSync(log("0000000000000001-000000000000a000.wal"), etcdWalHeader(0xf03n, 0xabcn));
             writeFileSync(log("1.tmp"), "");
             mkdirSync(join(directory, "data/pki"));
             writeFileSync(join(directory, "data/pki/ca.crt"), "not a certificate");

@@ -9,7 +9,7 @@ import {
     notesForJoiner,
 } from "../../../provider/adapters/k0s/config";
 import { findEtcdDirectories } from "../../../provider/adapters/k0s/host-specific-config";
-import { fixture } from "../../world/support/fixtures";
+import { jsonFixture } from "../../world/support/fixtures";
 
 const HELPER = {
     apiVersion: "k0s.k0sproject.io/v1beta1",
@@ -176,8 +176,9 @@ describe("the k0s.yaml of a joining controller", () => {
 });
 
 describe("the configuration that joiners inherit", () => {
-    const inForce = (fixture("status-controller-worker.json") as { ClusterConfig: { spec: Record<string, unknown> } })
-        .ClusterConfig;
+    const inForce = (
+        jsonFixture("status-controller-worker.json") as { ClusterConfig: { spec: Record<string, unknown> } }
+    ).ClusterConfig;
 
     it("is the helper's file with its effective addresses, but without its version's defaults", () => {
         const written = { spec: { network: { provider: "custom" } } };

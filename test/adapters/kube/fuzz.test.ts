@@ -15,7 +15,7 @@ import {
 import { ApiError } from "../../../provider/basics/errors";
 import { hostOf } from "../../../provider/cluster/cluster-view";
 import { memberIdFromHex, tryParseMemberId, memberIdToHex } from "../../../provider/model/cluster";
-import { fixture } from "../../world/support/fixtures";
+import { jsonFixture } from "../../world/support/fixtures";
 import { fakeTransport } from "../../world/support/fake-transport";
 import { mutatedDocument, corruptedText, FUZZ_SETTINGS } from "../../world/support/fuzz";
 
@@ -24,7 +24,7 @@ interface Recorded {
     readonly metadata: { readonly name: string };
 }
 
-const { items } = fixture("objects-3-controllers-1-worker.json") as { readonly items: readonly Recorded[] };
+const { items } = jsonFixture("objects-3-controllers-1-worker.json") as { readonly items: readonly Recorded[] };
 const POD: Recorded = {
     kind: "Pod",
     metadata: { name: "p", namespace: "n", uid: "u", finalizers: ["x/y"], deletionTimestamp: "2026-11-29T14:26:49Z" },

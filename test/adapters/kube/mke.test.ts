@@ -6,7 +6,7 @@ import { after, before, beforeEach, describe, it } from "mocha";
 import type { Kube } from "../../../provider/adapters/kube";
 import type { MkeConfigObject } from "../../../provider/model/mke";
 import type { ApiError } from "../../../provider/basics/errors";
-import { KUBE_SERVER_PARTS, KubeServer } from "../../world/support/kube-server";
+import { KUBE_SERVER_PREREQUISITES, KubeServer } from "../../world/support/kube-server";
 import { MKE_CONFIG_PATH, MKE_CRDS, NODE_PLAN_CRD } from "../../world/support/mke-crds";
 import { TestCa } from "../../world/support/pki";
 import { skipWithout } from "../../world/support/prerequisites";
@@ -31,7 +31,7 @@ describe("MKE on a real kube-apiserver", function () {
     const undo: (() => unknown)[] = [];
 
     before(async function () {
-        skipWithout(this, ...KUBE_SERVER_PARTS);
+        skipWithout(this, ...KUBE_SERVER_PREREQUISITES);
         server = await KubeServer.start();
         undo.push(() => server.stop());
         kube = server.kube();

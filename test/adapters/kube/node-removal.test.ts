@@ -5,7 +5,7 @@ import { deleteNode } from "../../../provider/stages/node/delete-node";
 import { waitForVolumeDetach } from "../../../provider/stages/node/volumes";
 import type { Operation } from "../../../provider/stages/operation";
 import { buildOperation } from "../../world/support/fake-operation";
-import { withTimeouts } from "../../world/support/outcome";
+import { withTimeouts } from "../../world/support/stage-outcome";
 import { describeReal } from "./real-server";
 
 const NODES = "/api/v1/nodes";

@@ -8,7 +8,7 @@ import {
     parseNode,
     parsePod,
 } from "../../../provider/adapters/kube/parse";
-import { fixture } from "../../world/support/fixtures";
+import { jsonFixture } from "../../world/support/fixtures";
 
 interface Recorded {
     readonly kind: string;
@@ -17,7 +17,7 @@ interface Recorded {
 
 const METADATA = { name: "o", namespace: "n", uid: "u" };
 
-const { items } = fixture("objects-3-controllers-1-worker.json") as { readonly items: readonly Recorded[] };
+const { items } = jsonFixture("objects-3-controllers-1-worker.json") as { readonly items: readonly Recorded[] };
 const recorded = (kind: string, name: string): Recorded => {
     const found = items.find((item) => item.kind === kind && item.metadata.name === name);
     assert.ok(found, `${kind} ${name} is recorded`);

@@ -1,6 +1,6 @@
 import { after, afterEach, before, describe } from "mocha";
 import type { Kube } from "../../../provider/adapters/kube";
-import { KUBE_SERVER_PARTS, KubeServer } from "../../world/support/kube-server";
+import { KUBE_SERVER_PREREQUISITES, KubeServer } from "../../world/support/kube-server";
 import { skipWithout } from "../../world/support/prerequisites";
 
 /** A kube-apiserver of its own for one topic's tests. */
@@ -29,7 +29,7 @@ export function describeReal(topic: string, tests: (real: RealServer) => void): 
             return server;
         };
         before(async function () {
-            skipWithout(this, ...KUBE_SERVER_PARTS);
+            skipWithout(this, ...KUBE_SERVER_PREREQUISITES);
             server = await KubeServer.start();
         });
         afterEach(() => {

@@ -11,7 +11,7 @@ import { findK0sLayer, openK0s } from "../../../provider/adapters/registry/k0s-a
 import { Deadline } from "../../../provider/basics/deadline";
 import { RefusedError } from "../../../provider/basics/errors";
 import { mutatedDocument, corruptedText, FUZZ_SETTINGS } from "../../world/support/fuzz";
-import { artifact, blob, index, tarball } from "../../world/support/registry-content";
+import { artifact, blob, imageIndex, tarball } from "../../world/support/registry-content";
 
 const PROGRAM = Buffer.from("the k0s program ".repeat(100));
 const ARCHIVE = tarball({ "bin/k0sctl": Buffer.from("another one"), "bin/k0s": PROGRAM });
@@ -32,7 +32,7 @@ describe(`a corrupted registry response (${FUZZ_SETTINGS})`, () => {
     const manifest = artifact({ content: ARCHIVE, mediaType: TAR, title: "bin/k0s" });
 
     it("yields a clear refusal or a verifiable layer", async () => {
-        const platforms = index({ amd64: manifest, arm64: manifest });
+        const platforms = imageIndex({ amd64: manifest, arm64: manifest });
         await fc.assert(
             fc.asyncProperty(
                 mutatedDocument(contentOf(platforms)),

@@ -5,7 +5,7 @@ import { Registry, type RegistryAccess } from "../../../provider/adapters/regist
 import { findK0sLayer, openK0s } from "../../../provider/adapters/registry/k0s-artifact";
 import { Deadline } from "../../../provider/basics/deadline";
 import { ApiError, ConnectionError, RefusedError } from "../../../provider/basics/errors";
-import { artifact, blob, index, type PushedManifest, tarball } from "../../world/support/registry-content";
+import { artifact, blob, imageIndex, type PushedManifest, tarball } from "../../world/support/registry-content";
 import {
     fakeRegistry,
     CREDENTIALS,
@@ -85,7 +85,7 @@ for (const [what, start, parts] of kinds) {
             });
 
             it("selects the host's architecture, by tag and by digest", async () => {
-                const both = index({
+                const both = imageIndex({
                     arm64: artifact({ content: OTHER }),
                     amd64: artifact({ content: PROGRAM, title: "k0s" }),
                 });
@@ -95,7 +95,7 @@ for (const [what, start, parts] of kinds) {
             });
 
             it("lists the available platforms if none matches", async () => {
-                const tag = await push("arm", index({ arm64: artifact({ content: OTHER }) }));
+                const tag = await push("arm", imageIndex({ arm64: artifact({ content: OTHER }) }));
                 await fails(tag, RefusedError, /no manifest for linux\/amd64; available: linux\/arm64/);
             });
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RESOURCES, type Simulation } from "../../world/sim";
-import { createPlan } from "../../world/engine/manual-changes";
+import { createAutopilotPlan } from "../../world/engine/manual-changes";
 import type { AdviceCase, Operator } from "./operator";
 
 /** Refusals about the rest of the cluster. */
@@ -92,7 +92,7 @@ export const CLUSTER_CASES: readonly AdviceCase[] = [
         topic: "version-mismatch",
         title: "runbook, abandoning an autopilot plan",
         async play(operator, sim) {
-            createPlan(sim);
+            createAutopilotPlan(sim);
             operator.declare("w1");
             await operator.expectRefusal();
             operator.followRunbook("c1", /the plan is given up/);

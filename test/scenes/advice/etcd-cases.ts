@@ -2,7 +2,7 @@ import type { Verdict } from "../../../provider/decide/tables/verdicts";
 import type { Topic } from "../../../provider/basics/topics";
 import { RESOURCES } from "../../world/sim";
 import { MARKER_PATH } from "../../../provider/adapters/host/probe";
-import { loseData, startStandalone } from "../../world/engine/manual-changes";
+import { deleteEtcdData, startStandalone } from "../../world/engine/manual-changes";
 import { causeVerdict } from "../matrix/causes";
 import type { AdviceCase } from "./operator";
 
@@ -142,7 +142,7 @@ export const ETCD_CASES: readonly AdviceCase[] = [
         title: "runbook, for a controller that lost its data",
         running: THREE,
         async play(operator) {
-            loseData(operator.declare("c3"));
+            deleteEtcdData(operator.declare("c3"));
             await operator.expectRefusal();
             operator.followRunbook("c3", /is a controller|afterwards/);
         },

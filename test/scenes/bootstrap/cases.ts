@@ -5,8 +5,8 @@ import { releaseUrls } from "../../../provider/stages/files/release-binary";
 import { K0S_VERSION } from "../../world/sim";
 import { fakeK0sBinary } from "../../world/sim/model/k0s-binary";
 import { publishRelease } from "../../world/sim/release";
-import { BootstrapFixture, type BootstrapUpOptions, TICKET } from "../../world/engine/bootstrap-fixture";
-import { ran, subscribe } from "../../world/engine/events";
+import { BootstrapFixture, type BootstrapUpOptions, BOOTSTRAP_RESOURCE } from "../../world/engine/bootstrap-fixture";
+import { isCommandStart, subscribe } from "../../world/engine/events";
 import { DROP_IN, LEGACY_DROP_IN } from "../../world/support/upgrade";
 import { BACKUP_CASES } from "./backup-cases";
 import { type BootstrapCase, blockPeerPortOnStart, isStart, ONE, THREE, TWO } from "./case";
@@ -33,7 +33,7 @@ function existing({ sim }: BootstrapFixture, paths: readonly string[]): string[]
 async function killEverywhere(stride: number, between: (site: BootstrapFixture) => unknown): Promise<void> {
     for (let at = stride; ; at += stride) {
         const wasKilled = await BootstrapFixture.use(at, async (site) => {
-            if (!(await site.killedUp(ONE, (_, count) => count === at, ON_HOST))) return false;
+            if (!(await site.upUntilKilled(ONE, (_, count) => count === at, ON_HOST))) return false;
             await between(site);
             assert.equal(await site.tryUp(ONE, ON_HOST), "", `killed at change ${at}`);
             site.assertCluster(ONE);
@@ -67,10 +67,10 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
                 onJoiners.map(({ detail }) => detail),
                 ["upload-finish", "upload-finish", "install-service", "install-service"],
             );
-            const { changes } = site;
+            const { changeCount: changes } = site;
             await site.refresh();
             await site.up(THREE);
-            assert.equal(site.changes, changes);
+            assert.equal(site.changeCount, changes);
         },
     },
     {
@@ -130,7 +130,7 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
         async play(site) {
             site.sim.getHost("c1").files.write(DROP_IN, LEGACY_DROP_IN);
             assert.match(await site.tryUp(ONE), /containerd 1 format[^]*Nothing was changed/);
-            assert.equal(site.changes, 0);
+            assert.equal(site.changeCount, 0);
             // Without a kubelet, k0s reads no drop-in.
             await site.up(ONE, { role: "controller" });
         },
@@ -140,14 +140,14 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
         async play(site) {
             const { files, units } = site.sim.getHost("c1");
             const hooks = { beforeAdd: ["echo prepare"] };
-            await site.up(ONE, { only: [TICKET] });
+            await site.up(ONE, { only: [BOOTSTRAP_RESOURCE] });
             files.write(DROP_IN, LEGACY_DROP_IN);
-            const { changes } = site;
+            const { changeCount: changes } = site;
             assert.match(await site.tryUp(ONE), /next start: .*containerd 1 format/);
-            assert.equal(site.changes, changes);
+            assert.equal(site.changeCount, changes);
             assert.match(await site.tryUp(ONE, { hooks }), /next start: .*containerd 1 format/);
             assert.equal(units.installed, undefined);
-            subscribe(site.sim, (event) => ran("echo prepare")(event) && files.remove(DROP_IN));
+            subscribe(site.sim, (event) => isCommandStart("echo prepare")(event) && files.remove(DROP_IN));
             await site.up(ONE, { hooks });
         },
     },
@@ -166,11 +166,11 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
         async play(site) {
             site.sim.addHost("c7", { address: "10.91.0.17", cgroup: 1 });
             assert.match(await site.tryUp(["c7"]), /cgroup v2 is required/);
-            assert.equal(site.changes, 0);
+            assert.equal(site.changeCount, 0);
             const flag = "--ignore-pre-flight-checks";
             const unprepared = { preflight: { cgroupV2: false }, installFlags: [flag] };
             assert.match(await site.tryUp(["c7"], unprepared), /failCgroupV1: false.*"default"/);
-            assert.equal(site.changes, 0);
+            assert.equal(site.changeCount, 0);
             const workerProfiles = [{ name: "default", values: { failCgroupV1: false } }];
             const k0sConfig = { spec: { workerProfiles, network: { podCIDR: "fd10::/108" } } };
             const inputs = { ...unprepared, k0sConfig: { spec: { workerProfiles } } };
@@ -183,7 +183,7 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
     {
         title: "keeps the etcd data of an unfinished bootstrap through a destroy, and finishes it with new inputs",
         async play(site) {
-            assert.ok(await site.killedUp(ONE, isStart, ON_HOST));
+            assert.ok(await site.upUntilKilled(ONE, isStart, ON_HOST));
             await site.wait();
             await site.destroy();
             await site.up(ONE, { installFlags: ["--debug"] });

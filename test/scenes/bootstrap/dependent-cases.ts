@@ -84,10 +84,10 @@ export const DEPENDENT_CASES: readonly BootstrapCase[] = [
         title: "refuses an upgrade for a worker's host before changing anything, then stages all binaries before the first restart",
         async play(site) {
             await onPrevious(site, TWO);
-            const { changes, sim } = site;
+            const { changeCount: changes, sim } = site;
             sim.getHost("w2").files.write(DROP_IN, LEGACY_DROP_IN);
             assert.match(await site.tryUp(TWO, UPGRADE), /10\.91\.0\.22.*containerd 1 format/s);
-            assert.equal(site.changes, changes);
+            assert.equal(site.changeCount, changes);
 
             sim.getHost("w2").files.write(DROP_IN, "version = 3\n");
             assert.deepEqual(await around(site, "upload-finish", isRestart, () => site.up(TWO, UPGRADE)), [

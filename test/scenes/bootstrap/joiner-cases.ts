@@ -10,7 +10,7 @@ export const JOINER_CASES: readonly BootstrapCase[] = [
         async play(site) {
             site.sim.addHost("c7", { address: "10.91.0.17", machineId: site.sim.getHost("c2").machineId });
             assert.match(await site.tryUp([...TWO, "c7"]), /0\.17: the host has the same machine ID as 10\.91\.0\.12/);
-            assert.equal(site.changes, 0);
+            assert.equal(site.changeCount, 0);
         },
     },
     {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readSection } from "../../../cli/runbook";
 import { runCommand } from "../../world/engine/runbook-follower";
-import { type BootstrapFixture, TICKET } from "../../world/engine/bootstrap-fixture";
+import { type BootstrapFixture, BOOTSTRAP_RESOURCE } from "../../world/engine/bootstrap-fixture";
 import { type BootstrapCase, ONE, THREE, TWO } from "./case";
 
 const REFUSED = /#bootstrap-refused$/;
@@ -12,10 +12,10 @@ async function assertRefused(
     up: () => Promise<string>,
     ...patterns: readonly RegExp[]
 ): Promise<void> {
-    const { changes } = site;
+    const { changeCount: changes } = site;
     const error = await up();
     for (const pattern of patterns) assert.match(error, pattern);
-    assert.equal(site.changes, changes, "changes made");
+    assert.equal(site.changeCount, changes, "changes made");
 }
 
 /** With `bootstrap: true` left in the program, nothing creates a second cluster. */
@@ -76,7 +76,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
             await assertRefused(site, () => site.tryUp(ONE), /host key|none of the controllers/);
             site.stack.state.delete("cp-c1");
             await assertRefused(site, () => site.tryUp(ONE), SPENT, /--replace '\S+::cp-bootstrap'/);
-            site.stack.state.delete(TICKET);
+            site.stack.state.delete(BOOTSTRAP_RESOURCE);
             await site.up(ONE);
             assert.equal(site.clustersCreated, 2);
         },
@@ -145,7 +145,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
             ] as const) {
                 await assertRefused(site, () => site.tryUp(ONE, inputs), advice, SPENT);
             }
-            site.stack.state.delete(TICKET);
+            site.stack.state.delete(BOOTSTRAP_RESOURCE);
             await site.up(ONE);
             assert.equal(site.clustersCreated, 2);
         },
@@ -153,7 +153,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
     {
         title: "does not use a ticket after a cluster has appeared, or while a host is unreachable @long",
         async play(site) {
-            await site.up(TWO, { only: [TICKET] });
+            await site.up(TWO, { only: [BOOTSTRAP_RESOURCE] });
             site.sim.bootstrapController("c2");
             site.sim.getHost("c2").powerOff();
             await assertRefused(site, () => site.tryUp(TWO), REFUSED);
@@ -179,9 +179,9 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
     {
         title: "moves an unused ticket only when the bootstrap resource is created again @long",
         async play(site) {
-            await site.up(TWO, { only: [TICKET] });
+            await site.up(TWO, { only: [BOOTSTRAP_RESOURCE] });
             await assertRefused(site, () => site.tryUp(["c2", "c1"]), SPENT);
-            site.stack.state.delete(TICKET);
+            site.stack.state.delete(BOOTSTRAP_RESOURCE);
             await site.up(["c2", "c1"]);
             site.assertCluster(TWO);
         },
@@ -191,7 +191,7 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
             title: `creates one cluster when it races a stack "${name}" that lists ${order.join(", ")}${name === "stack" ? " @long" : ""}`,
             topic: "bootstrap-refused",
             async play(site) {
-                const stack = await site.anotherStack(name);
+                const stack = await site.addAnotherStack(name);
                 const [own, other] = await Promise.all([site.tryUp(TWO), site.tryUp(order, { stack })]);
                 assert.notEqual(own + other, "");
                 if (own !== "" && other !== "") {

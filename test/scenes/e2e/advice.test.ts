@@ -30,7 +30,7 @@ describeEngine("advice that depends on Pulumi's order of steps @long", (start) =
             const printed = /`aliases: (\[.*?\])`/.exec(error)?.[1] ?? assert.fail(error);
             const opts = { aliases: JSON.parse(printed) as string[] };
             await engine.up(pools(scene, { blue: {}, [pool]: { b: { host, opts } } }));
-            assert.deepEqual(await engine.names("WorkerNode"), [`${pool}-b`]);
+            assert.deepEqual(await engine.resourceNames("WorkerNode"), [`${pool}-b`]);
         }
         assert.deepEqual(differences(sim, ["c1", "w1"]), []);
         assert.deepEqual(new Set(writesOn(sim, "w1")), new Set(["w1: write-file"]), "only the marker is written");

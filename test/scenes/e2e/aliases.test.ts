@@ -65,7 +65,7 @@ describeEngine("two components with a node of one name", (start) => {
             await inPool();
             await inRack("w2")();
         });
-        assert.deepEqual(await engine.names("mke:WorkerNode"), ["w1", "w1"]);
+        assert.deepEqual(await engine.resourceNames("mke:WorkerNode"), ["w1", "w1"]);
         // The pool's node leaves the program and stays as it is: its machine is still marked as the pool's.
         await engine.up(inRack("w2"));
         const began = sim.events.length;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { secret } from "@pulumi/pulumi";
 import { it } from "mocha";
-import { serverOf } from "../../world/engine/queries";
+import { apiServerOf } from "../../world/engine/queries";
 import { adopt, BALANCED, type Edit, installed, nodeNames, outputOf, programOf, RESET } from "./edits";
 import { describeEngine, type EndToEndScene, watchVoters } from "./scene";
 
@@ -42,7 +42,7 @@ describeEngine("combined edits in one run @long", (start) => {
         const preview = await outputOf(scene, () => scene.engine.preview(programOf(scene, edit)));
         assert.match(preview, /k0s restarts to use another controller/);
         await converge(scene, edit);
-        assert.equal(serverOf(scene.sim.getHost("w1")), scene.sim.getHost("c2").address);
+        assert.equal(apiServerOf(scene.sim.getHost("w1")), scene.sim.getHost("c2").address);
         assert.deepEqual(nodeNames(scene), ["c2", "w1"]);
     });
 

@@ -98,7 +98,7 @@ describeEngine("nodes that move into components, with the program of the guide",
         await engine.up(moved);
         const written = Object.keys(MOVED).map((name) => `${name}: write-file`);
         assert.deepEqual([...new Set(writesIn(sim, began))].sort(), written);
-        assert.deepEqual(await engine.names("Node"), ["controller-a", "controller-b", "worker-a"]);
+        assert.deepEqual(await engine.resourceNames("Node"), ["controller-a", "controller-b", "worker-a"]);
         assert.deepEqual((await engine.up(moved)).changes, { same: 6 });
     });
 });

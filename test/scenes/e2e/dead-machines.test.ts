@@ -91,9 +91,9 @@ describeEngine(
             await outage.powerOff("c1", "c2", "w1");
             const error = await engine.destroy().then(() => "it succeeded", String);
             await engine.shell(/`(pulumi state delete .*?)`/.exec(error)?.[1] ?? assert.fail(error));
-            assert.deepEqual(await engine.names("Node"), ["controller-a", "controller-b"]);
+            assert.deepEqual(await engine.resourceNames("Node"), ["controller-a", "controller-b"]);
             await engine.shell(/pulumi stack export .*/.exec(error)?.[0] ?? assert.fail(error));
-            assert.deepEqual(await engine.names("Node"), []);
+            assert.deepEqual(await engine.resourceNames("Node"), []);
         });
     },
     /quorum|ghost/,

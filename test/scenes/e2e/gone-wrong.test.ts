@@ -66,7 +66,7 @@ describeEngine("a run that has gone wrong", (start) => {
         assert.deepEqual(installed(scene), C3);
         await scene.engine.up(program(["c1", "c2", "c4"], true));
         assert.deepEqual(installed(scene), ["c1", "c2", "c4"]);
-        assert.deepEqual(await scene.engine.names("mke:Manifest"), []);
+        assert.deepEqual(await scene.engine.resourceNames("mke:Manifest"), []);
     });
 
     it("keeps a worker whose successor is untargeted, but not beside untargeted nodes that have joined @long", async () => {
@@ -148,7 +148,7 @@ describeEngine("advice after a run that has gone wrong", (start) => {
             /run `pulumi up --refresh` to give it back/,
         );
         await scene.engine.up(original, { refresh: true });
-        assert.deepEqual(await scene.engine.names("mke:WorkerNode"), ["general-10.77.0.12"]);
+        assert.deepEqual(await scene.engine.resourceNames("mke:WorkerNode"), ["general-10.77.0.12"]);
         assert.deepEqual(installed(scene), ["c1", "w1"]);
     });
 
@@ -170,7 +170,7 @@ describeEngine("advice after a run that has gone wrong", (start) => {
         const renamed = { controllers: ["c1"], planeName: "main" };
         await refusalOf(scene, () => scene.engine.up(programOf(scene, renamed)));
         await scene.engine.up(programOf(scene, { ...renamed, planeOpts: { aliases: [{ name: "cp" }] } }));
-        assert.deepEqual(await scene.engine.names("mke:ControllerNode"), ["main-10.77.0.11"]);
+        assert.deepEqual(await scene.engine.resourceNames("mke:ControllerNode"), ["main-10.77.0.11"]);
     });
 
     it("announces no erasure for a released or a retained host @long", async () => {

@@ -20,7 +20,7 @@ describeEngine("a slip in a worker pool", (start) => {
         assert.deepEqual(writesIn(scene.sim, since), []);
 
         await scene.engine.up(programOf(scene, { ...renamed, pool: { adopt: "takeOver" } }));
-        assert.deepEqual(await scene.engine.names("mke:WorkerNode"), ["general-10.77.0.12"]);
+        assert.deepEqual(await scene.engine.resourceNames("mke:WorkerNode"), ["general-10.77.0.12"]);
         assert.deepEqual(installed(scene), ["c1", "w1"]);
     });
 

@@ -28,8 +28,8 @@ describeEngine(
             await assert.rejects(engine.destroy({ parallel: CONTROLLERS.length + WORKERS.length }), /onLastController/);
             const [left = "", ...others] = scene.sim.memberNames();
             assert.deepEqual(others, []);
-            assert.deepEqual(await engine.names("mke:ControllerNode"), [left]);
-            assert.deepEqual(await engine.names("mke:WorkerNode"), []);
+            assert.deepEqual(await engine.resourceNames("mke:ControllerNode"), [left]);
+            assert.deepEqual(await engine.resourceNames("mke:WorkerNode"), []);
             const gone = [...CONTROLLERS, ...WORKERS].filter((name) => name !== left);
             for (const name of gone) assert.deepEqual(leftOn(sim.getHost(name)), []);
             assert.deepEqual(namesOfNodes(scene), [left]);
@@ -47,7 +47,7 @@ describeEngine(
             sim.assertInvariants();
             await engine.destroy();
             for (const { name } of sim.hosts) assert.deepEqual(leftOn(sim.getHost(name)), []);
-            assert.deepEqual(await engine.names("mke:ControllerNode"), []);
+            assert.deepEqual(await engine.resourceNames("mke:ControllerNode"), []);
         });
 
         it("go with the cluster in one destroy, also where few of them may go at a time @long", async () => {
@@ -73,7 +73,7 @@ describeEngine(
             });
             await assert.rejects(engine.destroy(), /other Nodes still exist: w1/);
             sim.assertInvariants();
-            assert.deepEqual(await engine.names("Node"), ["c1", "w1"]);
+            assert.deepEqual(await engine.resourceNames("Node"), ["c1", "w1"]);
             // By hand, as `kubectl delete node` does; its kubelet does not register again.
             sim.cluster.store.delete(RESOURCES.nodes, "w1");
             await engine.destroy();

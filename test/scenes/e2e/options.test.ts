@@ -33,7 +33,7 @@ describeEngine(
                 assert.deepEqual(writesIn(sim, began), []);
                 assert.deepEqual(cloud.ended.map(({ name }) => name).sort(), ["c1", "m2", "m3"]);
                 assert.ok(cloud.ended.every(({ left }) => left.length > 0));
-                assert.deepEqual(await engine.names(""), []);
+                assert.deepEqual(await engine.resourceNames(""), []);
             } finally {
                 cloud.close();
             }

@@ -83,7 +83,7 @@ describeEngine("the component for other languages", (start) => {
 
         await assert.rejects(up(renamed([]), {}, "live"), /aliases/);
         await up(renamed([]), { aliases: [{ name: "prod" }] }, "live");
-        assert.deepEqual(await engine.names("Node"), ["live-controller-a", "live-web-w1"]);
+        assert.deepEqual(await engine.resourceNames("Node"), ["live-controller-a", "live-web-w1"]);
         assert.doesNotMatch(writesIn(sim, since).join(), /reset|service/);
     });
 

@@ -32,7 +32,7 @@ describeEngine("the examples with machines that are there", (start) => {
         await withKeyAtHome(scene, async () => {
             await engine.up(exampleProgram(sim, "on-premises"));
             assert.equal(sim.members().length, 3);
-            assert.equal((await engine.names("mke:WorkerNode")).length, 2);
+            assert.equal((await engine.resourceNames("mke:WorkerNode")).length, 2);
             const summary = (await engine.outputs())["summary"]?.value as { status: string; drift: string[] }[];
             assert.ok(summary.length === 5 && summary.every(({ status }) => status === "ready"));
         });
@@ -61,7 +61,7 @@ describeEngine("the examples with machines that are there", (start) => {
         await engine.up(program);
         assert.equal(sim.members().length, 3);
         assert.equal((await engine.outputsOf("cluster"))["clusterIdentifier"], sim.cluster.id);
-        assert.deepEqual(await engine.names("test:Deployment"), ["hello"]);
+        assert.deepEqual(await engine.resourceNames("test:Deployment"), ["hello"]);
         assert.deepEqual(Object.keys((await engine.up(program)).changes), ["same"]);
     });
 
@@ -77,7 +77,7 @@ describeEngine("the examples with machines that are there", (start) => {
         await withEnvironment(Object.fromEntries(names.map((name) => [name, sim.privateKey])), async () => {
             await engine.up(exampleProgram(sim, "esc-keys"));
         });
-        assert.equal((await engine.names("mke:WorkerNode")).length, 2);
+        assert.equal((await engine.resourceNames("mke:WorkerNode")).length, 2);
         assert.ok(!JSON.stringify(await engine.state()).includes(sim.privateKey.split("\n")[2] ?? ""));
     });
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { RESOURCES } from "../../world/sim";
-import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../../world/support/interruption";
+import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../../world/support/test-cluster";
 import { controller } from "../../world/support/provider";
 
 describe("a dead controller's removal that was killed, and another operation on the control plane after it", function () {
@@ -19,7 +19,7 @@ describe("a dead controller's removal that was killed, and another operation on 
         const gone: RawObject = { role: "controller", onUnreachable: "remove-from-cluster", timeouts: { connect: 4 } };
         const { id, outs } = await world.create("c3", gone);
         sim.getHost("c3").powerOff();
-        const watch = new ChangeRecorder(sim, { what: "etcd-write c1 MemberRemove ID", nth: 1 });
+        const watch = new ChangeRecorder(sim, { change: "etcd-write c1 MemberRemove ID", occurrence: 1 });
         await runUntilKilled(world, () => controller.delete(id, outs));
         assert.ok(watch.hasKilled);
         await world.settle();

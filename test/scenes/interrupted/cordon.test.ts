@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { RESOURCES } from "../../world/sim";
 import type { KubeObject } from "../../world/sim/model/store";
-import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../../world/support/interruption";
+import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../../world/support/test-cluster";
 import { worker } from "../../world/support/provider";
 
 describe("a cordon", function () {
@@ -23,7 +23,7 @@ describe("a cordon", function () {
             world = await TestCluster.start(["w1"]);
             const { sim } = world;
             const made = await world.create("w1");
-            const watch = new ChangeRecorder(sim, { what: "api-write c1 PATCH /api/v1/nodes/w1", nth: 1 });
+            const watch = new ChangeRecorder(sim, { change: "api-write c1 PATCH /api/v1/nodes/w1", occurrence: 1 });
             await runUntilKilled(world, () => worker.delete(made.id, made.outs));
             assert.ok(watch.hasKilled);
             assert.deepEqual([isCordoned(), annotation() !== undefined], [true, true]);

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { useShortLockRelease, captureLog, TestCluster } from "../../world/support/interruption";
+import { useShortLockRelease, captureLog, TestCluster } from "../../world/support/test-cluster";
 import { newRun } from "../../world/support/provider";
 
 const KEY = "/etc/app/key";

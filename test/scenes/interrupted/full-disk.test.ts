@@ -5,7 +5,7 @@ import { isReadOnlyScript, type ScriptName } from "../../../provider/adapters/ho
 import { messageOf } from "../../../provider/basics/errors";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { type Simulation, startSimulation } from "../../world/sim";
-import { mapConcurrently } from "../../world/support/interruption";
+import { mapConcurrently } from "../../world/support/test-cluster";
 import { newRun, worker } from "../../world/support/provider";
 import { checkedInputs, nodeInputsFor } from "../../world/sim/node-inputs";
 

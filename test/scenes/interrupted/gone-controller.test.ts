@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { RESOURCES } from "../../world/sim";
-import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../../world/support/interruption";
+import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../../world/support/test-cluster";
 
 describe("a worker's join that was killed, and whose controller was removed before anybody knew of the worker", function () {
     this.timeout("10m");
@@ -20,8 +20,8 @@ describe("a worker's join that was killed, and whose controller was removed befo
         /server: (.*)/.exec(world.sim.getHost(name).files.text("/var/lib/k0s/kubelet.conf") ?? "")?.[1] ?? "";
 
     for (const [when, moment] of [
-        ["its k0s was installed", { what: "program w1 install-service", nth: 1 }],
-        ["its Node was registered", { what: "api-write c2 PATCH /api/v1/nodes/w1", nth: 1 }],
+        ["its k0s was installed", { change: "program w1 install-service", occurrence: 1 }],
+        ["its Node was registered", { change: "api-write c2 PATCH /api/v1/nodes/w1", occurrence: 1 }],
     ] as const) {
         it(`is made through another one by the next create, where ${when}`, async () => {
             world = await TestCluster.start(["c2"]);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { useShortLockRelease, captureLog, TestCluster } from "../../world/support/interruption";
+import { useShortLockRelease, captureLog, TestCluster } from "../../world/support/test-cluster";
 import { newRun } from "../../world/support/provider";
 
 describe("hooks", function () {

@@ -3,7 +3,7 @@ import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
 import { failFast } from "../../world/sim/fail-fast";
 import { checkAndCreate } from "../../world/sim/node-inputs";
-import type { KillPoint, TestCluster } from "../../world/support/interruption";
+import type { KillPoint, TestCluster } from "../../world/support/test-cluster";
 import { replaceNode } from "../../world/support/replacement";
 import { describeKilled, type Operation } from "./killing";
 
@@ -74,12 +74,12 @@ const OPERATIONS: readonly Operation[] = [
 
 /** Each write up to the first one on the new host. The join and the delete of a dead node are killed in killed.test.ts. */
 function beforeJoin(moments: readonly KillPoint[]): KillPoint[] {
-    const first = moments.findIndex(({ what }) => what.startsWith("program c4 "));
-    return moments.slice(0, first + 1).filter(({ what }) => /^(api-write|etcd-write|program) /.test(what));
+    const first = moments.findIndex(({ change }) => change.startsWith("program c4 "));
+    return moments.slice(0, first + 1).filter(({ change }) => /^(api-write|etcd-write|program) /.test(change));
 }
 
 describeKilled("a successor that is killed as it removes the dead member", OPERATIONS.slice(-1), (moments) =>
-    moments.filter(({ what }) => what.startsWith("etcd-write")),
+    moments.filter(({ change }) => change.startsWith("etcd-write")),
 );
 
 describeKilled("a successor that is killed at any write before its join @long", OPERATIONS, beforeJoin);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createNodeProvider } from "../../../provider/node-provider";
 import { Run } from "../../../provider/run/run";
 import { NEXT_PATCH, runningVersion, upgradeLeftovers, upgradeTo } from "../../world/support/upgrade";
-import type { TestCluster } from "../../world/support/interruption";
+import type { TestCluster } from "../../world/support/test-cluster";
 import { describeKilled, type Operation, type State } from "./killing";
 import { everywhere } from "./spread";
 
@@ -39,7 +39,7 @@ const JOINING: Operation = {
 };
 
 describeKilled("an upgrade that is killed at the swap or the restart and run again", [LEADER], (moments) =>
-    moments.filter(({ what }) => /swap-binary|service restart/.test(what)),
+    moments.filter(({ change }) => /swap-binary|service restart/.test(change)),
 );
 
 describeKilled(

@@ -8,7 +8,7 @@ import {
     type KillPoint,
     ChangeRecorder,
     TestCluster,
-} from "../../world/support/interruption";
+} from "../../world/support/test-cluster";
 
 /** So many clusters at once: most of the time they only wait. */
 const LANES = 8;
@@ -114,8 +114,8 @@ const K0S_OWN = /^(object|node) /;
 /** After the request to leave, a second change asks k0s to look, unless it has by then. */
 const ASKS_K0S = /PATCH .*\/etcdmembers\//;
 
-function mayPass({ what, nth }: KillPoint): boolean {
-    return K0S_OWN.test(what) || (nth > 1 && ASKS_K0S.test(what));
+function mayPass({ change, occurrence }: KillPoint): boolean {
+    return K0S_OWN.test(change) || (occurrence > 1 && ASKS_K0S.test(change));
 }
 
 /** Killed at that moment, run again, and at rest. */
@@ -141,7 +141,7 @@ async function difference(operation: Operation, moment: KillPoint, end: object):
         assert.deepEqual(await interrupted(operation, moment), end);
         return undefined;
     } catch (error) {
-        return `killed at ${moment.what} (${moment.nth}): ${(error as Error).message}`;
+        return `killed at ${moment.change} (${moment.occurrence}): ${(error as Error).message}`;
     }
 }
 

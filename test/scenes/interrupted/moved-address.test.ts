@@ -3,7 +3,7 @@ import { afterEach, describe, it } from "mocha";
 import { OtherMachineError } from "../../../provider/basics/errors";
 import { RESOURCES, type SimHost } from "../../world/sim";
 import { startEstablishedNode } from "../../world/sim/cluster-setup";
-import { useShortLockRelease, TestCluster } from "../../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../../world/support/test-cluster";
 import { READ_ONLY_SCRIPTS } from "../../world/support/read-only-scripts";
 import { controller, newRun, worker } from "../../world/support/provider";
 

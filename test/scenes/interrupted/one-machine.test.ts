@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../../provider/basics/errors";
-import { useShortLockRelease, TestCluster } from "../../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../../world/support/test-cluster";
 
 /** Two programs that do not know of each other name one blank machine differently, at one time. */
 describe("two stacks and one blank machine", function () {

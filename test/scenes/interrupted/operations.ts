@@ -1,4 +1,4 @@
-import { TestCluster } from "../../world/support/interruption";
+import { TestCluster } from "../../world/support/test-cluster";
 import { adding, type Operation, rebuilding, reinstalling, removing } from "./killing";
 
 export const ON_MACHINES_THAT_LIVE: readonly Operation[] = [

@@ -3,7 +3,7 @@ import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../../provider/basics/errors";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { RESOURCES, type SimEvent } from "../../world/sim";
-import { useShortLockRelease, TestCluster } from "../../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../../world/support/test-cluster";
 import { READ_ONLY_SCRIPTS } from "../../world/support/read-only-scripts";
 import { MKE_CRDS } from "../../world/support/mke-crds";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { messageOf } from "../../../provider/basics/errors";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { useShortLockRelease, TestCluster } from "../../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../../world/support/test-cluster";
 import { controller } from "../../world/support/provider";
 
 describe("a controller whose power is cut in the middle of its removal", function () {

@@ -5,7 +5,7 @@ import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { RESOURCES, type SimHost } from "../../world/sim";
 import { parseKey } from "../../world/sim/servers/ssh-server";
 import { READ_ONLY_SCRIPTS } from "../../world/support/read-only-scripts";
-import { captureLog, TestCluster } from "../../world/support/interruption";
+import { captureLog, TestCluster } from "../../world/support/test-cluster";
 
 const OTHER_MACHINE = "the host's machine ID differs from the one in state";
 

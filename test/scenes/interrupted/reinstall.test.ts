@@ -8,7 +8,7 @@ import {
     captureLog,
     ChangeRecorder,
     TestCluster,
-} from "../../world/support/interruption";
+} from "../../world/support/test-cluster";
 
 const MARKED = "program w1 write-file /etc/pulumi-mke/node.json";
 const DRIFT = ["an earlier change of its k0s settings was interrupted"];
@@ -28,7 +28,7 @@ describe("a change of k0s settings", function () {
         world = await TestCluster.start(["c2", "c3"]);
         const made = await world.create("c3");
         const unit = "program c3 service reread";
-        new ChangeRecorder(world.sim, { what: unit, nth: 1 });
+        new ChangeRecorder(world.sim, { change: unit, occurrence: 1 });
         await runUntilKilled(world, () => world.update("c3", made.id, made.outs, { installFlags: ["--debug"] }));
         assert.ok(argsOf("c3").includes("--debug=true"));
         const running = invocation("c3");
@@ -55,9 +55,9 @@ describe("a change of k0s settings", function () {
         assert.deepEqual(flags(), [undefined]);
         const more = { ...key, installFlags: ["--debug"] };
         const restarted = "program w1 service restart";
-        const watch = new ChangeRecorder(sim, { what: MARKED, nth: 3 });
+        const watch = new ChangeRecorder(sim, { change: MARKED, occurrence: 3 });
         await runUntilKilled(world, () => world.update("w1", made.id, made.outs, more));
-        assert.ok(watch.hasKilled && watch.killPoints.some(({ what }) => what === restarted));
+        assert.ok(watch.hasKilled && watch.killPoints.some(({ change }) => change === restarted));
         assert.deepEqual(flags(), [undefined]);
 
         const outs = await world.refresh("w1", made);
@@ -69,7 +69,7 @@ describe("a change of k0s settings", function () {
 
         // Killed once more, after the entry was written, and taken back by the program.
         const listed = "api-write c1 PATCH /apis/mke.mirantis.com/v1alpha1/namespaces/mke/mkeconfigs/mke";
-        const again = new ChangeRecorder(sim, { what: listed, nth: 1 });
+        const again = new ChangeRecorder(sim, { change: listed, occurrence: 1 });
         await runUntilKilled(world, () =>
             world.update("w1", made.id, found, { ...key, installFlags: ["--profile=x"] }),
         );

@@ -8,7 +8,7 @@ import {
     captureStages,
     ChangeRecorder,
     TestCluster,
-} from "../../world/support/interruption";
+} from "../../world/support/test-cluster";
 import { controller, worker } from "../../world/support/provider";
 
 describe("a node in state", function () {
@@ -52,7 +52,7 @@ describe("a node in state", function () {
     it("that a killed removal left cordoned is un-cordoned, if it is to stay after all", async () => {
         world = await TestCluster.start(["w1"]);
         const made = await world.create("w1");
-        new ChangeRecorder(world.sim, { what: "api-write c1 PATCH /api/v1/nodes/w1", nth: 1 });
+        new ChangeRecorder(world.sim, { change: "api-write c1 PATCH /api/v1/nodes/w1", occurrence: 1 });
         await runUntilKilled(world, () => worker.delete(made.id, made.outs));
         assert.equal(isCordoned(), true);
         const outs = await world.refresh("w1", made);
@@ -82,7 +82,7 @@ describe("a node in state", function () {
         world = await TestCluster.start([]);
         const { sim } = world;
         const host = sim.getHost("c2");
-        const moment = { what: "etcd  ID, unstarted, , https://10.77.0.12:2380, true", nth: 1 };
+        const moment = { change: "etcd  ID, unstarted, , https://10.77.0.12:2380, true", occurrence: 1 };
         new ChangeRecorder(sim, moment, () => {
             host.stopService();
             host.files.removeTree("/var/lib/k0s/etcd");
@@ -97,7 +97,7 @@ describe("a node in state", function () {
 
     it("whose join failed half-way is finished by an update of what the create left in state", async () => {
         world = await TestCluster.start([]);
-        new ChangeRecorder(world.sim, { what: "program c2 service start", nth: 1 });
+        new ChangeRecorder(world.sim, { change: "program c2 service start", occurrence: 1 });
         const error = (await runUntilKilled(world, async () => world.create("c2"))) as {
             id: string;
             properties: object;

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { spread } from "./spread";
 
-const momentsOf = (...all: string[]) => all.map((what) => ({ what, nth: 1 }));
-const wordsOf = (moments: readonly { readonly what: string }[]): string[] => moments.map(({ what }) => what);
+const momentsOf = (...all: string[]) => all.map((change) => ({ change, occurrence: 1 }));
+const wordsOf = (moments: readonly { readonly change: string }[]): string[] => moments.map(({ change }) => change);
 
 describe("the changes at which `test:integration` kills operations", () => {
     it("are of every kind, whichever machine they are about, each in the first operation that makes it", () => {

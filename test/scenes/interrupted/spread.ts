@@ -1,11 +1,11 @@
-import type { KillPoint } from "../../world/support/interruption";
+import type { KillPoint } from "../../world/support/test-cluster";
 
 /** Of the changes whose kind was seen before, one in so many is taken as well. */
 const ONE_IN = 36;
 
 /** What is left of a change without the machine, address and member that it is about. */
-function kindOf({ what }: KillPoint): string {
-    return what.replace(/\b10\.77\.0\.\d+/g, "ADDRESS").replace(/\b[cw]\d\b/g, "NODE");
+function kindOf({ change }: KillPoint): string {
+    return change.replace(/\b10\.77\.0\.\d+/g, "ADDRESS").replace(/\b[cw]\d\b/g, "NODE");
 }
 
 /**

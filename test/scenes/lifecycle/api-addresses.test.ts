@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { parse } from "yaml";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { useShortLockRelease } from "../../world/support/interruption";
+import { useShortLockRelease } from "../../world/support/test-cluster";
 import { startSimulation, type Simulation } from "../../world/sim";
 import { checkAndCreate } from "../../world/sim/node-inputs";
 import type { K0sConfig } from "../../world/sim/cluster-setup";

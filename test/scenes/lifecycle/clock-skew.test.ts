@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../../provider/basics/errors";
-import { useShortLockRelease, TestCluster } from "../../world/support/interruption";
+import { useShortLockRelease, TestCluster } from "../../world/support/test-cluster";
 import { RESOURCES } from "../../world/sim";
 
 const HOUR_SECONDS = 3600;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { TestCluster } from "../../world/support/interruption";
+import { TestCluster } from "../../world/support/test-cluster";
 import { controller, newRun } from "../../world/support/provider";
 import { replaceNode, type StoredResource } from "../../world/support/replacement";
 import { failFast } from "../../world/sim/fail-fast";

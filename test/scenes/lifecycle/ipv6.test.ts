@@ -4,7 +4,7 @@ import { afterEach, describe, it } from "mocha";
 import { parse } from "yaml";
 import type { NodeProvider } from "../../../provider";
 import type { RawObject } from "../../../provider/model/raw-object";
-import { useShortLockRelease } from "../../world/support/interruption";
+import { useShortLockRelease } from "../../world/support/test-cluster";
 import { RESOURCES, type Simulation, startSimulation } from "../../world/sim";
 import { peerUrl } from "../../world/sim/model/etcd";
 import { checkedInputs, checkAndCreate, nodeInputsFor } from "../../world/sim/node-inputs";

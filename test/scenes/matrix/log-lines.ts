@@ -1,4 +1,4 @@
-import { setLogLevel } from "../../world/support/log-level";
+import { setLogLevel } from "../../world/support/environment";
 
 /** Catches all progress lines of the provider, which go to stdout, by the name of their resource. */
 export class LogLines {

@@ -1,4 +1,4 @@
-import { ROUTER_CONFIG } from "../../world/sim/k0s/pod-network";
+import { KUBE_ROUTER_CNI_FILE } from "../../world/sim/k0s/pod-network";
 import { MKE_CONFIGS } from "../../world/sim/mke";
 import type { SimEvent } from "../../world/sim";
 import type { MatrixWorld } from "./world";
@@ -95,7 +95,7 @@ const STAGED_BINARIES = "/usr/local/bin/k0s.pulumi-mke-next\n/usr/local/bin/k0s.
 
 function programWrite(name: string, { ACTION = "", FILE = "", FILES = "" }: Readonly<Record<string, string>>) {
     if (name === "service") return SERVICE_WRITES[ACTION];
-    if (name === "write-file" && FILE === ROUTER_CONFIG) return "pod-network";
+    if (name === "write-file" && FILE === KUBE_ROUTER_CNI_FILE) return "pod-network";
     if (name === "write-file") return FILE === MARKER ? "mark" : JOIN_FILES.test(FILE) ? "join" : undefined;
     if (name === "remove-files") return FILES === MARKER ? "mark" : FILES === STAGED_BINARIES ? "folders" : undefined;
     return PROGRAM_WRITES[name];

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { HOOKS, ran } from "../../world/engine/scene";
+import { BALANCER_HOOKS, ran } from "../../world/engine/scene";
 import { describeScenes } from "./scenes";
 
 describeScenes("a busy cluster", __filename, [
@@ -16,7 +16,7 @@ describeScenes("a busy cluster", __filename, [
     },
     {
         title: "keeps a controller out of the balancer after a kill in beforeStop, until the next run",
-        start: { cp: "c1 c2 c3", balancer: "nlb", plane: { hooks: HOOKS } },
+        start: { cp: "c1 c2 c3", balancer: "nlb", plane: { hooks: BALANCER_HOOKS } },
         async play(scene) {
             const restart = { per: { c3: { restartTriggers: ["1"] } } };
             scene.once(ran("sleep 30"), scene.kill);

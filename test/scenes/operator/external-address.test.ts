@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { Simulation } from "../../world/sim";
-import { HOOKS, ran, type Scene } from "../../world/engine/scene";
+import { BALANCER_HOOKS, ran, type Scene } from "../../world/engine/scene";
 import { describeScenes } from "./scenes";
 
 const ZONES = ["192.0.2.201", "192.0.2.202"];
@@ -115,7 +115,7 @@ describeScenes("the external address", __filename, [
         start: { ...lone, cp: "c1 c2", plane: { onDestroy: "reset" } },
         async play(scene) {
             scene.retarget("c2");
-            const [outcome] = await scene.stack.cascade("cp-n2");
+            const [outcome] = await scene.stack.deleteForMachineReplacement("cp-n2");
             assert.deepEqual(scene.served, ["c2"]);
             assert.match(outcome?.error?.message ?? "", /leads only to this controller/);
         },
@@ -144,7 +144,7 @@ describeScenes("the external address", __filename, [
     },
     {
         title: "names the hook of a killed restart when a join finds its port closed",
-        start: { cp: "c1", role: "controller", balancer: "spread", all: { hooks: HOOKS } },
+        start: { cp: "c1", role: "controller", balancer: "spread", all: { hooks: BALANCER_HOOKS } },
         async play(scene) {
             scene.once(ran("sleep 30"), scene.kill);
             await scene.tryUp({ plane: { restartTriggers: [1] } });

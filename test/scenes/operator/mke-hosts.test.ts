@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Simulation } from "../../world/sim";
 import { hostEntry, MKE_CONFIGS, SimMke } from "../../world/sim/mke";
-import { ADDRESS, type Scene, type SceneStart } from "../../world/engine/scene";
+import { BALANCER_ADDRESS, type Scene, type SceneStart } from "../../world/engine/scene";
 import { describeScenes } from "./scenes";
 
 const PUBLIC = ["203.0.113.1", "203.0.113.2", "203.0.113.3"];
@@ -22,8 +22,8 @@ function tutorialCluster({ hasCloudInit }: { readonly hasCloudInit: boolean }): 
             const data = JSON.stringify({ ds: { "meta-data": { "public-ipv4": address } } }, undefined, 1);
             sim.getHost(`c${index + 1}`).files.write("/run/cloud-init/instance-data.json", data);
         }
-        sim.addLoadBalancer(ADDRESS, ["c1", "c2", "c3", "c4", "c5", "c6"]);
-        return ADDRESS;
+        sim.addLoadBalancer(BALANCER_ADDRESS, ["c1", "c2", "c3", "c4", "c5", "c6"]);
+        return BALANCER_ADDRESS;
     };
     return { cp: "c1 c2 c3", balancer };
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type AppOptions, CLOUDNATIVE_PG, RESOURCES, VIRTUAL_MACHINE, ZONE } from "../../world/sim";
-import { HOOKS, isCordon, ran, type Scene } from "../../world/engine/scene";
+import { BALANCER_HOOKS, isCordon, ran, type Scene } from "../../world/engine/scene";
 import { advisedOverride, describeScenes } from "./scenes";
 
 const standard = {
@@ -226,7 +226,7 @@ describeScenes("drain.protection", __filename, [
     },
     {
         title: "standard asks again after hooks.beforeStop, and keeps a node whose workload has failed meanwhile",
-        start: { ...standard, args: { pool: { hooks: HOOKS } } },
+        start: { ...standard, args: { pool: { hooks: BALANCER_HOOKS } } },
         async play(scene) {
             const web = scene.apps.add({ name: "web", on: ["w1"] });
             scene.once(ran("sleep 30"), () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RESOURCES } from "../../world/sim";
-import { CLOSE, HOOKS, isCordon, ran, type Scene } from "../../world/engine/scene";
+import { BLOCK_JOIN_PORT, BALANCER_HOOKS, isCordon, ran, type Scene } from "../../world/engine/scene";
 import { advisedOverride, describeScenes } from "./scenes";
 
 const start = { cp: "c1", pools: { pool: "w1" } };
@@ -28,9 +28,9 @@ describeScenes("a node with a successor", __filename, [
     })),
     {
         title: "returns to service if the successor dies after the drain",
-        start: { ...start, args: { pool: { hooks: HOOKS } } },
+        start: { ...start, args: { pool: { hooks: BALANCER_HOOKS } } },
         async play(scene) {
-            scene.once(ran(CLOSE), () => scene.sim.getHost("w2").powerOff());
+            scene.once(ran(BLOCK_JOIN_PORT), () => scene.sim.getHost("w2").powerOff());
             assert.match(await scene.tryUp(REPLACED), /w2 cannot do its work/);
             assert.deepEqual([scene.usable, scene.sim.getHost("w1").rejectedPorts], [["c1", "w1"], []]);
         },
@@ -91,7 +91,7 @@ describeScenes("a node with a successor", __filename, [
     },
     {
         title: "rejoins the balancer in the revert of a replacement that was killed in beforeStop",
-        start: { cp: "c1 c2 c3", balancer: "nlb", plane: { hooks: HOOKS } },
+        start: { cp: "c1 c2 c3", balancer: "nlb", plane: { hooks: BALANCER_HOOKS } },
         async play(scene) {
             scene.once(ran("sleep 30"), scene.kill);
             await scene.tryUp({ cp: "c1 c2 c4" });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { HOSTNAME } from "../../world/sim/apps/manifests";
-import { HOOKS, isEviction, isReset, ran, type Scene } from "../../world/engine/scene";
+import { BALANCER_HOOKS, isEviction, isReset, ran, type Scene } from "../../world/engine/scene";
 import { advisedOverride, describeScenes } from "./scenes";
 
 const start = { cp: "c1", pools: { pool: "w1 w2" }, all: { drain: { timeout: 100 } } };
@@ -94,7 +94,7 @@ describeScenes("the workloads of a drained node", __filename, [
     },
     {
         title: "keep their node after Ctrl-C in beforeStop",
-        start: { ...start, args: { pool: { hooks: HOOKS } } },
+        start: { ...start, args: { pool: { hooks: BALANCER_HOOKS } } },
         async play(scene) {
             scene.once(ran("sleep 30"), scene.cancel);
             assert.match(await scene.tryUp({ pools: { pool: "w1" } }), /cancelled/);

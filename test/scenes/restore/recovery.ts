@@ -9,7 +9,7 @@ import { BACKUP_DIRECTORY } from "../../../provider/stages/membership/backup-arc
 import { HostsFolder } from "../../cli/command";
 import { failFast } from "../../world/sim/fail-fast";
 import type { BootstrapFixture } from "../../world/engine/bootstrap-fixture";
-import { entriesOf } from "../../world/support/unpack";
+import { archiveEntries } from "../../world/support/unpack";
 
 export interface RestoreCase {
     readonly title: string;
@@ -49,7 +49,7 @@ export class Recovery {
 
     /** Leaves what `k0s backup` writes by itself. */
     async stripBackup(): Promise<void> {
-        const entries = await entriesOf(readFileSync(this.archive));
+        const entries = await archiveEntries(readFileSync(this.archive));
         writeFileSync(
             this.archive,
             Buffer.concat([...packTarGz(entries.filter(({ path }) => !path.startsWith("pulumi-mke")))]),
@@ -79,11 +79,11 @@ export class Recovery {
     }
 
     async assertRefused(attempt: Attempt, expected: RegExp): Promise<void> {
-        const before = this.site.changes;
+        const before = this.site.changeCount;
         await assert.rejects(this.restore(attempt), (error) => {
             assert.match(messageOf(error), expected);
             return true;
         });
-        assert.equal(this.site.changes, before, "the refused restore changed something");
+        assert.equal(this.site.changeCount, before, "the refused restore changed something");
     }
 }

@@ -68,7 +68,7 @@ const REFUSALS: readonly Obstacle[] = [
     {
         error: /neither .* needs-restarting/,
         inputs: { maintenance: { id: "1", reboot: "if-required" } },
-        prepare: (host) => (host.reportsReboots = false),
+        prepare: (host) => (host.canReportRebootRequired = false),
     },
     {
         error: /refer to missing files/,

@@ -7,7 +7,7 @@ import { messageOf } from "../../../provider/basics/errors";
 import { OWNER_ANNOTATION } from "../../../provider/decide/host/names";
 import { inspect, targetFromHostsFile } from "../../../provider/inspect/inspection";
 import { RESOURCES, type Simulation, startSimulation } from "../../world/sim";
-import { captureLog } from "../../world/support/interruption";
+import { captureLog } from "../../world/support/test-cluster";
 import { newRun, worker } from "../../world/support/provider";
 import { checkAndCreate, nodeInputsFor } from "../../world/sim/node-inputs";
 

@@ -7,7 +7,7 @@ import type { JsonSchema } from "../../../provider/inputs/shape";
 import type { RawObject } from "../../../provider/model/raw-object";
 import type { NodeKind } from "../../../provider/model/inputs";
 import { type Simulation, startSimulation } from "../../world/sim";
-import { mapConcurrently } from "../../world/support/interruption";
+import { mapConcurrently } from "../../world/support/test-cluster";
 import { temporaryFolder } from "../../world/support/server-process";
 import { controller, newRun, worker } from "../../world/support/provider";
 import { nodeInputsFor } from "../../world/sim/node-inputs";

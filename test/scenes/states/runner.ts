@@ -77,7 +77,7 @@ async function check(sim: Simulation, stack: Stack, scene: StateScenario): Promi
 }
 
 function summary(outcomes: readonly Outcome[]): string[] {
-    return outcomes.map(({ what, node, error }) => `${what} ${node}${error ? `: ${error.message}` : ""}`);
+    return outcomes.map(({ method, node, error }) => `${method} ${node}${error ? `: ${error.message}` : ""}`);
 }
 
 function errorsOf(outcomes: readonly Outcome[]): string[] {

@@ -21,7 +21,7 @@ import {
     type OperationFixtureOptions,
     buildOperation,
 } from "../../world/support/fake-operation";
-import { stageOutcome, withTimeouts } from "../../world/support/outcome";
+import { stageOutcome, withTimeouts } from "../../world/support/stage-outcome";
 
 const two = cluster({}, ["c1", "c2"]);
 const NO_ONE: HealthExemptions = { nodeNames: [], memberIds: [] };

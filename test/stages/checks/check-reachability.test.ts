@@ -11,7 +11,7 @@ import {
     type OperationFixtureOptions,
     buildOperation,
 } from "../../world/support/fake-operation";
-import { stageOutcome, notesOf } from "../../world/support/outcome";
+import { stageOutcome, logNotesOf } from "../../world/support/stage-outcome";
 
 type Answer = Awaited<ReturnType<Host["probePort"]>>;
 
@@ -34,7 +34,7 @@ async function check(
         fakeHost(name, world.calls, { facts: blankHost(name), overrides: { ...reach(closed), ...others[name] } }),
     );
     const outcome = await stageOutcome(world, (operation) => checkReachability(operation, controllers));
-    return { calls: world.calls, outcome, lines: notesOf(world) };
+    return { calls: world.calls, outcome, lines: logNotesOf(world) };
 }
 
 describe("connectivity of a new controller", () => {

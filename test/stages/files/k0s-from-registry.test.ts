@@ -16,8 +16,8 @@ import {
     buildOperation,
     type OperationFixtureOptions,
 } from "../../world/support/fake-operation";
-import { stageOutcome } from "../../world/support/outcome";
-import { artifact, index, tarball } from "../../world/support/registry-content";
+import { stageOutcome } from "../../world/support/stage-outcome";
+import { artifact, imageIndex, tarball } from "../../world/support/registry-content";
 import { fakeRegistry, CREDENTIALS, REPOSITORY, type TestRegistry } from "../../world/support/registry-server";
 
 const PATH = BINARY.path;
@@ -27,7 +27,7 @@ describe("k0s from a registry", () => {
     let server: TestRegistry;
     before(async () => {
         server = await fakeRegistry("token");
-        await server.push("v1", index({ amd64: artifact({ content: PROGRAM, title: "k0s" }) }));
+        await server.push("v1", imageIndex({ amd64: artifact({ content: PROGRAM, title: "k0s" }) }));
         const archive = {
             content: tarball({ k0s: PROGRAM }),
             mediaType: "application/vnd.oci.image.layer.v1.tar+gzip",

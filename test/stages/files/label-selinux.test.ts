@@ -12,7 +12,7 @@ import {
     type OperationFixtureOptions,
     buildOperation,
 } from "../../world/support/fake-operation";
-import { stageOutcome } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/stage-outcome";
 
 const soon = (): Deadline => Deadline.after(5000);
 const world = (options: OperationFixtureOptions = {}): OperationFixture =>

@@ -15,7 +15,7 @@ import {
     type OperationFixtureOptions,
     buildOperation,
 } from "../../world/support/fake-operation";
-import { stageOutcome } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/stage-outcome";
 import { temporaryFolder } from "../../world/support/server-process";
 
 const PATH = "/usr/local/bin/k0s";

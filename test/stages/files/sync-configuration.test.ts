@@ -12,7 +12,7 @@ import {
     type OperationFixtureOptions,
     buildOperation,
 } from "../../world/support/fake-operation";
-import { stageOutcome } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/stage-outcome";
 
 const POLICY = "/etc/k0s/audit-policy.yaml";
 const ENCRYPTION = "/var/lib/k0s/encryption.cfg";

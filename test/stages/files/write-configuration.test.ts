@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { parse } from "yaml";
 import { writeConfiguration } from "../../../provider/stages/files/write-configuration";
 import { buildOperation } from "../../world/support/fake-operation";
-import { stageOutcome } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/stage-outcome";
 
 const PATH = "/etc/k0s/k0s.yaml";
 const helperConfig = {

@@ -17,7 +17,7 @@ import {
     buildOperation,
     type OperationFixtureOptions,
 } from "../../world/support/fake-operation";
-import { stageOutcome, warningOf, withTimeouts } from "../../world/support/outcome";
+import { stageOutcome, warningOf, withTimeouts } from "../../world/support/stage-outcome";
 
 const object = etcdMember("c3");
 const DELETED = "kube deleteEtcdMember c3 uid-etcdmember-c3";

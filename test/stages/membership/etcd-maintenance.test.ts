@@ -8,7 +8,7 @@ import {
 import { cleanFolders } from "../../../provider/stages/service/reset-host";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { type OperationFixture, buildOperation } from "../../world/support/fake-operation";
-import { stageOutcome } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/stage-outcome";
 
 const NAME = "etcd-maintenance.service";
 const UNIT = `/etc/systemd/system/${NAME}`;

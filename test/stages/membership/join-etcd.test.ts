@@ -9,7 +9,7 @@ import {
     type OperationFixture,
     buildOperation,
 } from "../../world/support/fake-operation";
-import { withTimeouts } from "../../world/support/outcome";
+import { withTimeouts } from "../../world/support/stage-outcome";
 
 const two = cluster({}, ["c1", "c2"]);
 const others = two.members.map(({ id }) => id);

@@ -16,13 +16,13 @@ import { cluster, etcdMember, member, memberId } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { memberListEntry } from "../../world/support/fake-etcd";
 import {
-    type OwnServers,
-    ownServers,
+    type TargetServerOverrides,
+    fakeTargetServers,
     type OperationFixture,
     type OperationFixtureOptions,
     buildOperation,
 } from "../../world/support/fake-operation";
-import { stageOutcome, withTimeouts } from "../../world/support/outcome";
+import { stageOutcome, withTimeouts } from "../../world/support/stage-outcome";
 
 const c3 = member("c3");
 const object = etcdMember("c3");
@@ -283,8 +283,8 @@ describe("the proof that a member left", () => {
 });
 
 describe("moving etcd leadership", () => {
-    const move = async (world: OperationFixture, own: OwnServers = {}): Promise<unknown> => {
-        const restore = ownServers(world, own);
+    const move = async (world: OperationFixture, own: TargetServerOverrides = {}): Promise<unknown> => {
+        const restore = fakeTargetServers(world, own);
         try {
             return await stageOutcome(world, (operation) => moveEtcdLeadership(operation, operation.target, c3));
         } finally {

@@ -7,16 +7,21 @@ import {
     waitForEtcdMemberObject,
 } from "../../../provider/stages/membership/verify-controller";
 import { etcdMember, memberId } from "../../decide/build";
-import { type OwnServers, ownServers, type OperationFixture, buildOperation } from "../../world/support/fake-operation";
-import { stageOutcome } from "../../world/support/outcome";
+import {
+    type TargetServerOverrides,
+    fakeTargetServers,
+    type OperationFixture,
+    buildOperation,
+} from "../../world/support/fake-operation";
+import { stageOutcome } from "../../world/support/stage-outcome";
 
 let restore = (): void => undefined;
 afterEach(() => restore());
 
 /** c3 has just joined; `own` is what its own servers say. */
-function joined(own: OwnServers = {}): OperationFixture {
+function joined(own: TargetServerOverrides = {}): OperationFixture {
     const world = buildOperation();
-    restore = ownServers(world, own);
+    restore = fakeTargetServers(world, own);
     return world;
 }
 

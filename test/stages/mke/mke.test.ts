@@ -20,7 +20,7 @@ import {
     buildOperation,
     type OperationFixtureOptions,
 } from "../../world/support/fake-operation";
-import { stageOutcome, warningOf, withTimeouts } from "../../world/support/outcome";
+import { stageOutcome, warningOf, withTimeouts } from "../../world/support/stage-outcome";
 
 const OTHER = { role: "controller+worker", ssh: { address: "10.0.0.1", keyPath: "/k" } };
 const OWN = { role: "controller+worker", ssh: { address: "10.0.0.3", user: "root", port: 22, keyPath: "/k" } };

@@ -9,7 +9,7 @@ import {
     type OperationFixtureOptions,
     buildOperation,
 } from "../../world/support/fake-operation";
-import { stageOutcome, notesOf } from "../../world/support/outcome";
+import { stageOutcome, logNotesOf } from "../../world/support/stage-outcome";
 
 const DROP_IN = "/etc/k0s/containerd.d/registry.toml";
 const CERTS = "/etc/k0s/containerd.d/certs.d";
@@ -55,7 +55,7 @@ describe("registry settings", () => {
         await sync(given);
         assert.ok(!given.files.has("/etc/k0s/containerd.toml"));
         assert.ok(!given.files.has("/etc/k0s/containerd.d/gvisor.toml"));
-        assert.deepEqual(notesOf(given), ["  not registry settings, not copied: /etc/k0s/containerd.d/gvisor.toml"]);
+        assert.deepEqual(logNotesOf(given), ["  not registry settings, not copied: /etc/k0s/containerd.d/gvisor.toml"]);
     });
 
     it("are skipped and reported if their file is invalid TOML", async () => {
@@ -91,7 +91,7 @@ describe("registry settings", () => {
         given.files.set(DROP_IN, "its own").set(`${CERTS}/docker.io/m.crt`, CA);
         assert.equal(await sync(given), "2 files copied from 10.0.0.1");
         assert.equal(given.files.get(DROP_IN), "its own");
-        assert.deepEqual(notesOf(given)[0], `  the host has its own ${DROP_IN}; left as they are`);
+        assert.deepEqual(logNotesOf(given)[0], `  the host has its own ${DROP_IN}; left as they are`);
     });
 
     it("are not copied if the helper has none", async () => {

@@ -14,7 +14,7 @@ import {
     type OperationFixtureOptions,
     buildOperation,
 } from "../../world/support/fake-operation";
-import { stageOutcome, warningOf } from "../../world/support/outcome";
+import { stageOutcome, warningOf } from "../../world/support/stage-outcome";
 
 const DRAIN: DrainInputs = { enabled: true, timeout: 300, gracePeriod: -1, onFailure: "fail", concurrency: 1 };
 

@@ -11,7 +11,7 @@ import { waitForNode } from "../../../provider/stages/node/wait-for-node";
 import { blankHost, cluster, node, NOW, workerHost } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import { buildOperation, type OperationFixtureOptions } from "../../world/support/fake-operation";
-import { withTimeouts } from "../../world/support/outcome";
+import { withTimeouts } from "../../world/support/stage-outcome";
 import { TestCa } from "../../world/support/pki";
 
 const KUBELET = { port: 10250, inode: "3" };

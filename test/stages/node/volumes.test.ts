@@ -8,7 +8,7 @@ import { waitForVolumeDetach } from "../../../provider/stages/node/volumes";
 import { nothingToDo, type Outcome } from "../../../provider/stages/stage";
 import { cluster, node } from "../../decide/build";
 import { type OperationFixture, buildOperation } from "../../world/support/fake-operation";
-import { stageOutcome, notesOf, warningOf } from "../../world/support/outcome";
+import { stageOutcome, logNotesOf, warningOf } from "../../world/support/stage-outcome";
 
 const DISK = "kubernetes.io/csi/disk.example.com^one";
 /** sha256 of handle, driver and Node name: "onedisk.example.comc3". */
@@ -60,7 +60,7 @@ async function warningsOnDelete(world: OperationFixture): Promise<string> {
     assert.ok(c3);
     await deleteNode(world.operation, c3);
     assert.deepEqual(world.kube.nodes, []);
-    return notesOf(world).join("\n");
+    return logNotesOf(world).join("\n");
 }
 
 describe("volumes of a node that is removed", () => {

@@ -8,7 +8,7 @@ import {
     buildOperation,
     type OperationFixtureOptions,
 } from "../../world/support/fake-operation";
-import { withTimeouts } from "../../world/support/outcome";
+import { withTimeouts } from "../../world/support/stage-outcome";
 
 describe("waiting for kubelet after a restart", () => {
     /** The kubelet of w1 uses the port that its Node names. Its Lease is renewed between any two polls. */

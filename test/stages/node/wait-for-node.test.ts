@@ -10,7 +10,7 @@ import {
     type OperationFixture,
     buildOperation,
 } from "../../world/support/fake-operation";
-import { stageOutcome } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/stage-outcome";
 
 /** w1 joins; `registered` is the Node of that name. */
 function joining(registered: NodeObject | undefined, options: OperationFixtureOptions = {}): OperationFixture {

@@ -13,15 +13,15 @@ import {
     buildOperation,
     type OperationFixtureOptions,
 } from "../../world/support/fake-operation";
-import { fixture } from "../../world/support/fixtures";
-import { notesOf, withTimeouts } from "../../world/support/outcome";
+import { jsonFixture } from "../../world/support/fixtures";
+import { logNotesOf, withTimeouts } from "../../world/support/stage-outcome";
 
 describe("waiting for k0s's pods on a Node", () => {
     /** Recorded from k0s v1.36.3, on a controller without the balancer's image. */
-    const RECORDED = (fixture("system-pods/pods-without-balancer.json") as unknown[])
+    const RECORDED = (jsonFixture("system-pods/pods-without-balancer.json") as unknown[])
         .flatMap((json) => parseSystemPod(json) ?? [])
         .map((pod) => ({ ...pod, readySince: NOW }));
-    const DAEMON_SETS = (fixture("system-pods/daemonsets.json") as unknown[]).map(parseDaemonSet);
+    const DAEMON_SETS = (jsonFixture("system-pods/daemonsets.json") as unknown[]).map(parseDaemonSet);
     const without = (component: string, pods = RECORDED): SystemPod[] =>
         pods.filter((pod) => pod.component !== component);
     const HEALTHY = without("nllb");
@@ -51,7 +51,7 @@ describe("waiting for k0s's pods on a Node", () => {
     it("ends at once if they are Ready, without a warning about pods that are starting", async () => {
         const world = withPods(HEALTHY);
         await wait(world);
-        assert.deepEqual([notesOf(world), callsStartingWith(world.calls, "c3 journal")], [[], []]);
+        assert.deepEqual([logNotesOf(world), callsStartingWith(world.calls, "c3 journal")], [[], []]);
     });
 
     it("fails on a controller whose Node is Ready while its balancer has no image", async () => {
@@ -132,7 +132,7 @@ describe("waiting for k0s's pods on a Node", () => {
             restarted,
         ]) {
             await wait(world);
-            assert.deepEqual(notesOf(world), ["warning: pod kube-proxy-zd9wp: ErrImageNeverPull"]);
+            assert.deepEqual(logNotesOf(world), ["warning: pod kube-proxy-zd9wp: ErrImageNeverPull"]);
         }
     });
 
@@ -180,7 +180,7 @@ describe("waiting for k0s's pods on a Node", () => {
     it("warns about other system pods that have not been Ready for minutes", async () => {
         const world = withPods(HEALTHY.map((pod) => ({ ...pod, readySince: NOW - 300_000 })));
         await wait(world);
-        assert.deepEqual(notesOf(world), [
+        assert.deepEqual(logNotesOf(world), [
             "warning: pod coredns-5f9d455995-7fgtt is not Ready",
             "warning: pod konnectivity-agent-smp5n is not Ready",
         ]);

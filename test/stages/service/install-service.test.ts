@@ -20,7 +20,7 @@ import {
     type OperationFixture,
     buildOperation,
 } from "../../world/support/fake-operation";
-import { stageOutcome } from "../../world/support/outcome";
+import { stageOutcome } from "../../world/support/stage-outcome";
 
 const TOKEN_FILE = "/etc/k0s/k0stoken";
 const soon = (): Deadline => Deadline.after(5000);

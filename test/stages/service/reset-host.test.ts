@@ -10,7 +10,7 @@ import {
     type OperationFixtureOptions,
     buildOperation,
 } from "../../world/support/fake-operation";
-import { stageOutcome, notesOf, warningOf } from "../../world/support/outcome";
+import { stageOutcome, logNotesOf, warningOf } from "../../world/support/stage-outcome";
 
 const REMOVE_STAGED = "c3 removeFiles /usr/local/bin/k0s.pulumi-mke-next /usr/local/bin/k0s.pulumi-mke-previous";
 const READ_CONFIG = "c3 readFile /etc/k0s/k0s.yaml";
@@ -50,7 +50,7 @@ describe("resetting a host", () => {
             "warning: incomplete reset: k0s reset exited with code 1; cleaning up what it left",
         );
         assert.deepEqual(
-            notesOf(given),
+            logNotesOf(given),
             ["3", "4", "5", "6", "7"].map((line) => `  k0s reset: ${line}`),
         );
     });

@@ -8,7 +8,7 @@ import {
     type OperationFixtureOptions,
     buildOperation,
 } from "../../world/support/fake-operation";
-import { withTimeouts } from "../../world/support/outcome";
+import { withTimeouts } from "../../world/support/stage-outcome";
 
 const sick = { isReady: async (): Promise<boolean> => false };
 const wait = (options: OperationFixtureOptions): Promise<unknown> =>

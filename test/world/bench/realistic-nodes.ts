@@ -1,7 +1,7 @@
 /** Gives simulated Nodes a realistic size and rate of status updates, for benchmarks of API traffic. */
 import { RESOURCES, type Simulation } from "../sim";
 import type { KubeObject } from "../sim/model/store";
-import { historyOf } from "../sim/servers/api-watch";
+import { watchHistoryOf } from "../sim/servers/api-watch";
 
 /** The numbers of images and of entries in `managedFields` that bring a Node to about 10 KiB. */
 const IMAGES = 30;
@@ -33,7 +33,7 @@ export function sendStatusReports(sim: Simulation, batch = 0): void {
     const nodes = cluster.store.list(RESOURCES.nodes).filter((_, index) => index % REPORT_BATCHES === batch);
     for (const node of nodes) {
         cluster.store.nextRevision();
-        historyOf(cluster, RESOURCES.nodes).record(node, "changed");
+        watchHistoryOf(cluster, RESOURCES.nodes).record(node, "changed");
     }
     const sendNextBatch = (): void => sendStatusReports(sim, (batch + 1) % REPORT_BATCHES);
     cluster.world.clock.after(REPORT_SECONDS / REPORT_BATCHES, sendNextBatch);

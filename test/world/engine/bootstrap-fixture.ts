@@ -15,7 +15,7 @@ import { addStack, connectionVia, withSimulation } from "./setup";
 import type { Outcome, Stack } from "./stack";
 
 /** The name of the resource whose random ID, the ticket, permits one bootstrap (see docs/safety.md 27). */
-export const TICKET = "cp-bootstrap";
+export const BOOTSTRAP_RESOURCE = "cp-bootstrap";
 const CONTROLLERS = ["c1", "c2", "c3", "c4", "c5", "c6"];
 const WORKERS = ["w1", "w2"];
 const SETTLE_SECONDS = 120;
@@ -46,7 +46,7 @@ export class BootstrapFixture {
         return withSimulation({ seed }, (sim, stack) => action(new BootstrapFixture(sim, stack)));
     }
 
-    anotherStack(name: string): Promise<Stack> {
+    addAnotherStack(name: string): Promise<Stack> {
         return addStack(this.sim, name);
     }
 
@@ -87,7 +87,7 @@ export class BootstrapFixture {
     }
 
     /** Runs an `up` that is killed right after the first matching change. Returns whether a change matched. */
-    async killedUp(
+    async upUntilKilled(
         hosts: readonly string[],
         shouldKill: (change: SimEvent, count: number) => boolean,
         options: BootstrapUpOptions = {},
@@ -124,7 +124,7 @@ export class BootstrapFixture {
     }
 
     /** The number of changes to hosts and clusters so far. */
-    get changes(): number {
+    get changeCount(): number {
         return this.sim.events.filter(isChange).length;
     }
 

@@ -7,7 +7,7 @@ import type { Patch } from "./simulated-process";
 export interface Outcome {
     /** The name of the resource. */
     readonly node: string;
-    readonly what: "check" | "diff" | "create" | "read" | "update" | "delete";
+    readonly method: "check" | "diff" | "create" | "read" | "update" | "delete";
     readonly error: Error | undefined;
     /** The update only stored its inputs, and its outputs report the host as unreachable. */
     readonly isStoredOnly?: boolean;
@@ -85,7 +85,7 @@ export class Command {
     get isAborted(): boolean {
         const { continueOnError = false, withoutMachine = [] } = this.options;
         if (this.isCancelled || (withoutMachine.length > 0 && !continueOnError)) return true;
-        const abortsRun = ({ what }: Outcome): boolean => !continueOnError || what === "check" || what === "diff";
+        const abortsRun = ({ method }: Outcome): boolean => !continueOnError || method === "check" || method === "diff";
         return this.isKilled || this.failures.some(abortsRun);
     }
 }

@@ -28,7 +28,7 @@ export function atNth(count: number, matches: Matcher, action: Listener): Listen
 }
 
 /** Matches the start of a hook or a maintenance command, on the named host or on any host. */
-export function ran(command: string, hostName?: string): Matcher {
+export function isCommandStart(command: string, hostName?: string): Matcher {
     return ({ detail, host, values }) =>
         detail === "run-command" && values?.["COMMAND"] === command && (hostName === undefined || host === hostName);
 }

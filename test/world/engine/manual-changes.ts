@@ -82,14 +82,14 @@ export function resetK0s(host: SimHost): void {
 }
 
 /** Stops k0s and deletes etcd's data. */
-export function loseData(host: SimHost): void {
+export function deleteEtcdData(host: SimHost): void {
     host.units.installed?.stop();
     host.files.removeTree(`${dataDirOf(host)}/etcd`);
 }
 
 /** Starts a controller without etcd's data and without a join token, so that it creates a second cluster with the same CA. */
 export function startStandalone(host: SimHost): void {
-    loseData(host);
+    deleteEtcdData(host);
     const unit = host.units.installed;
     if (unit === undefined) return;
     const args = unit.args.filter((arg) => !arg.startsWith("--token-file="));
@@ -97,7 +97,7 @@ export function startStandalone(host: SimHost): void {
 }
 
 /** Creates an unfinished autopilot plan. */
-export function createPlan({ cluster: { store } }: Simulation): KubeObject {
+export function createAutopilotPlan({ cluster: { store } }: Simulation): KubeObject {
     const definition = `${AUTOPILOT_PLANS.plural}.${AUTOPILOT_PLANS.group}`;
     if (store.get(RESOURCES.crds, definition) === undefined) {
         const spec = { names: { kind: AUTOPILOT_PLANS.kind }, scope: "Cluster" };

@@ -41,7 +41,7 @@ export function markerText({ files }: SimHost): string {
 }
 
 /** Returns the API server that a worker's kubelet uses, or "" if the worker never joined. */
-export function serverOf(host: Pick<SimHost, "files" | "units">): string {
+export function apiServerOf(host: Pick<SimHost, "files" | "units">): string {
     const kubeconfig = host.files.text(`${dataDirOf(host)}/kubelet.conf`) ?? "";
     return /https:\/\/([\d.]+|\[\S+\]):/.exec(kubeconfig)?.[1] ?? "";
 }

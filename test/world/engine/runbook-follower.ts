@@ -8,7 +8,7 @@ import { RESOURCES, type SimHost, type Simulation } from "../sim";
 import { isReady } from "../sim/k0s/kubelet";
 import { newSshKey } from "../support/ssh-key";
 import { AUTOPILOT_PLANS, removeMember, resetK0s } from "./manual-changes";
-import { dataDirOf, memberAt, runsK0s, serverOf } from "./queries";
+import { dataDirOf, memberAt, runsK0s, apiServerOf } from "./queries";
 import type { Outcome } from "./stack";
 
 /** A topic is the anchor of a runbook section. In these topics, the broken node is not the node that failed. */
@@ -161,7 +161,7 @@ export class RunbookFollower {
         const hasDuplicates = etcdMemberNames.length > 1;
         const staleName = hasDuplicates ? etcdMemberNames.find((name) => name !== host.hostName) : undefined;
         const node = { name: host.name, address: host.address, ...omitUndefined({ memberId }) };
-        const helper = this.liveController(serverOf(host));
+        const helper = this.liveController(apiServerOf(host));
         // The keys are the placeholders and example values that the runbook's commands use.
         const clusterValues = {
             ...omitUndefined({ LEASE: lease }),
@@ -169,7 +169,7 @@ export class RunbookFollower {
             "10.0.0.1": helper,
             ...(topic === "stranded-workers" && {
                 "10.0.0.1": urlHost(helper),
-                "10.0.0.3": serverOf(host).replace(/[[\]]/g, "\\$&"),
+                "10.0.0.3": apiServerOf(host).replace(/[[\]]/g, "\\$&"),
             }),
         };
         const section = replaceExamples(readSection(topic), { ...replacementsForNode(node), ...clusterValues });
@@ -192,7 +192,7 @@ export class RunbookFollower {
         this.perform(() => commands.forEach((command) => runCommand(command, this.sim, host)), description);
     }
 
-    private refusalOf({ node, what, error }: Outcome): Refusal | undefined {
+    private refusalOf({ node, method, error }: Outcome): Refusal | undefined {
         const message = error?.message ?? "";
         const topic = /Runbook: \S+#(\S+)/.exec(message)?.[1];
         if (topic === undefined) return undefined;
@@ -201,7 +201,7 @@ export class RunbookFollower {
         const leavingName = /EtcdMember (\S+) is leaving/.exec(message)?.[1];
         const leavingHost = this.sim.hosts.find(({ hostName }) => hostName === leavingName);
         if (leavingHost !== undefined) return { topic, lease, host: leavingHost, isRemoved: false };
-        return { topic, lease, host: this.sim.getHost(node), isRemoved: what === "delete" };
+        return { topic, lease, host: this.sim.getHost(node), isRemoved: method === "delete" };
     }
 
     /** Returns the address of a live controller, preferably not the worker's `current` API server. */

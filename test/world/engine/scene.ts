@@ -11,15 +11,15 @@ import { isCordoned } from "./queries";
 import { namesIn, registerProgram, type SceneProgram, workersOf } from "./scene-program";
 import type { Outcome, Stack, UpOptions } from "./stack";
 
-export { isCordon, isEviction, isReset, ran } from "./events";
+export { isCordon, isEviction, isReset, isCommandStart as ran } from "./events";
 
 /** The address of the load balancer in front of the controllers. */
-export const ADDRESS = "192.0.2.200";
+export const BALANCER_ADDRESS = "192.0.2.200";
 // These commands block and unblock k0s's join API, the port that the balancer's health checks probe.
-export const CLOSE = "iptables -I INPUT -p tcp --dport 9443 -j REJECT";
+export const BLOCK_JOIN_PORT = "iptables -I INPUT -p tcp --dport 9443 -j REJECT";
 const UNBLOCK_JOIN_PORT = "iptables -D INPUT -p tcp --dport 9443 -j REJECT";
 /** As in the EC2 example: a controller fails the balancer's health checks before it stops. */
-export const HOOKS = { beforeStop: [CLOSE, "sleep 30"], afterStart: [UNBLOCK_JOIN_PORT] };
+export const BALANCER_HOOKS = { beforeStop: [BLOCK_JOIN_PORT, "sleep 30"], afterStart: [UNBLOCK_JOIN_PORT] };
 
 const CONTROLLERS = "c1 c2 c3 c4 c5 c6 c7";
 const WORKERS = "w1 w2 w3 w4 w5 w6";
@@ -44,7 +44,7 @@ export class Scene {
     outcomes: readonly Outcome[] = [];
     /** The balancer's current targets. */
     targets = "";
-    private address = ADDRESS;
+    private address = BALANCER_ADDRESS;
 
     private constructor(
         readonly sim: Simulation,
@@ -148,8 +148,8 @@ export class Scene {
         this.targets = names;
         const { network } = this.sim.world;
         const hosts = namesIn(names).map((name) => this.sim.getHost(name));
-        const group = network.targetGroups.get(ADDRESS);
-        if (group === undefined) return network.addLoadBalancer(ADDRESS, hosts);
+        const group = network.targetGroups.get(BALANCER_ADDRESS);
+        if (group === undefined) return network.addLoadBalancer(BALANCER_ADDRESS, hosts);
         group.deregister(...group.targets.filter((host) => !hosts.includes(host)));
         group.register(...hosts.filter((host) => !group.targets.includes(host)));
     }
@@ -158,7 +158,7 @@ export class Scene {
         const { sim, start } = this;
         const { balancer, targets = CONTROLLERS, role = "controller+worker" } = start;
         for (const name of namesIn(`${CONTROLLERS} ${WORKERS}`)) this.addMachine(name);
-        if (balancer === "nlb") sim.addNetworkLoadBalancer(ADDRESS);
+        if (balancer === "nlb") sim.addNetworkLoadBalancer(BALANCER_ADDRESS);
         if (typeof balancer === "function") this.address = balancer(sim);
         else this.retarget(targets);
         const spec =

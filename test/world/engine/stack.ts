@@ -34,7 +34,7 @@ interface Plan {
 }
 
 /** A call of the provider that may change the state. */
-interface Step extends Pick<Outcome, "node" | "what"> {
+interface Step extends Pick<Outcome, "node" | "method"> {
     /** The resource's state before the step. */
     readonly before?: StoredResource;
     readonly goal?: Plan["goal"];
@@ -86,7 +86,7 @@ export class Stack {
      * Simulates the start of an `up` that replaces this node's VM delete-first. The engine diffs the node with an
      * unknown `host` and deletes it, before the program has registered the node.
      */
-    cascade(name: string): Promise<readonly Outcome[]> {
+    deleteForMachineReplacement(name: string): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
             const stored = this.state.get(name);
             if (stored === undefined) throw new Error(`the stack has no resource ${name}`);
@@ -100,7 +100,7 @@ export class Stack {
     refresh(options?: UpOptions): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
             const read = ([node, stored]: NamedResource): Promise<boolean> =>
-                this.runStep(command, { node, what: "read", before: stored }, async () => {
+                this.runStep(command, { node, method: "read", before: stored }, async () => {
                     const { id, props } = await providerOf(command, node, stored.outs).read(stored.id, stored.outs);
                     return id === undefined || props === undefined ? undefined : { ...stored, id, outs: props };
                 });
@@ -166,9 +166,9 @@ export class Stack {
     ): Promise<Plan | undefined> {
         const provider = providerOf(command, node, args);
         const stored = this.state.get(node);
-        let what: Outcome["what"] = "check";
+        let method: Outcome["method"] = "check";
         const check = async (olds: RawObject): Promise<Plan["goal"]> => {
-            what = "check";
+            method = "check";
             const { inputs, failures } = await provider.check(olds, args);
             if (failures.length === 0) return { inputs, dependsOn, isUnfinished: false };
             throw new Error(failures.map(({ property, reason }) => `${property}: ${reason}`).join("\n"));
@@ -176,14 +176,14 @@ export class Stack {
         try {
             const goal = await check(stored?.inputs ?? {});
             if (stored === undefined) return { goal, action: "create" };
-            what = "diff";
+            method = "diff";
             const { changes, replaces, deleteBeforeReplace } = await provider.diff(stored.id, stored.outs, goal.inputs);
             if (replaces.length === 0 && stored.isPendingReplacement !== true)
                 return { goal, action: changes || stored.isUnfinished ? "update" : "none" };
             // The engine checks a replacement again, without the old inputs.
             return { goal: await check({}), action: deleteBeforeReplace ? "delete and create" : "create" };
         } catch (error) {
-            command.outcomes.push({ node, what, error: error as Error });
+            command.outcomes.push({ node, method, error: error as Error });
             return undefined;
         }
     }
@@ -194,19 +194,19 @@ export class Stack {
         const stored = this.state.get(node);
         const create = async (): Promise<StoredResource> => ({ ...goal, ...(await provider.create(goal.inputs)) });
         if (stored === undefined || action === "create")
-            return this.runStep(command, { node, what: "create", goal }, create);
+            return this.runStep(command, { node, method: "create", goal }, create);
         if (action === "delete and create") {
             if (stored.isPendingReplacement !== true && !(await this.deleteResource(command, node, stored)))
                 return false;
             const before = { ...stored, isPendingReplacement: true };
             this.state.set(node, before);
-            return !command.isAborted && this.runStep(command, { node, what: "create", before, goal }, create);
+            return !command.isAborted && this.runStep(command, { node, method: "create", before, goal }, create);
         }
         if (action === "none") {
             this.state.set(node, { ...stored, ...goal });
             return true;
         }
-        return this.runStep(command, { node, what: "update", before: stored, goal }, async () => {
+        return this.runStep(command, { node, method: "update", before: stored, goal }, async () => {
             const { outs } = await provider.update(stored.id, stored.outs, goal.inputs);
             return { ...goal, id: stored.id, outs: withoutSecretMarks(outs) };
         });
@@ -239,7 +239,7 @@ export class Stack {
 
     private async deleteResource(command: Command, node: string, before: StoredResource): Promise<boolean> {
         if (before.isPendingReplacement === true && !this.replaced.has(before)) return this.state.delete(node);
-        return this.runStep(command, { node, what: "delete", before }, async () => {
+        return this.runStep(command, { node, method: "delete", before }, async () => {
             await providerOf(command, node, before.outs).delete(before.id, before.outs);
             return undefined;
         });
@@ -247,7 +247,7 @@ export class Stack {
 
     /** Returns whether the action succeeded. Stores its result, or the partial state that its error carries. */
     private async runStep(command: Command, step: Step, action: () => Promise<StoredResource | undefined>) {
-        const { node, what, before, goal } = step;
+        const { node, method, before, goal } = step;
         let error: Error | undefined;
         let after = before;
         try {
@@ -261,20 +261,20 @@ export class Stack {
         // A provider that outlives its engine cannot store a result, and receives no further call.
         if (command.isKilled) return new Promise<boolean>(() => undefined);
         if (after !== before) this.store(step, after);
-        const isStoredOnly = what === "update" && this.state.get(node)?.outs["status"] === "unreachable";
-        command.outcomes.push({ node, what, error, isStoredOnly });
+        const isStoredOnly = method === "update" && this.state.get(node)?.outs["status"] === "unreachable";
+        command.outcomes.push({ node, method, error, isStoredOnly });
         if (error !== undefined) command.options.onFailure?.();
         return error === undefined;
     }
 
     /** Writes a step's result to the state. A create moves the resource that it replaces to `replaced`. */
-    private store({ node, what, before }: Step, after: StoredResource | undefined): void {
+    private store({ node, method, before }: Step, after: StoredResource | undefined): void {
         if (before !== undefined && this.replaced.delete(before)) {
             if (after !== undefined) this.replaced.set(after, node);
             return;
         }
         const current = this.state.get(node);
-        if (what === "create" && current !== undefined && current !== before) this.replaced.set(current, node);
+        if (method === "create" && current !== undefined && current !== before) this.replaced.set(current, node);
         if (after === undefined) this.state.delete(node);
         else this.state.set(node, after);
     }

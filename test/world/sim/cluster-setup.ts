@@ -1,7 +1,7 @@
 /** Installs and starts k0s on simulated hosts without the provider, to set up tests. */
 import type { SimCluster } from "./k0s/cluster";
 import { ControllerDaemon } from "./k0s/controller";
-import { nodeConfigOf, tokenServer } from "./k0s/node-config";
+import { nodeConfigOf, joinEndpoint } from "./k0s/node-config";
 import { writeEtcdData } from "./k0s/pki-files";
 import type { SimHost } from "./model/host";
 import { installK0sBinary, K0S_PATH } from "./model/k0s-binary";
@@ -41,7 +41,7 @@ export function startJoin(host: SimHost, role: SimRole, controller: SimHost, con
         throw new Error(`${controller.name} is not a running controller`);
     }
     const tokenRole = role === "worker" ? "worker" : "controller";
-    const server = tokenServer(daemon.config, tokenRole);
+    const server = joinEndpoint(daemon.config, tokenRole);
     const unit = install(host, role, config, { hasToken: true });
     host.files.write(TOKEN_PATH, daemon.cluster.createToken(tokenRole, server, TOKEN_SECONDS), 0o600);
     unit.start();

@@ -13,7 +13,7 @@ export function invariantViolations(world: SimWorld): string[] {
     const clusters = world.clusters.filter(({ isSuperseded }) => !isSuperseded);
     return [
         ...problems.map(({ host, detail }) => (host === undefined ? detail : `${host}: ${detail}`)),
-        ...quorumLosses.map((event) => `etcd had no quorum at ${event.at.toFixed(1)} s`),
+        ...quorumLosses.map((event) => `etcd had no quorum at ${event.time.toFixed(1)} s`),
         ...(clusters.length > 1 ? [`there are ${clusters.length} clusters`] : []),
         ...splitBrainViolations(world),
         ...clusters.flatMap(membershipViolations),

@@ -15,7 +15,7 @@ describe("a simulated kubelet's Lease", () => {
         const { cluster, world } = await startWithHosts(1, { speed: 0, flapNewNodes: false });
         const target = { resource: RESOURCES.leases, namespace: NODE_LEASES } as ApiTarget;
         const response = { status: 200, content: { metadata: { name: "c1" } } };
-        const toRealTime = (seconds: number) => world.clock.toEpochMs(seconds) + world.clock.drift;
+        const toRealTime = (seconds: number) => world.clock.toEpochMs(seconds) + world.clock.realTimeOffsetMs;
         // The kubelet renews every 10 s, so each of the four reads finds a new renewal, with an age that grows by 1 s.
         const renewTimes = Array.from({ length: 4 }, () => {
             world.clock.advance(11);

@@ -243,7 +243,7 @@ export class Simulation {
 
     /** Makes the controller's next leave fail: k0s is killed before it leaves, and clears the request when it restarts. */
     interruptNextLeave(name: string): void {
-        this.getHost(name).revokesNextLeave = true;
+        this.getHost(name).crashesDuringNextLeave = true;
     }
 
     addPod(nodeName: string, options: PodOptions): KubeObject {

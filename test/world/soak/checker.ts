@@ -59,12 +59,12 @@ export class Checker {
     }
 
     requireSuccess(outcomes: readonly Outcome[]): void {
-        for (const { what, node, error } of outcomes)
-            if (error !== undefined) this.report(`${what} of ${node} must succeed, but failed: ${error.message}`);
+        for (const { method, node, error } of outcomes)
+            if (error !== undefined) this.report(`${method} of ${node} must succeed, but failed: ${error.message}`);
     }
 
     /** Requires that an `up` had no steps, because the cluster already matched the program. */
     requireNoWork(outcomes: readonly Outcome[]): void {
-        this.report(...outcomes.map(({ what, node }) => `a repeated up still had to ${what} ${node}`));
+        this.report(...outcomes.map(({ method, node }) => `a repeated up still had to ${method} ${node}`));
     }
 }

@@ -112,7 +112,7 @@ export class Trial {
         checker.require(outcomes !== undefined, `a command has not finished after ${COMMAND_LIMIT_SECONDS} s`);
         if (outcomes === undefined) return [];
         this.options.totals.operations += outcomes.length;
-        for (const { node, what, error } of outcomes) this.note(`  ${what} ${node}: ${error?.message ?? "done"}`);
+        for (const { node, method, error } of outcomes) this.note(`  ${method} ${node}: ${error?.message ?? "done"}`);
         const isUndisturbed = checker.faults.disruptions === disruptionsBefore;
         checker.notify((invariant) => invariant.afterCommand?.(outcomes, isUndisturbed));
         return outcomes;

@@ -210,7 +210,7 @@ export class Engine {
     }
 
     /** Returns the sorted names of the stored resources whose type ends with `type`, such as `mke:WorkerNode`. */
-    async names(type: string): Promise<string[]> {
+    async resourceNames(type: string): Promise<string[]> {
         const urns = (await this.resources()).map(({ urn }) => urn.split("::"));
         // A URN has the form "urn:pulumi:STACK::PROJECT::TYPE::NAME".
         return urns.flatMap(([, , fullType = "", name = ""]) => (fullType.endsWith(type) ? [name] : [])).sort();

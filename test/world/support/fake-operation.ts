@@ -152,7 +152,7 @@ export function buildOperation(options: OperationFixtureOptions = {}) {
 }
 
 /** Overrides for the etcd member and the API server that run on the target host. */
-export interface OwnServers {
+export interface TargetServerOverrides {
     readonly clusterId?: bigint;
     readonly memberId?: bigint;
     readonly moveLeader?: Etcd["moveLeader"];
@@ -164,7 +164,10 @@ export interface OwnServers {
  * Fakes the etcd member and the API server on the target host, by replacing the module exports through which stages
  * connect. Returns a function that restores the real clients.
  */
-export function ownServers({ operation, calls, etcd, kube }: OperationFixture, overrides: OwnServers = {}): () => void {
+export function fakeTargetServers(
+    { operation, calls, etcd, kube }: OperationFixture,
+    overrides: TargetServerOverrides = {},
+): () => void {
     const { clusterId = etcd.clusterId, memberId = memberIdOf("c3") } = overrides;
     const state: EtcdState = { clusterId, memberId, leaderId: etcd.leaderId, members: [] };
     const moveLeader = overrides.moveLeader ?? (async (id: bigint): Promise<void> => void (etcd.leaderId = id));
@@ -174,13 +177,13 @@ export function ownServers({ operation, calls, etcd, kube }: OperationFixture, o
     };
     Object.assign(etcdClient, { connectEtcd });
     Object.assign(kubeClient, { connectKube: async () => fakeKube([], kube, overrides.kube) });
-    return restoreServers;
+    return restoreRealClients;
 }
 
 const realClients = { connectEtcd: etcdClient.connectEtcd, connectKube: kubeClient.connectKube };
 
 /** Restores the real clients. Runs after every test in every file, so that no fake leaks into the next test. */
-export function restoreServers(): void {
+export function restoreRealClients(): void {
     Object.assign(etcdClient, { connectEtcd: realClients.connectEtcd });
     Object.assign(kubeClient, { connectKube: realClients.connectKube });
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { root } from "./root";
 
 /** Reads and parses a JSON fixture. */
-export function fixture(name: string): unknown {
+export function jsonFixture(name: string): unknown {
     return JSON.parse(textFixture(name)) as unknown;
 }
 

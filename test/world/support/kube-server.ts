@@ -9,13 +9,13 @@ import { EtcdCluster } from "./etcd-server";
 import { loopbackHost } from "./loopback-host";
 import { TestCa } from "./pki";
 import { findBinary, freePort, ServerProcess, temporaryFolder } from "./server-process";
-import { fixture } from "./fixtures";
+import { jsonFixture } from "./fixtures";
 
 const START_TIMEOUT_MS = 90_000;
 const CRD_PATH = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
 /** The binaries that `KubeServer` needs. */
-export const KUBE_SERVER_PARTS = ["etcd", "kube-apiserver"] as const;
+export const KUBE_SERVER_PREREQUISITES = ["etcd", "kube-apiserver"] as const;
 
 /** A real kube-apiserver on a real etcd, with the CRDs of k0s, and an admin's credentials. */
 export class KubeServer {
@@ -103,8 +103,8 @@ export class KubeServer {
     }
 
     private async installCrds(): Promise<void> {
-        await this.request("POST", CRD_PATH, fixture("crd-etcdmembers.json"));
-        await this.request("POST", CRD_PATH, fixture("crd-controlnodes.json"));
+        await this.request("POST", CRD_PATH, jsonFixture("crd-etcdmembers.json"));
+        await this.request("POST", CRD_PATH, jsonFixture("crd-controlnodes.json"));
         await this.process?.waitUntil(async () => {
             await this.request("GET", "/apis/etcd.k0sproject.io/v1beta1/etcdmembers");
             await this.request("GET", "/apis/autopilot.k0sproject.io/v1beta2/controlnodes");

@@ -46,7 +46,7 @@ function layerDescriptor({ content, mediaType = "application/octet-stream", titl
 }
 
 /** Builds an image index with one Linux manifest per architecture. */
-export function index(platforms: Readonly<Record<string, PushedManifest>>): PushedManifest {
+export function imageIndex(platforms: Readonly<Record<string, PushedManifest>>): PushedManifest {
     const manifests = Object.entries(platforms).map(([architecture, manifest]) => ({
         mediaType: MANIFEST,
         ...descriptor(manifest),

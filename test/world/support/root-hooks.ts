@@ -4,7 +4,7 @@ import type { Context } from "mocha";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { Simulation } from "../sim";
 import { useTransport } from "../sim/servers/in-memory";
-import { restoreServers } from "./fake-operation";
+import { restoreRealClients } from "./fake-operation";
 import { newRun } from "./provider";
 import { isCi, missingInCi } from "./prerequisites";
 import { root } from "./root";
@@ -30,7 +30,7 @@ export const mochaHooks = { beforeAll: selectTransport, afterEach: resetProcessS
  * tests keep the SSH connections and the provider's memory (the "run").
  */
 function resetProcessState(): void {
-    restoreServers();
+    restoreRealClients();
     if (Simulation.open.size > 0) return;
     closeAll();
     newRun();

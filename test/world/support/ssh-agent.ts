@@ -1,7 +1,7 @@
 /** Runs a real ssh-agent for tests, and sets environment variables such as SSH_AUTH_SOCK temporarily. */
 import { execFileSync, spawn } from "node:child_process";
 import { join } from "node:path";
-import { setEnvironment } from "./log-level";
+import { setEnvironment } from "./environment";
 import { temporaryFolder } from "./server-process";
 
 /** An ssh-agent process with a private socket. */

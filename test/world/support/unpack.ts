@@ -12,7 +12,7 @@ const IN_MEMORY: ContentStore = {
 };
 
 /** Returns the entries of a small gzipped archive. */
-export async function entriesOf(archive: Buffer): Promise<TarEntry<Buffer>[]> {
+export async function archiveEntries(archive: Buffer): Promise<TarEntry<Buffer>[]> {
     const entries = await unpackTar([gunzipSync(archive)], IN_MEMORY);
     return entries.map((entry) => ({ ...entry, content: entry.content && toBuffer(entry.content) }));
 }

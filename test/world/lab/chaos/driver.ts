@@ -172,8 +172,8 @@ export class ChaosDriver {
 
     private async namesInState(): Promise<readonly string[]> {
         return [
-            ...(await this.lab.engine.names("mke:ControllerNode")),
-            ...(await this.lab.engine.names("mke:WorkerNode")),
+            ...(await this.lab.engine.resourceNames("mke:ControllerNode")),
+            ...(await this.lab.engine.resourceNames("mke:WorkerNode")),
         ];
     }
 

@@ -50,7 +50,7 @@ export class App {
     }
 
     /** The Node labels that each bound claim requires. */
-    get volumes(): ReadonlyMap<string, Labels> {
+    get volumeAffinities(): ReadonlyMap<string, Labels> {
         return this.claims.affinities;
     }
 
@@ -265,7 +265,7 @@ export class App {
                 options,
                 nodes: pod.daemonSetNode === undefined ? nodes : daemonNodes,
                 siblings: this.pods.map(({ object }) => object),
-                volumeAffinity: this.volumes.get(pod.claimName),
+                volumeAffinity: this.volumeAffinities.get(pod.claimName),
                 topologyKey: volumeKind?.topologyKey,
                 claimError: this.claims.schedulingError(pod.claimName),
                 requestedCpu: (name) => cluster.apps.requestedCpu(name),

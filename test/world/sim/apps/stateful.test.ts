@@ -149,7 +149,7 @@ describe("a simulated stateful application", () => {
         sim.cluster.store.delete(RESOURCES.nodes, "w1");
         sim.advance(20);
         assert.deepEqual([...topolvmApp.claims.disks], [["data-db-1", "w2"]]);
-        assert.equal(cache.volumes.size, 0);
+        assert.equal(cache.volumeAffinities.size, 0);
     });
 
     it("labels a new Node only after the configured delays", () => {

@@ -1,6 +1,6 @@
 /** A simulated cluster: etcd, the Kubernetes objects, the running controllers, their Leases and the join tokens. */
 import { randomUUID } from "node:crypto";
-import { fixture } from "../../support/fixtures";
+import { jsonFixture } from "../../support/fixtures";
 import { Applications } from "../apps/applications";
 import { TIMING } from "../timing";
 import type { Endpoint } from "../model/address";
@@ -81,7 +81,7 @@ export class SimCluster {
             const metadata = name === "kube-system" ? { name, uid: this.id } : { name };
             this.store.create(RESOURCES.namespaces, { metadata, status: { phase: "Active" } });
         }
-        for (const crd of CRD_FIXTURES) this.store.create(RESOURCES.crds, fixture(crd) as KubeObject);
+        for (const crd of CRD_FIXTURES) this.store.create(RESOURCES.crds, jsonFixture(crd) as KubeObject);
         world.clusters.push(this);
     }
 
@@ -200,7 +200,7 @@ export function describeEtcdMember({ metadata, spec, status }: KubeObject): stri
 }
 
 /** Returns the etcd member whose ID is in the status of an EtcdMember object. */
-export function memberOf({ etcd }: SimCluster, { status }: KubeObject): EtcdMember | undefined {
+export function etcdMemberOf({ etcd }: SimCluster, { status }: KubeObject): EtcdMember | undefined {
     const hexId = status?.["memberID"];
     return typeof hexId === "string" && hexId !== "" ? etcd.member(BigInt(`0x${hexId}`)) : undefined;
 }

@@ -16,7 +16,7 @@ export function publishEtcdMember({ cluster, host, config, invocationId }: Contr
 }
 
 /** Writes the status of the controller's EtcdMember. */
-export function publishStatus({ cluster, host, config, member }: ControllerDaemon): void {
+export function publishEtcdMemberStatus({ cluster, host, config, member }: ControllerDaemon): void {
     if (cluster === undefined || member === undefined || host.losesMemberStatus) return;
     const conditions = [joinedCondition(true, "Member joined", cluster.now())];
     const status = { conditions, memberID: member.id.toString(16), peerAddress: config.peerAddress };

@@ -6,7 +6,7 @@ import type { ConnectionHandler } from "../model/host";
 import type { KubeObject } from "../model/store";
 import { TIMING } from "../timing";
 import { SimCluster } from "./cluster";
-import { publishControlNode, publishEtcdMember, publishStatus } from "./controller-objects";
+import { publishControlNode, publishEtcdMember, publishEtcdMemberStatus } from "./controller-objects";
 import { discardInput, K0sDaemon, type StopSignal } from "./daemon";
 import { joinCluster } from "./join";
 import { Kubelet } from "./kubelet";
@@ -69,7 +69,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         this.startApi();
         this.isStatusAvailable = true;
         publishEtcdMember(this);
-        publishStatus(this);
+        publishEtcdMemberStatus(this);
         publishControlNode(this);
         if (this.config.enableWorker) this.newKubelet(cluster).startEstablished();
         return cluster;
@@ -157,7 +157,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         if (this.isLeaving || object.spec?.["leave"] !== true) return;
         this.isLeaving = true;
         this.schedule(TIMING.leaveRemovesMember, () => this.leave(REMOVAL_ATTEMPTS));
-        if (this.host.revokesNextLeave) return;
+        if (this.host.crashesDuringNextLeave) return;
         this.schedule(TIMING.leaveStopsApi, () => {
             this.kubelet?.stop();
             this.isApiRunning = false;
@@ -172,8 +172,8 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
 
     private leave(attemptsLeft: number): void {
         const { cluster, member, host } = this;
-        if (host.revokesNextLeave) {
-            host.revokesNextLeave = false;
+        if (host.crashesDuringNextLeave) {
+            host.crashesDuringNextLeave = false;
             return this.unit.crash("killed");
         }
         if (cluster === undefined || member === undefined) return;
@@ -285,7 +285,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         if (cluster === undefined || !this.isEtcdRunning) return;
         publishEtcdMember(this);
         this.schedule(TIMING.etcdMemberStatus, () => {
-            publishStatus(this);
+            publishEtcdMemberStatus(this);
             publishControlNode(this);
         });
         if (!this.config.enableWorker) return;

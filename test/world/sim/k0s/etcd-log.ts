@@ -5,7 +5,7 @@ const TAG = { type: 8, crc: 16, data: 26, nodeId: 8, clusterId: 16, index: 8, te
 const RECORD_TYPE = { metadata: 1, crc: 4, snapshot: 5 };
 
 /** Returns the first three records: a checksum, the member and cluster IDs, and an empty snapshot. The CRCs are fixed. */
-export function etcdLog(memberId: bigint, clusterId: bigint): Buffer {
+export function etcdWalHeader(memberId: bigint, clusterId: bigint): Buffer {
     const metadata = [TAG.nodeId, ...varint(memberId), TAG.clusterId, ...varint(clusterId)];
     return Buffer.concat([
         frame(encodeRecord(RECORD_TYPE.crc, 0n)),

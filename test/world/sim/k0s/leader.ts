@@ -7,7 +7,7 @@ import { TIMING } from "../timing";
 import type { SimTimer } from "../model/clock";
 import { EtcdError } from "../model/etcd";
 import { type KubeObject, RESOURCES } from "../model/store";
-import { memberOf, type SimCluster } from "./cluster";
+import { etcdMemberOf, type SimCluster } from "./cluster";
 import type { ControllerDaemon } from "./controller";
 import { conditionOf, joinedCondition, LABELS } from "./objects";
 
@@ -86,7 +86,7 @@ export class K0sLeader {
 
     private reconcile(object: KubeObject, holder: ControllerDaemon): void {
         if (object.status?.["memberID"] === undefined) return;
-        const member = memberOf(this.cluster, object);
+        const member = etcdMemberOf(this.cluster, object);
         if (member === undefined) return this.markNotJoined(object, "No such member ID");
         if (object.spec?.["leave"] !== true) return;
         if (object.status["peerAddress"] === holder.config.peerAddress) return this.stepDown(object, holder);

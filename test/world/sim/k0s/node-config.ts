@@ -1,7 +1,7 @@
 /** Derives the configuration of a simulated k0s process from its arguments and its k0s.yaml. */
 import { isIP } from "node:net";
 import { parseAllDocuments, stringify } from "yaml";
-import { type Endpoint, serverOf, httpsUrl, PORTS } from "../model/address";
+import { type Endpoint, endpointOf, httpsUrl, PORTS } from "../model/address";
 import type { SimHost } from "../model/host";
 import type { Unit } from "../model/units";
 import { versionOfBinary } from "../model/k0s-binary";
@@ -114,12 +114,12 @@ function storageOf({ raw, peerAddress }: NodeConfig): object {
  * Returns the host and port that join tokens contain. A port in the external address applies to both roles (api.go in
  * k0s 1.36.3).
  */
-export function tokenServer(config: NodeConfig, role: "controller" | "worker"): Endpoint {
+export function joinEndpoint(config: NodeConfig, role: "controller" | "worker"): Endpoint {
     const { externalAddress } = config;
     const port = role === "worker" ? config.apiPort : config.joinPort;
     if (externalAddress === undefined) return { host: config.apiAddress, port };
     if (isIP(externalAddress) !== 0) return { host: externalAddress, port };
-    const external = serverOf(`https://${externalAddress}`);
+    const external = endpointOf(`https://${externalAddress}`);
     return external.port === 0 ? { host: external.host, port } : external;
 }
 

@@ -1,6 +1,6 @@
 /** Writes and reads the certificates and etcd data in a simulated controller's data directory. */
 import type { SimHost } from "../model/host";
-import { etcdLog } from "./etcd-log";
+import { etcdWalHeader } from "./etcd-log";
 import { type ClusterPki, kubeconfig } from "../model/pki";
 
 /** A placeholder for keys that a real controller has but the simulation never reads. */
@@ -41,14 +41,14 @@ export function databasePath(dataDir: string): string {
     return `${dataDir}/etcd/member/snap/db`;
 }
 
-export function etcdLogPath(dataDir: string): string {
+export function etcdWalPath(dataDir: string): string {
     return `${dataDir}/etcd/member/wal/0000000000000000-0000000000000000.wal`;
 }
 
 /** Writes the database and the log. `etcdId` is etcd's own cluster ID, whereas `data.clusterId` is the Kubernetes cluster's. */
 export function writeEtcdData(host: SimHost, dataDir: string, data: EtcdData, etcdId: bigint): void {
     host.files.write(databasePath(dataDir), JSON.stringify(data), 0o600);
-    host.files.write(etcdLogPath(dataDir), etcdLog(BigInt(`0x${data.memberId}`), etcdId), 0o600);
+    host.files.write(etcdWalPath(dataDir), etcdWalHeader(BigInt(`0x${data.memberId}`), etcdId), 0o600);
 }
 
 /** Writes the empty database that exists before a joining etcd has reached a peer. */
@@ -57,7 +57,7 @@ export function writeEmptyDatabase(host: SimHost, dataDir: string): void {
 }
 
 export function hasEmptyDatabase({ files }: SimHost, dataDir: string): boolean {
-    return files.text(databasePath(dataDir)) !== undefined && files.text(etcdLogPath(dataDir)) === undefined;
+    return files.text(databasePath(dataDir)) !== undefined && files.text(etcdWalPath(dataDir)) === undefined;
 }
 
 /** Returns undefined if the host has no etcd database. */

@@ -4,7 +4,7 @@ import { type KubeObject, RESOURCES } from "../model/store";
 import type { SimCluster } from "./cluster";
 import { POD_RETRY_SECONDS, podSyncErrorLine } from "./system-pods";
 
-export const ROUTER_CONFIG = "/etc/cni/net.d/10-kuberouter.conflist";
+export const KUBE_ROUTER_CNI_FILE = "/etc/cni/net.d/10-kuberouter.conflist";
 const NAMESPACE = "kube-system";
 
 /** The index of the next /24 range that each cluster tries to allocate. */
@@ -27,23 +27,23 @@ export function nextPodCidr(cluster: SimCluster): string {
 /** kube-router adds the Node's CIDR to the ranges in the existing CNI file. The first pod gives the bridge its address. */
 export function startRouter({ store }: SimCluster, host: SimHost, nodeName: string): void {
     const cidr = String(store.get(RESOURCES.nodes, nodeName)?.spec?.["podCIDR"]);
-    const ranges = [...new Set([...rangesOn(host), cidr])].map((subnet) => [{ subnet }]);
+    const ranges = [...new Set([...podCidrsOn(host), cidr])].map((subnet) => [{ subnet }]);
     const bridge = { type: "bridge", bridge: "kube-bridge", ipam: { type: "host-local", ranges } };
-    host.files.write(ROUTER_CONFIG, JSON.stringify({ name: "mynet", plugins: [bridge] }));
+    host.files.write(KUBE_ROUTER_CNI_FILE, JSON.stringify({ name: "mynet", plugins: [bridge] }));
     attachPodToBridge(host);
 }
 
 /** Returns the pod CIDRs in the host's CNI file. */
-export function rangesOn({ files }: SimHost): string[] {
-    return [...(files.text(ROUTER_CONFIG)?.match(/(?<="subnet":")[^"]+/g) ?? [])];
+export function podCidrsOn({ files }: SimHost): string[] {
+    return [...(files.text(KUBE_ROUTER_CNI_FILE)?.match(/(?<="subnet":")[^"]+/g) ?? [])];
 }
 
 /** Simulates the bridge CNI plugin. Returns the error if the pod gets no address. */
 function attachPodToBridge(host: SimHost): string | undefined {
     if (host.cniError !== undefined) return host.cniError;
-    for (const gateway of rangesOn(host).map((cidr) => cidr.replace(".0/", ".1/"))) {
-        if (host.gateways.length === 0) host.gateways.push(gateway);
-        if (!host.gateways.includes(gateway))
+    for (const gateway of podCidrsOn(host).map((cidr) => cidr.replace(".0/", ".1/"))) {
+        if (host.bridgeAddresses.length === 0) host.bridgeAddresses.push(gateway);
+        if (!host.bridgeAddresses.includes(gateway))
             return `"kube-bridge" already has an IP address different from ${gateway}`;
     }
     return undefined;
@@ -80,6 +80,6 @@ function startSandbox(cluster: SimCluster, pod: KubeObject): void {
     }
     const status = host.hasDiskPressure
         ? { phase: "Failed", reason: "Evicted", message: "The node had condition: [DiskPressure]." }
-        : { phase: "Running", podIP: rangesOn(host)[0]?.replace(".0/24", ".2") };
+        : { phase: "Running", podIP: podCidrsOn(host)[0]?.replace(".0/24", ".2") };
     cluster.store.update(RESOURCES.pods, name, (object) => (object.status = status), namespace);
 }

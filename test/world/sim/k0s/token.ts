@@ -1,6 +1,6 @@
 /** Encodes and decodes k0s join tokens. */
 import { gunzipSync, gzipSync } from "node:zlib";
-import { type Endpoint, serverOf, httpsUrl } from "../model/address";
+import { type Endpoint, endpointOf, httpsUrl } from "../model/address";
 import { formatKubeconfig, parseKubeconfig } from "../model/pki";
 
 export type TokenRole = "controller" | "worker";
@@ -27,7 +27,7 @@ export function decodeToken(text = ""): JoinToken | undefined {
         const { server, ca, firstUser } = parseKubeconfig(gunzipSync(Buffer.from(text.trim(), "base64")).toString());
         const [id = "", secret = ""] = firstUser?.user.token?.split(".") ?? [];
         const role = firstUser?.name === USER_NAMES.controller ? "controller" : "worker";
-        return { role, ...serverOf(server), ca, id, secret };
+        return { role, ...endpointOf(server), ca, id, secret };
     } catch {
         return undefined;
     }

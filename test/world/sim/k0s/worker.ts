@@ -1,12 +1,12 @@
 /** A simulated `k0s worker` process. */
-import { type Endpoint, serverOf, httpsUrl, PORTS } from "../model/address";
+import { type Endpoint, endpointOf, httpsUrl, PORTS } from "../model/address";
 import type { ConnectionHandler } from "../model/host";
 import { kubeconfig, parseKubeconfig } from "../model/pki";
 import { TIMING } from "../timing";
 import type { SimCluster } from "./cluster";
 import { discardInput, K0sDaemon } from "./daemon";
 import { Kubelet } from "./kubelet";
-import { tokenServer } from "./node-config";
+import { joinEndpoint } from "./node-config";
 import { missingImageLine, POD_RETRY_SECONDS } from "./system-pods";
 import { decodeToken } from "./token";
 
@@ -27,10 +27,10 @@ export class WorkerDaemon extends K0sDaemon {
     protected startComponentsInstantly(cluster: SimCluster | undefined): SimCluster {
         const [controller] = cluster?.daemons ?? [];
         if (cluster === undefined || controller === undefined) throw new Error("a worker needs a running controller");
-        const serverUrl = httpsUrl(tokenServer(controller.config, "worker"));
+        const serverUrl = httpsUrl(joinEndpoint(controller.config, "worker"));
         this.writeFiles(cluster, serverUrl);
         this.newKubelet(cluster).startEstablished();
-        this.watchBalancer(serverOf(serverUrl));
+        this.watchBalancer(endpointOf(serverUrl));
         this.isStatusAvailable = true;
         return cluster;
     }
@@ -75,7 +75,7 @@ export class WorkerDaemon extends K0sDaemon {
     private onConnected(cluster: SimCluster, serverUrl: string): void {
         this.writeFiles(cluster, serverUrl);
         this.startKubelet(cluster);
-        this.watchBalancer(serverOf(serverUrl));
+        this.watchBalancer(endpointOf(serverUrl));
         this.schedule(TIMING.workerReady + TIMING.workerStatus, () => (this.isStatusAvailable = true));
     }
 
@@ -121,7 +121,7 @@ export class WorkerDaemon extends K0sDaemon {
 
     /** Returns the cluster whose API server responds at the URL, if any. */
     private clusterAt(serverUrl: string): SimCluster | undefined {
-        const { host, port } = serverOf(serverUrl);
+        const { host, port } = endpointOf(serverUrl);
         const route = this.world.network.route(this.host, host, port);
         if (route.verdict !== "open") return undefined;
         return this.world.clusters.find((cluster) => cluster.daemonOnHost(route.host) && cluster.etcd.isAvailable);
@@ -133,7 +133,7 @@ export class WorkerDaemon extends K0sDaemon {
         if (cluster === undefined) return undefined;
         // The cache lists the controllers of a restored cluster only after the worker has reached that cluster.
         if (cluster.backup !== undefined && !cluster.kubelets.has(this.config.nodeName)) return undefined;
-        const serverUrls = [...cluster.daemons].map(({ config }) => httpsUrl(tokenServer(config, "worker")));
+        const serverUrls = [...cluster.daemons].map(({ config }) => httpsUrl(joinEndpoint(config, "worker")));
         return serverUrls.map((url) => this.clusterAt(url)).includes(cluster) ? cluster : undefined;
     }
 }

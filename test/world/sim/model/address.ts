@@ -23,7 +23,7 @@ export function httpsUrl({ host, port }: Endpoint): string {
 }
 
 /** Parses a URL. An IPv6 host is returned without brackets, and a missing port as 0. */
-export function serverOf(url: string): Endpoint {
+export function endpointOf(url: string): Endpoint {
     const { hostname, port } = new URL(url);
     return { host: withoutBrackets(hostname), port: Number(port) };
 }

@@ -38,7 +38,7 @@ export class SimClock {
      * The milliseconds by which real time is ahead of simulated time. Adding this offset to a simulated timestamp gives
      * a real timestamp of the same age.
      */
-    get drift(): number {
+    get realTimeOffsetMs(): number {
         return Date.now() - this.toEpochMs(this.now);
     }
 

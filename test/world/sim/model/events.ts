@@ -4,7 +4,7 @@ import type { SimClock } from "./clock";
 /** One event with its simulated time. */
 export interface SimEvent {
     /** The simulated seconds since the start. */
-    readonly at: number;
+    readonly time: number;
     readonly kind:
         /** A provider script ran on a host. `detail` is the script's name. */
         | "program"
@@ -42,7 +42,7 @@ export class EventLog {
     constructor(private readonly clock: SimClock) {}
 
     add(kind: SimEvent["kind"], detail: string, fields: Pick<SimEvent, "host" | "values"> = {}): void {
-        const event = { at: this.clock.now, kind, detail, ...fields };
+        const event = { time: this.clock.now, kind, detail, ...fields };
         this.all.push(event);
         this.listener?.(event);
     }

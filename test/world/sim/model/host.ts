@@ -73,7 +73,7 @@ export class SimHost {
      * If true, k0s is killed during its next leave (the removal of its etcd member that `spec.leave` of its EtcdMember
      * requests). The restarted k0s clears that request, so the member stays (k0s issue 8141).
      */
-    revokesNextLeave = false;
+    crashesDuringNextLeave = false;
     /**
      * If true, k0s creates its EtcdMember, but the second API call, which writes the status, fails. k0s before 1.34.4
      * only logs that failure, so the status stays empty (see docs/development/observed.md 3).
@@ -91,7 +91,7 @@ export class SimHost {
     /** If set, the CNI plugin fails with this message. */
     cniError: string | undefined;
     /** The addresses of the pod network's bridge `kube-bridge`, which a reboot deletes. */
-    gateways: string[] = [];
+    bridgeAddresses: string[] = [];
     /** The pod CIDRs that kube-router still routes to deleted nodes. A reboot deletes these routes. */
     routes: string[] = [];
     /** The direction in which the host drops pod traffic between nodes. */
@@ -99,7 +99,7 @@ export class SimHost {
     /** If true, the kubelet rejects new pods. */
     hasDiskPressure = false;
     /** Whether the host has a tool that reports whether a reboot is required. */
-    reportsReboots = true;
+    canReportRebootRequired = true;
     /**
      * The simulated time until which a user's hook command is still running. Until then, the script `run-command`
      * reports `busy`, because the real script holds a lock file while its command runs.
@@ -171,7 +171,7 @@ export class SimHost {
         this.world.runAtomically(() => {
             this.powered = false;
             this.rejectedPorts = [];
-            this.gateways = [];
+            this.bridgeAddresses = [];
             this.routes = [];
             this.recordEvent("power off");
             this.units.powerOff();
@@ -213,7 +213,7 @@ export class SimHost {
             this.machineId = this.world.random.hex(32);
             this.hostKey = newSshKey();
             this.kubeletName = undefined;
-            this.gateways = [];
+            this.bridgeAddresses = [];
             this.routes = [];
             this.powered = true;
             this.createBaseFiles();

@@ -121,7 +121,7 @@ export class Network {
     /** Each Node has a /24 pod network with the gateway `.1`. No simulated pod listens, so a connection that arrives is refused. */
     private routeToPod(source: SimHost, address: string): Route {
         const prefix = address.replace(/\d+$/, "");
-        const host = [source, ...this.hosts].find(({ gateways }) => gateways.includes(`${prefix}1/24`));
+        const host = [source, ...this.hosts].find(({ bridgeAddresses }) => bridgeAddresses.includes(`${prefix}1/24`));
         if (host === undefined) return BLOCKED;
         const isDropped =
             host !== source && (source.dropsPodTraffic === "outbound" || host.dropsPodTraffic === "inbound");

@@ -2,7 +2,7 @@
 import { posix } from "node:path";
 import { JOIN_GUARD_PATH } from "../../../../provider/adapters/k0s/join-guard";
 import { ControllerDaemon } from "../k0s/controller";
-import { tokenServer } from "../k0s/node-config";
+import { joinEndpoint } from "../k0s/node-config";
 import type { TokenRole } from "../k0s/token";
 import { sha256Hex } from "../model/checksum";
 import { EtcdError, GRPC } from "../model/etcd";
@@ -22,7 +22,7 @@ export const K0S_SCRIPTS = {
         const { cluster, config } = await requireHealthyController(host, args);
         if (cluster === undefined) throw new ScriptFailure("Error: failed to get k0s status");
         const role = args.get("ROLE") as TokenRole;
-        return [cluster.createToken(role, tokenServer(config, role), Number(args.get("EXPIRY")))];
+        return [cluster.createToken(role, joinEndpoint(config, role), Number(args.get("EXPIRY")))];
     },
 
     async "token-invalidate"(host, args) {
@@ -78,7 +78,7 @@ export const K0S_SCRIPTS = {
     },
 
     "release-pod-addresses"(host, args): undefined {
-        host.gateways = host.gateways.filter((gateway) => !args.lines("GATEWAYS").includes(gateway));
+        host.bridgeAddresses = host.bridgeAddresses.filter((gateway) => !args.lines("GATEWAYS").includes(gateway));
     },
 
     "delete-pod-routes"(host, args): undefined {
@@ -94,7 +94,7 @@ export function resetHost(host: SimHost, dataDir: string, kubeletRootDir: string
         else files.removeTree(directory);
     }
     host.kubeletName = undefined;
-    host.gateways = [];
+    host.bridgeAddresses = [];
     files.removeTree("/run/k0s");
     host.units.remove("k0scontroller");
     host.units.remove("k0sworker");

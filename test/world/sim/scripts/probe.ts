@@ -2,8 +2,8 @@
 import { parse } from "yaml";
 import { ControllerDaemon } from "../k0s/controller";
 import { K0sDaemon } from "../k0s/daemon";
-import { databasePath, etcdLogPath } from "../k0s/pki-files";
-import { ROUTER_CONFIG } from "../k0s/pod-network";
+import { databasePath, etcdWalPath } from "../k0s/pki-files";
+import { KUBE_ROUTER_CNI_FILE } from "../k0s/pod-network";
 import { NLLB_KUBECONFIG } from "../k0s/worker";
 import { sha256Hex } from "../model/checksum";
 import type { SimHost } from "../model/host";
@@ -40,8 +40,8 @@ export const probe: ScriptHandler = (host, args) => {
         "marker-b64": fileBase64(host, args.get("MARKER")),
         environment: environmentChecksum(host),
         file: describeUploadedFiles(host, args.get("MARKER")),
-        "router-config-b64": fileBase64(host, ROUTER_CONFIG),
-        "router-gateway": host.gateways,
+        "router-config-b64": fileBase64(host, KUBE_ROUTER_CNI_FILE),
+        "router-gateway": host.bridgeAddresses,
         "router-route": host.routes,
         "cloud-init": [host.runsCloudInit ? "running" : undefined, host.hasCloudInitFailed ? "failed" : undefined],
         "drop-in": pathsIn(files, "/etc/k0s/containerd.d").filter((path) => path.endsWith(".toml")),
@@ -55,7 +55,7 @@ export const probe: ScriptHandler = (host, args) => {
 };
 
 function machineFacts(host: SimHost, dataDir: string): Facts {
-    const { arch = "amd64", cpus = 4, memoryMiB = 8192, diskFreeMiB = 100_000 } = host.options;
+    const { arch = "amd64", cpus, memoryMiB = 8192, diskFreeMiB = 100_000 } = host.options;
     const { cgroup = 2, selinux = "disabled", init = "systemd", clockSkew = 0 } = host.options;
     return {
         "machine-id": host.machineId,
@@ -126,7 +126,7 @@ function dataDirFacts(host: SimHost, dataDir: string): Facts {
         "etcd-member": yesOrNo(files.isDirectory(`${dataDir}/etcd/member`)),
         "etcd-database": yesOrNo(hasDatabase),
         "k0s-config-b64": hasDatabase ? undefined : fileBase64(host, configPath),
-        "etcd-log-b64": fileBase64(host, etcdLogPath(dataDir)),
+        "etcd-log-b64": fileBase64(host, etcdWalPath(dataDir)),
         "kubelet-conf": yesOrNo(hasKubeletConf),
         "api-server": hasKubeletConf ? apiServer : undefined,
         "data-entries-b64": listingBase64(host, dataDir),

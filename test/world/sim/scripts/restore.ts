@@ -5,7 +5,7 @@ import { type TarEntry, packTarGz } from "../../../../provider/adapters/backup/t
 import { parseEncryptionKeys, findEncryptionConfigPath } from "../../../../provider/adapters/k0s/encryption";
 import { IDENTITY_PROVIDER, keysForResource } from "../../../../provider/model/encryption";
 import { etcdSnapshot } from "../../support/etcd-snapshot";
-import { entriesOf } from "../../support/unpack";
+import { archiveEntries } from "../../support/unpack";
 import { SimCluster } from "../k0s/cluster";
 import type { ControllerDaemon } from "../k0s/controller";
 import { readyCondition } from "../k0s/objects";
@@ -76,7 +76,7 @@ export const restore: ScriptHandler = async (host, args): Promise<undefined> => 
     const dataDir = args.get("DATA_DIR");
     requireK0sBinary(files, args.get("K0S"));
     if (files.exists(`${dataDir}/etcd/member`)) throw new ScriptFailure(`${dataDir}/etcd/member exists`);
-    const entries = await entriesOf(files.read(args.get("ARCHIVE")) ?? Buffer.alloc(0));
+    const entries = await archiveEntries(files.read(args.get("ARCHIVE")) ?? Buffer.alloc(0));
     const textOf = (name: string): string => entries.find(({ path }) => path === name)?.content?.toString() ?? "";
     const [etcdId, backupIndex] = textOf(OBJECTS_REFERENCE_PATH).split(" ");
     const origin = world.clusters.find(({ etcd }) => String(etcd.id) === etcdId);

@@ -78,9 +78,9 @@ export const SERVICE_SCRIPTS = {
         return isListening ? [`${KUBELET_PORT.toString(16).toUpperCase()} 1`] : [];
     },
 
-    "reboot-required"({ files, reportsReboots }, args) {
+    "reboot-required"({ files, canReportRebootRequired }, args) {
         if (files.exists(args.get("FLAG_FILE"))) return "yes";
-        return reportsReboots ? "no" : "unknown";
+        return canReportRebootRequired ? "no" : "unknown";
     },
 
     reboot(host): undefined {

@@ -5,7 +5,7 @@ import type { SimCluster } from "../k0s/cluster";
 import { apiVersionOf, type KubeObject, RESOURCES } from "../model/store";
 import { scaleOf } from "./api-discovery";
 import { type ApiRequest, type ApiResponse, type ApiTarget, matcherOf, StatusError, statusObject } from "./api-request";
-import { historyOf } from "./api-watch";
+import { watchHistoryOf } from "./api-watch";
 import { applyPatch } from "./patch";
 
 /** A pod annotation that names an unreachable admission webhook, which fails every eviction of the pod. */
@@ -66,7 +66,7 @@ function list(cluster: SimCluster, target: ApiTarget, { query }: ApiRequest): Ap
     const token = query.get("continue");
     if (token === null && namespace === undefined && !query.has("fieldSelector")) {
         // Start recording changes, because the client may watch the whole collection from the revision of this list.
-        historyOf(cluster, resource);
+        watchHistoryOf(cluster, resource);
         if (resource.plural === "nodes") nodeListCounts.set(cluster, (nodeListCounts.get(cluster) ?? 0) + 1);
     }
     const snapshot = token === null ? takeSnapshot(cluster, target, query) : snapshots.get(token);

@@ -8,7 +8,7 @@ import type { SimHost } from "../model/host";
 import type { SimWorld } from "../model/world";
 import { discover } from "./api-discovery";
 import { serveObjects } from "./api-objects";
-import { BOOKMARK_SECONDS, historyOf } from "./api-watch";
+import { BOOKMARK_SECONDS, watchHistoryOf } from "./api-watch";
 import { HttpsServer } from "./https-server";
 import type { HttpRequest, HttpResponse } from "./in-memory/http";
 import { withRenewals } from "./kubelet-leases";
@@ -104,11 +104,12 @@ export class ApiServers {
             this.world().events.add("api-write", `${request.method} ${request.path}`, { host: host.name, values });
         }
         if (request.query.has("watch")) {
-            const events = historyOf(cluster, target.resource).since(Number(request.query.get("resourceVersion")));
+            const events = watchHistoryOf(cluster, target.resource).since(Number(request.query.get("resourceVersion")));
             return { status: 200, content: events.map((event) => `${this.toJson(event)}\n`).join("") };
         }
         const { clock } = this.world();
-        const toServedTime = (simulatedTime: number) => this.toHostTime(clock.toEpochMs(simulatedTime) + clock.drift);
+        const toServedTime = (simulatedTime: number) =>
+            this.toHostTime(clock.toEpochMs(simulatedTime) + clock.realTimeOffsetMs);
         return withRenewals(cluster, target, serveObjects(cluster, target, request), toServedTime);
     }
 
@@ -137,7 +138,7 @@ export class ApiServers {
     /** Serialises the content, and converts its `TIME_FIELDS` from simulated time to the hosts' clocks. */
     private toJson(content: object): string {
         const json = JSON.stringify(content);
-        const offsetMs = this.toHostTime(this.world().clock.drift);
+        const offsetMs = this.toHostTime(this.world().clock.realTimeOffsetMs);
         if (Math.abs(offsetMs) < 1) return json;
         return json.replace(TIME_FIELDS, (_match, fieldPrefix: string, time: string) => {
             const servedTime = new Date(Date.parse(time) + offsetMs);

@@ -58,7 +58,7 @@ export class WatchHistory {
 const histories = new WeakMap<SimCluster, Map<string, WatchHistory>>();
 
 /** Returns the history of a resource type. Recording starts with the first call, because most resource types are never watched. */
-export function historyOf(cluster: SimCluster, { plural }: Resource): WatchHistory {
+export function watchHistoryOf(cluster: SimCluster, { plural }: Resource): WatchHistory {
     const byPlural = histories.get(cluster) ?? new Map<string, WatchHistory>();
     if (!histories.has(cluster)) {
         histories.set(cluster, byPlural);

@@ -2,7 +2,7 @@
 import type { SimCluster } from "../k0s/cluster";
 import type { ControllerDaemon } from "../k0s/controller";
 import { embeddedEtcdVersion } from "../k0s/releases";
-import { serverOf } from "../model/address";
+import { endpointOf } from "../model/address";
 import { type EtcdCluster, EtcdError, type EtcdMember, GRPC, peerUrl } from "../model/etcd";
 
 export type Message = Readonly<Record<string, unknown>>;
@@ -30,7 +30,7 @@ const CLUSTER: Service = {
     memberAdd: (receiver, { peerURLs, isLearner }) =>
         commitWrite(receiver, `MemberAdd ${String(peerURLs)}`, () => {
             const [url = ""] = peerURLs as string[];
-            const member = receiver.etcd.add(serverOf(url).host, isLearner === true);
+            const member = receiver.etcd.add(endpointOf(url).host, isLearner === true);
             return { member: memberMessage(member), members: receiver.etcd.members.map(memberMessage) };
         }),
     memberRemove: (receiver, { ID }) =>

@@ -39,7 +39,7 @@ export class Editor {
         const error = registered.programError;
         if (error === undefined) return outcomes;
         trial.note(`  the program threw: ${error.message}`);
-        return [...outcomes, { node: "the program", what: "check", error }];
+        return [...outcomes, { node: "the program", method: "check", error }];
     }
 
     /** Requires that one `up` succeeds, and that the cluster then matches the program. */

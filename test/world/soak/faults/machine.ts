@@ -1,7 +1,7 @@
 /** The catalogue of faults in machines and their network. */
 import { MARKER_PATH } from "../../../../provider/adapters/host/probe";
 import {
-    loseData,
+    deleteEtcdData,
     moveToOtherCluster,
     removeNode,
     replaceWithForeignNode,
@@ -39,7 +39,7 @@ export const MACHINE_FAULTS: readonly Fault[] = [
         title: "has its next leave revoked",
         needsRunbook: true,
         appliesTo: runsController,
-        inject: (host) => (host.revokesNextLeave = true),
+        inject: (host) => (host.crashesDuringNextLeave = true),
     },
     {
         title: "is renamed",
@@ -101,7 +101,7 @@ export const MACHINE_FAULTS: readonly Fault[] = [
         needsRunbook: true,
         appliesTo: isExpendableMember,
         inject: (host, _sim, log) => {
-            loseData(host);
+            deleteEtcdData(host);
             log.erasedHosts.add(host);
         },
     },
@@ -136,7 +136,7 @@ export function repairMachines(sim: Simulation, log: FaultLog): void {
     for (const host of sim.hosts) {
         host.clearFirewall();
         host.hangEtcd(false);
-        host.revokesNextLeave = false;
+        host.crashesDuringNextLeave = false;
         if (!host.powered) host.powerOn();
         if (host.units.installed?.active === "inactive") host.startService();
     }

@@ -1,5 +1,11 @@
 /** The catalogue of changes that administrators and other tools make while the provider manages the cluster. */
-import { AUTOPILOT_PLANS, createPlan, joinManually, removeMember, resetK0s } from "../../engine/manual-changes";
+import {
+    AUTOPILOT_PLANS,
+    createAutopilotPlan,
+    joinManually,
+    removeMember,
+    resetK0s,
+} from "../../engine/manual-changes";
 import { isCordoned, nodeOf, runsK0s } from "../../engine/queries";
 import { RESOURCES, type Simulation } from "../../sim";
 import { isReady } from "../../sim/k0s/kubelet";
@@ -105,7 +111,7 @@ export const MANUAL_FAULTS: readonly Fault[] = [
 /** Creates an autopilot plan that completes by itself, unless it is replaced or deleted first. */
 function startAutopilotPlan(sim: Simulation): void {
     const { store } = sim.cluster;
-    const plan = createPlan(sim);
+    const plan = createAutopilotPlan(sim);
     const { name } = plan.metadata;
     sim.world.clock.after(AUTOPILOT_SECONDS, () => {
         if (store.get(AUTOPILOT_PLANS, name)?.metadata.uid !== plan.metadata.uid) return;

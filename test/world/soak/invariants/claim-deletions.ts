@@ -13,7 +13,10 @@ export function claimDeletions(scene: Scene, intent: UserIntent, trial: Trial): 
         for (const [app, claim] of recreating)
             if (app.serving >= app.replicas && !app.claims.isTerminating(claim)) recreating.delete(app);
         const claim = /^DELETE .*\/persistentvolumeclaims\/(.+)$/.exec(detail)?.[1];
-        const app = claim === undefined ? undefined : scene.apps.all.find(({ volumes }) => volumes.has(claim));
+        const app =
+            claim === undefined
+                ? undefined
+                : scene.apps.all.find(({ volumeAffinities }) => volumeAffinities.has(claim));
         if (claim === undefined || app === undefined || app.claims.isTerminating(claim)) return;
         trial.recordTestedCase("a claim is deleted");
         const hostOfDisk = app.claims.disks.get(claim);

@@ -1,6 +1,6 @@
 /** The invariants on what a command reports. They require each resource to have the name of its machine. */
 import { isDeepStrictEqual } from "node:util";
-import { isControllerName, isWorkerName, memberAt, nodeOf, runsKubelet, serverOf } from "../../engine/queries";
+import { isControllerName, isWorkerName, memberAt, nodeOf, runsKubelet, apiServerOf } from "../../engine/queries";
 import type { Outcome } from "../../engine/stack";
 import { RESOURCES } from "../../sim";
 import type { Checker, Invariant } from "../checker";
@@ -21,11 +21,11 @@ export function successesAreComplete(checker: Checker): Invariant {
     return {
         afterCommand(outcomes, isUndisturbed) {
             for (const outcome of outcomes) {
-                const { node, what, error, isStoredOnly = false } = outcome;
+                const { node, method, error, isStoredOnly = false } = outcome;
                 const host = sim.getHost(node);
                 successes.delete(node);
-                if (error !== undefined || what === "read") continue;
-                if (what !== "delete" && faults.foreignNodes.get(host)?.mayBeAdopted === true)
+                if (error !== undefined || method === "read") continue;
+                if (method !== "delete" && faults.foreignNodes.get(host)?.mayBeAdopted === true)
                     faults.foreignNodes.delete(host);
                 if (!isUndisturbed || isStoredOnly) continue;
                 checkSuccess(outcome, "after", checker);
@@ -40,10 +40,10 @@ export function successesAreComplete(checker: Checker): Invariant {
 }
 
 /** Compares the host and the cluster with what a successful step implies. `when` starts the violation's sentence. */
-function checkSuccess({ node: name, what }: Outcome, when: string, checker: Checker): void {
+function checkSuccess({ node: name, method }: Outcome, when: string, checker: Checker): void {
     const { sim, faults } = checker;
     const host = sim.getHost(name);
-    const exists = what !== "delete";
+    const exists = method !== "delete";
     if (exists && faults.renamedHosts.has(host)) return;
     const isOwned = !faults.foreignNodes.has(host);
     // If the machine is unreachable, a delete removes only the cluster's side of the node.
@@ -64,7 +64,7 @@ function checkSuccess({ node: name, what }: Outcome, when: string, checker: Chec
         controllerObjects: isMember ? 2 : 0,
     };
     if (!isDeepStrictEqual(found, expected))
-        checker.report(`${when} the successful ${what} of ${name}, the cluster has ${JSON.stringify(found)}`);
+        checker.report(`${when} the successful ${method} of ${name}, the cluster has ${JSON.stringify(found)}`);
 }
 
 /** Every error is clear. Until the first fault, no lock is leaked and only the program or another stack causes an error. */
@@ -74,7 +74,7 @@ export function failuresAreJustified(checker: Checker, stackCount: number): Inva
         const message = error?.message ?? "";
         if (stackCount > 1 && (/#(quorum|lock-held)$/.test(message) || RESTORE_RESOURCE.test(message))) return true;
         // A worker may fail if its kubelet's only controller is gone, which `allowStrandedWorkers` permits.
-        const server = sim.hosts.find(({ address }) => address === serverOf(sim.getHost(node)));
+        const server = sim.hosts.find(({ address }) => address === apiServerOf(sim.getHost(node)));
         return isWorkerName(node) && server !== undefined && server.units.daemon === undefined;
     };
     return {

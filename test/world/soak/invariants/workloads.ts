@@ -88,7 +88,10 @@ export class WorkloadInvariants implements Invariant {
             const { antiAffinity, budget } = app.options;
             const isProtected = budget !== undefined || (antiAffinity === true && this.intent.concurrency === 1);
             // Without a budget, the permission to lose one volume extends to the next.
-            if (isProtected && (budget !== undefined || app.volumes.size === 0 || !this.losses.harmed.has(app)))
+            if (
+                isProtected &&
+                (budget !== undefined || app.volumeAffinities.size === 0 || !this.losses.harmed.has(app))
+            )
                 this.checker.require(app.minServing > 0, `outage: all pods of ${app.title} were down at once`);
         }
     }

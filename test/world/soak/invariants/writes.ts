@@ -60,7 +60,7 @@ function isLocked({ cluster, events, now }: Simulation): boolean {
     if ((spec?.["holderIdentity"] ?? "") === "") return false;
     const isRenewal = ({ kind, detail, values }: SimEvent): boolean =>
         kind === "api-write" && detail.includes("/leases") && values?.["body"]?.includes(CONTROL_PLANE_LEASE) === true;
-    return now - (events.findLast(isRenewal)?.at ?? 0) <= Number(spec?.["leaseDurationSeconds"] ?? 0);
+    return now - (events.findLast(isRenewal)?.time ?? 0) <= Number(spec?.["leaseDurationSeconds"] ?? 0);
 }
 
 /** A running kubelet must have no evictable pod left, apart from DaemonSet pods and pods that a budget protects. */

@@ -1,7 +1,7 @@
 /** `--mode edits`: dead and healthy machines are replaced or deleted. One `up` must converge and delete no volume data. */
 import { posix } from "node:path";
 import { urlHost } from "../../../../provider/model/addresses";
-import { dataDirOf, isControllerName, nodeOf, serverOf } from "../../engine/queries";
+import { dataDirOf, isControllerName, nodeOf, apiServerOf } from "../../engine/queries";
 import type { SimHost } from "../../sim";
 import { type Cluster, runOnRandomCluster } from "../cluster";
 import type { Mode, Trial } from "../driver";
@@ -54,7 +54,7 @@ async function runOutage(editor: Editor): Promise<void> {
     // A simulated kubelet notices the loss of its API server only when k0s restarts.
     const servers = controllers.map((name) => urlHost(sim.getHost(name).address));
     for (const host of machinesOf(editor.program, "pool").map((name) => sim.getHost(name))) {
-        if (!servers.includes(serverOf(host))) continue;
+        if (!servers.includes(apiServerOf(host))) continue;
         checker.faults.inject(() => host.killK0s());
         trial.recordTestedCase("a worker loses its only controller", `: ${host.name}`);
     }

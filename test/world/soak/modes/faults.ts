@@ -97,7 +97,7 @@ class FaultScenario {
             outcomes = await this.up(stacks, { continueOnError: refusals > 0 });
             if (outcomes.length === 0 && !programs.deleteRestored()) return;
             if (outcomes.every(({ error }) => error === undefined)) continue;
-            const deletes = outcomes.filter(({ what }) => what === "delete");
+            const deletes = outcomes.filter(({ method }) => method === "delete");
             const toRestore = deletes.filter(({ error }) => RESTORE_RESOURCE.test(error?.message ?? ""));
             for (const { node } of toRestore) programs.restore(node);
             if (toRestore.length > 0 || ++refusals < RETRIES) continue;
@@ -108,8 +108,8 @@ class FaultScenario {
             if (topics.length === 0) break;
             trial.adviceFollowed.push(...topics);
         }
-        for (const { node, what, error } of outcomes)
-            checker.report(`${what} of ${node} never converges: ${error?.message ?? "every up repeats it"}`);
+        for (const { node, method, error } of outcomes)
+            checker.report(`${method} of ${node} never converges: ${error?.message ?? "every up repeats it"}`);
     }
 
     /** Runs `up` in these stacks concurrently. */

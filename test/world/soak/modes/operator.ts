@@ -1,7 +1,7 @@
 /** `--mode operator`: a hurried user changes a busy cluster, and interrupts, retries, reverts or follows the advice in errors. */
 import { isReset } from "../../engine/events";
 import { isControllerName, isCordoned, isWorkerName } from "../../engine/queries";
-import { HOOKS, Scene, type SceneStart } from "../../engine/scene";
+import { BALANCER_HOOKS, Scene, type SceneStart } from "../../engine/scene";
 import { hostsOf, namesIn, type SceneProgram, workersOf } from "../../engine/scene-program";
 import { launchUnmanaged, terminateUnmanaged, ZONE } from "../../sim";
 import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, type Trial } from "../driver";
@@ -35,7 +35,7 @@ async function scenario(trial: Trial): Promise<void> {
         cp: request.changesControllers ? "c1 c2 c3" : "c1",
         pools: { blue: random.pick(["w1 w2", "w1 w2", "w1 w2 w3"]) },
         balancer: random.pick(["nlb", "nlb", "spread"] as const),
-        plane: { hooks: HOOKS },
+        plane: { hooks: BALANCER_HOOKS },
         all: { hooks: { beforeStop: ["echo stop"], afterStart: ["echo start"] } },
     } satisfies SceneStart;
     const protection = trial.options.drainProtection ?? random.pick<Protection>(["strict", "standard"]);

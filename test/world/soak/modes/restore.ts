@@ -113,7 +113,7 @@ async function restore(trial: Trial, request: RestoreRequest, { killAtChange = I
     const run = (resolve: (outcomes: Outcome[]) => void): void => {
         const finish = (error?: unknown): void => {
             cancelKill();
-            resolve([{ node: target, what: "create", error: error as Error | undefined }]);
+            resolve([{ node: target, method: "create", error: error as Error | undefined }]);
         };
         const cancelKill = trial.atNthEvent(killAtChange, isChange, () => {
             provider.suspend();

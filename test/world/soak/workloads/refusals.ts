@@ -17,7 +17,9 @@ export function mayBeRefused(scene: Scene, intent: UserIntent): boolean {
         const canBeRecreated = replicas > 1 && (app.options.antiAffinity !== true || replicas <= workers.length);
         return intent.deleteLocalData === undefined || !canBeRecreated;
     };
-    const losesZone = ({ volumes }: App): boolean =>
-        [...volumes.values()].some(({ [ZONE]: zone }) => zone !== undefined && !workers.map(zoneOf).includes(zone));
+    const losesZone = ({ volumeAffinities }: App): boolean =>
+        [...volumeAffinities.values()].some(
+            ({ [ZONE]: zone }) => zone !== undefined && !workers.map(zoneOf).includes(zone),
+        );
     return scene.apps.all.some((app) => losesVolume(app) || losesZone(app));
 }

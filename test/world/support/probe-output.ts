@@ -5,7 +5,7 @@ export const base64 = (text: string): string => Buffer.from(text).toString("base
 type ProbeValues = Readonly<Record<string, string | readonly string[] | undefined>>;
 
 /** Returns the output for a host without k0s, with the given keys replaced or added. */
-export function answer(changes: ProbeValues = {}): string {
+export function probeOutput(changes: ProbeValues = {}): string {
     const lines: ProbeValues = {
         format: "1",
         "machine-id": "0123456789abcdef0123456789abcdef",

@@ -11,7 +11,7 @@ import { RESOURCES, type SimEvent, type SimHost, Simulation, type SimulationOpti
 import { K0sDaemon } from "../sim/k0s/daemon";
 import type { KubeObject } from "../sim/model/store";
 import { checkedInputs, checkAndCreate } from "../sim/node-inputs";
-import { setLogLevel } from "./log-level";
+import { setLogLevel } from "./environment";
 import { READ_ONLY_SCRIPTS } from "./read-only-scripts";
 import { controller, newRun, worker } from "./provider";
 import type { StoredResource } from "./replacement";
@@ -195,8 +195,8 @@ const VOLATILE_DIRECTORIES = /^\/(run|var\/lib\/pulumi-mke\/backups)\//;
 /** A point at which an operation can be killed. Occurrences of the same change are counted from 1. */
 export interface KillPoint {
     /** The description of a change, such as "program c2 service start" or "etcd-write c1 MemberRemove ID". */
-    readonly what: string;
-    readonly nth: number;
+    readonly change: string;
+    readonly occurrence: number;
 }
 
 /** Records every change that an operation makes, and kills the operation at the given point. */
@@ -217,9 +217,9 @@ export class ChangeRecorder {
     private record(event: SimEvent): void {
         if (!isChange(event) || this.isRenewal(event)) return;
         const change = describeEvent(event);
-        const occurrence = this.killPoints.filter((point) => point.what === change).length + 1;
-        this.killPoints.push({ what: change, nth: occurrence });
-        if (change !== this.killAt?.what || occurrence !== this.killAt.nth) return;
+        const occurrence = this.killPoints.filter((point) => point.change === change).length + 1;
+        this.killPoints.push({ change, occurrence });
+        if (change !== this.killAt?.change || occurrence !== this.killAt.occurrence) return;
         this.hasKilled = true;
         this.sim.onEvent(undefined);
         // All of the provider's connections pass through the bastion, so to the cluster a blocked bastion is a kill.

@@ -38,6 +38,6 @@ export function withTimeouts(operation: HostOperation, seconds: number): HostOpe
 }
 
 /** Returns the log lines that mark neither the start nor the end of a stage. */
-export function notesOf({ lines }: Pick<OperationFixture, "lines">): string[] {
+export function logNotesOf({ lines }: Pick<OperationFixture, "lines">): string[] {
     return lines.filter((line) => !/ …$| … .* after \d+\.\d s$/s.test(line));
 }
