@@ -23,6 +23,7 @@ import {
     chownArchivedFiles,
     uploadArchivedFiles,
     recordRestore,
+    restoredFlagsOf,
     markRestoreComplete,
     unpackBackup,
 } from "../stages/restore/hosts";
@@ -45,24 +46,31 @@ const PARALLEL_WORKERS = 20;
  */
 export const fenceController = pipeline((_: HostContext) => [stopService, moveEtcdDataAside, resetHost, cleanFolders]);
 
-export const checkRestoreTarget = pipeline((context: RestoreContext) => [
-    checkFiles,
+export const checkRestoreFiles = pipeline((_: RestoreContext) => [checkFiles, checkArchivedFiles]);
+
+export const checkRestoreDropIns = pipeline((context: RestoreContext) =>
     step(checkDropIns, {
         ...dropInsOfInstall(context, context.plan.version),
+        flags: restoredFlagsOf(context),
         existingPaths: listUnmanagedDropIns(context),
     }),
-    checkArchivedFiles,
-]);
+);
 
 /**
  * Copies files and the k0s binary to the target. Unless the target itself must be fenced, this runs before any
  * controller is fenced, so that a missing file fails the restore early.
  */
 export const prepareRestoreTarget = pipeline(({ plan, inputs }: RestoreContext) => [
-    checkRestoreTarget,
+    checkRestoreFiles,
+    checkRestoreDropIns,
     runBeforeAdd,
     // Covers the drop-ins that the hook changed, and those that an earlier installation left.
-    step(checkCurrentDropIns, { version: plan.version }, Object.keys(inputs.files)),
+    (context: RestoreContext) =>
+        checkCurrentDropIns(
+            context,
+            { version: plan.version, flags: restoredFlagsOf(context) },
+            Object.keys(inputs.files),
+        ),
     recordRestore,
     writeManagedFiles,
     // Move the k0s binary into place if it is already staged on the host. Otherwise the next step fetches it.

@@ -16,7 +16,8 @@ import { isDeletedByReset, restoreToken } from "../decide/plans/restore-hosts";
 import { MARKER_ONLY_LOCK } from "../lock/no-lock";
 import { hostContextOf } from "../operations/reconcile/target";
 import {
-    checkRestoreTarget,
+    checkRestoreDropIns,
+    checkRestoreFiles,
     fenceController,
     prepareRestoreTarget,
     restoreController,
@@ -43,7 +44,9 @@ export async function checkHosts(plan: RestorePlan, archive: Archive, openHost: 
         openHost,
     );
     const files = Object.fromEntries(Object.entries(context.inputs.files).filter(([path]) => survivesFencing(path)));
-    await checkRestoreTarget({ ...context, inputs: { ...context.inputs, files }, wasAlreadyChanged: false });
+    await checkRestoreFiles({ ...context, inputs: { ...context.inputs, files }, wasAlreadyChanged: false });
+    // Every drop-in in `files` is written after fencing, so all of them count.
+    await checkRestoreDropIns({ ...context, wasAlreadyChanged: false });
 }
 
 /**

@@ -222,6 +222,11 @@ export const chownArchivedFiles = stage(
     },
 );
 
+/** The flags of the restored controller's service, which include those inherited from the backup. */
+export function restoredFlagsOf({ inputs, peerAddress, archive }: RestoreContext): string[] {
+    return buildRestoredFlags(inputs, peerAddress, archive.flags);
+}
+
 /**
  * Installs the k0s controller service. The first call passes `withKubelet: false`, because the restored data still
  * contains the old controllers' Nodes and API addresses. A kubelet could take over such a Node, and the node-local load
@@ -232,10 +237,8 @@ export const installRestoredService = stage(
     "installing k0s",
     COMMAND_SECONDS,
     async (restoration: RestoreContext, { withKubelet }: { withKubelet: boolean }, deadline: Deadline) => {
-        const { inputs, peerAddress, archive, hostFacts, target } = restoration;
-        const flags = buildRestoredFlags(inputs, peerAddress, archive.flags).filter(
-            (flag) => withKubelet || flag !== "--enable-worker",
-        );
+        const { inputs, hostFacts, target } = restoration;
+        const flags = restoredFlagsOf(restoration).filter((flag) => withKubelet || flag !== "--enable-worker");
         const isInstalled = (await target.serviceState("controller", deadline)) !== undefined;
         // With a placeholder join token, k0s fails instead of creating a new cluster if its etcd data is missing.
         await writeBlankToken(restoration, deadline);

@@ -5,6 +5,7 @@ import { fakeK0sBinary, versionOfBinary } from "../../world/sim/model/k0s-binary
 import { publishRelease } from "../../world/sim/release";
 import { differences } from "../../world/engine/convergence";
 import type { BootstrapFixture, BootstrapUpOptions } from "../../world/engine/bootstrap-fixture";
+import { DROP_IN, LEGACY_DROP_IN } from "../../world/support/upgrade";
 import { KEY_CASES } from "./key-cases";
 import type { Recovery, RestoreCase } from "./recovery";
 
@@ -145,6 +146,32 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
                 attempt,
                 /needs 513 MiB in \/var\/lib\/k0s on 10.91.0.17, and 400 MiB are free/,
             );
+        },
+    },
+    {
+        title: "validates the target's drop-ins with the flags that it inherits from the backup",
+        async play(site, recovery) {
+            const survivor = site.sim.getHost("c1");
+            survivor.files.write(DROP_IN, "version = 1\n");
+            await site.up(["c1"], { installFlags: ["--ignore-pre-flight-checks"] });
+            recovery.fetchBackup();
+            survivor.stopService();
+            await site.wait();
+            const attempt = { hosts: ["c1"], on: "c1" };
+            const strict = { installFlags: ["--ignore-pre-flight-checks=false"] };
+            await recovery.assertRefused({ ...attempt, controllers: strict }, /containerd 1 format/);
+            await recovery.restore(attempt);
+        },
+    },
+    {
+        title: "refuses an invalid drop-in in `files` before it resets a target that has a managed file at that path",
+        async play(site, recovery) {
+            await site.up(["c1"], { files: { [DROP_IN]: { content: "version = 3\n" } } });
+            recovery.fetchBackup();
+            site.sim.getHost("c1").stopService();
+            await site.wait();
+            const controllers = { files: { [DROP_IN]: { content: LEGACY_DROP_IN } } };
+            await recovery.assertRefused({ hosts: ["c1"], on: "c1", controllers }, /containerd 1 format/);
         },
     },
     ...KEY_CASES,
