@@ -9,7 +9,7 @@ import { addController, resumeControllerJoin } from "./add-controller";
 import { addWorker, resumeWorkerJoin } from "./add-worker";
 import { pipeline, step } from "./pipeline";
 import { reconcileNode } from "./reconcile-node";
-import { updateJoinSettings } from "./reconfigure-node";
+import { setPendingSettings, updateJoinSettings } from "./reconfigure-node";
 
 /**
  * Makes a host a node of the cluster. Depending on `plan`, this joins the host, resumes an interrupted join, or adopts
@@ -41,7 +41,9 @@ const joinOrAdopt = pipeline(
             writeManagedFiles,
             step(removeObsoleteFiles, {}),
         ];
-        const settingsSteps = previousSettings && step(updateJoinSettings, previousSettings);
+        const updateSteps = previousSettings
+            ? [step(setPendingSettings, true), fileSteps, step(updateJoinSettings, previousSettings)]
+            : fileSteps;
         switch (steps.kind) {
             case "join":
                 if (operation.kind === "worker") return addWorker;
@@ -49,10 +51,10 @@ const joinOrAdopt = pipeline(
                 // `cleanStaleObject` tells the join to delete that object first.
                 return step(addController, controllers, steps.cleanStaleObject ? verdict?.object : undefined);
             case "continue-worker":
-                return [fileSteps, settingsSteps, resumeWorkerJoin];
+                return [updateSteps, resumeWorkerJoin];
             case "continue-controller":
                 // `ownMember` is the etcd member that the interrupted join added.
-                return [fileSteps, settingsSteps, step(resumeControllerJoin, steps.ownMember)];
+                return [updateSteps, step(resumeControllerJoin, steps.ownMember)];
             default:
                 // The host is already a node. `steps.kind` is "adopt", or names the repair that the node needs.
                 return [fileSteps, step(reconcileNode, steps.kind)];

@@ -20,7 +20,8 @@ import { type StoredNodeSettings, type OperationRecord, RECONFIGURE } from "../m
 import { findNodeByName } from "../model/node-lookup";
 import { TURN_ANNOTATIONS } from "../model/rollout-turn";
 import { annotateNodeOrMember } from "../stages/record-update";
-import type { ReconfigurePlan } from "../stages/service/plan-reconfigure";
+import { checkCurrentDropIns } from "../stages/files/drop-ins";
+import { changedArgumentsOf, type ReconfigurePlan } from "../stages/service/plan-reconfigure";
 import { extendLockLease } from "../stages/hold-lock";
 import {
     writeHostMarker,
@@ -96,10 +97,19 @@ export function assumedReconfigurePlan(): StepResult<ReconfigurePlan | undefined
  * An unfinished join may have failed because of the settings that it used (`previousSettings`). This replaces them with
  * the settings that the Pulumi program specifies now, and restarts k0s.
  */
-export const updateJoinSettings = pipeline((_: HostOperation, previousSettings: StoredNodeSettings) => {
+export const updateJoinSettings = pipeline((operation: HostOperation, previousSettings: StoredNodeSettings) => {
     const plan = assumedReconfigurePlan();
-    return [plan.captureFrom(dryRunReconfigure, previousSettings), step(applyJoinSettings, plan)];
+    return [
+        plan.captureFrom(dryRunReconfigure, previousSettings),
+        () => plan.value && checkCurrentDropIns(operation, { flags: changedArgumentsOf(operation, plan.value) }),
+        step(setPendingSettings, false),
+        step(applyJoinSettings, plan),
+    ];
 });
+
+export function setPendingSettings({ progress }: HostOperation, isPending: boolean): void {
+    progress.hasPendingSettings = isPending;
+}
 
 const applyJoinSettings = pipeline(
     (operation: HostOperation, plan: ReconfigurePlan | undefined) =>

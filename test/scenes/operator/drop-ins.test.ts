@@ -200,6 +200,27 @@ describeScenes("a containerd drop-in", __filename, [
         },
     },
     {
+        title: "refuses the restart with which a resumed join applies changed settings",
+        start: { cp: "c1 c2 c3" },
+        async play(scene) {
+            const { files, failingScripts, units } = scene.sim.getHost("c4");
+            const withFlags = (...installFlags: string[]) => ({
+                cp: "c1 c2 c3 c4",
+                per: { c4: { installFlags, hooks: { afterAdd: ["echo joined"] } } },
+            });
+            failingScripts.set("run-command", "the hook failed");
+            assert.match(await scene.tryUp(withFlags("--ignore-pre-flight-checks")), /the hook failed/);
+            failingScripts.clear();
+            files.write(DROP_IN, LEGACY_DROP_IN);
+            const { daemon } = units;
+            assert.match(await scene.tryUp(withFlags()), /next start: .*containerd 1 format/);
+            assert.ok(units.daemon === daemon, "k0s was restarted");
+            files.remove(DROP_IN);
+            await scene.up(withFlags());
+            assert.doesNotMatch(String(units.installed?.args), /ignore-pre-flight-checks/);
+        },
+    },
+    {
         title: "is checked after `hooks.beforeAdd`, which may correct it",
         start,
         async play(scene) {
