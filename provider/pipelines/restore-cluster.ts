@@ -32,7 +32,7 @@ import { verifySecretsReadable } from "../stages/restore/keys";
 import { recordLostHosts } from "../stages/restore/record-lost-hosts";
 import { verifyWorkerPods } from "../stages/restore/pods";
 import type { RestoreContext } from "../stages/restore/restore-context";
-import { deleteWorkerNode, redirectWorker, stageWorkerDowngrade } from "../stages/restore/workers";
+import { checkWorkerDropIns, deleteWorkerNode, redirectWorker, stageWorkerDowngrade } from "../stages/restore/workers";
 import { writeInitialEnvironment } from "../stages/service/environment";
 import { startService } from "../stages/service/install-service";
 import { cleanFolders, resetHost, stopService } from "../stages/service/reset-host";
@@ -125,6 +125,7 @@ export const restoreWorkers = pipeline(
         const changeStepsFor = (node: ReachableNode): Steps<HostContext> =>
             workers.includes(node)
                 ? [
+                      step(checkWorkerDropIns, restoration),
                       downgradedWorkers.includes(node) && step(stageWorkerDowngrade, restoration),
                       step(redirectWorker, restoration),
                       downgradedWorkers.includes(node) && relabelSelinux,

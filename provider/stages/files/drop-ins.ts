@@ -83,7 +83,7 @@ export const checkDropIns = onlyIf(
  * which the operation overwrites or deletes before k0s starts.
  */
 export async function checkCurrentDropIns(
-    operation: InstallContext,
+    operation: DropInTarget,
     k0s: NextK0s,
     replacedPaths: readonly string[] = [],
 ): Promise<void> {

@@ -17,6 +17,7 @@ import { formerControllerAddresses, type ReachableNode } from "../../decide/plan
 import { findStaleWorkerNodes } from "../../decide/state/after-restore";
 import { normalizeAddress, haveCommonAddress, formatHostPort } from "../../model/addresses";
 import { registeredNodeName } from "../../model/host";
+import { checkCurrentDropIns } from "../files/drop-ins";
 import type { HostContext } from "../operation";
 import { loggedStage, nothingToDo } from "../stage";
 import { serviceBinaryPath, stagedBinaryPath, stageUpgradeBinary } from "../upgrade/binary";
@@ -25,6 +26,15 @@ import { CONTROLLER_LOG_ADVICE, type RestoreContext, pollRestoredCluster } from 
 
 const REDIRECT_STAGE = "redirecting the worker";
 const DELETE_NODE_STAGE = "deleting the worker's Node";
+
+/** Refuses to restart a worker with a drop-in that k0s rejects. A restore keeps the worker's flags and files. */
+export function checkWorkerDropIns(worker: HostContext, { plan }: RestoreContext): Promise<void> {
+    const isDowngraded = plan.downgradedWorkers.some(({ host }) => host === worker.hostFacts);
+    return checkCurrentDropIns(
+        { ...worker, wasAlreadyChanged: true },
+        { version: isDowngraded ? plan.version : undefined, flags: worker.hostFacts.units.worker?.args },
+    );
+}
 
 /**
  * Prepares to downgrade a worker to the backup's k0s version. Places the older binary next to the installed binary.

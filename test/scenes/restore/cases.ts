@@ -174,6 +174,27 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
             await recovery.assertRefused({ hosts: ["c1"], on: "c1", controllers }, /containerd 1 format/);
         },
     },
+    {
+        title: "leaves a worker with an invalid drop-in running, names the file, and redirects the worker in a rerun",
+        async play(site, recovery) {
+            const { sim } = site;
+            const [invalid, valid] = [sim.getHost("w1"), sim.getHost("w2")];
+            const restoredServer = /https:\/\/10.91.0.12:6443/;
+            await site.up(["c1"], { workers: ["w1", "w2"] });
+            recovery.fetchBackup();
+            sim.getHost("c1").powerOff();
+            invalid.files.write(DROP_IN, LEGACY_DROP_IN);
+            await site.wait();
+            const { daemon } = invalid.units;
+            const attempt = { hosts: ["c2", "w1", "w2"], on: "c2", gone: ["c1"] };
+            await assert.rejects(recovery.restore(attempt), /runtime.toml is in containerd 1 format/);
+            assert.ok(invalid.units.daemon === daemon, "k0s was stopped");
+            assert.match(valid.files.text("/var/lib/k0s/kubelet.conf") ?? "", restoredServer);
+            invalid.files.remove(DROP_IN);
+            await recovery.restore(attempt);
+            assert.match(invalid.files.text("/var/lib/k0s/kubelet.conf") ?? "", restoredServer);
+        },
+    },
     ...KEY_CASES,
     {
         title: "redirects a worker that was off during the restore, in the run that adds controllers again @long",
