@@ -229,11 +229,11 @@ export interface OperationRecord {
     /** The operation removes the last controller, which destroys the cluster (safety.md 24). */
     readonly endsCluster?: boolean;
     /**
-     * The settings that interrupted reconfigurations may have applied. Stored only in the marker, which only root can
-     * read.
+     * The settings that interrupted joins or reconfigurations may have applied. Stored only in the marker, which only
+     * root can read.
      */
     readonly settings?: readonly NodeSettings[];
-    /** For a reconfiguration: k0s must restart to pick up the settings. */
+    /** For a reconfiguration or a resumed join: k0s must restart to pick up the settings. */
     readonly restart?: boolean;
     /** For an upgrade, and stored only in the marker. Absent in records of older releases. */
     readonly origin?: UpgradeOrigin;

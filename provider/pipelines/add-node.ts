@@ -1,5 +1,6 @@
 import type { HostView } from "../adapters/host";
 import type { AddPlan } from "../decide/plans/plan-types";
+import { outdatedJoinSettings } from "../decide/tasks/changes";
 import type { StoredNodeSettings } from "../model/host";
 import { checkDropIns, type DropInChange, listDropInsExcept } from "../stages/files/drop-ins";
 import { findObsoleteFiles, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
@@ -16,7 +17,8 @@ import { setPendingSettings, updateJoinSettings } from "./reconfigure-node";
  * a node that is already running on the host.
  *
  * `controllers` are the existing controllers, which must be able to reach a joining controller. `previousSettings`
- * holds the settings that an interrupted join used, if the Pulumi program has changed them since.
+ * holds the settings that an interrupted join used, if the state has them and the Pulumi program has changed them
+ * since. Otherwise they are taken from the host's marker.
  */
 export const addNode = pipeline(
     (_: HostOperation, plan: AddPlan, controllers: readonly HostView[], previousSettings?: StoredNodeSettings) => [
@@ -41,15 +43,22 @@ const joinOrAdopt = pipeline(
             writeManagedFiles,
             step(removeObsoleteFiles, {}),
         ];
-        const updateSteps = previousSettings
-            ? [step(setPendingSettings, true), fileSteps, step(updateJoinSettings, previousSettings)]
+        const outdatedSettings = previousSettings ?? outdatedJoinSettings(operation.inputs, operation.hostFacts);
+        const updateSteps = outdatedSettings
+            ? [step(setPendingSettings, true), fileSteps, step(updateJoinSettings, outdatedSettings)]
             : fileSteps;
         switch (steps.kind) {
             case "join":
-                if (operation.kind === "worker") return addWorker;
-                // If the host was a controller before, k0s's EtcdMember object (`verdict.object`) may still exist.
-                // `cleanStaleObject` tells the join to delete that object first.
-                return step(addController, controllers, steps.cleanStaleObject ? verdict?.object : undefined);
+                return [
+                    // An earlier attempt may have written files that the program has dropped since. They go first,
+                    // because the join's checks decide from the host's files what to copy from the helper controller.
+                    step(removeObsoleteFiles, {}),
+                    // If the host was a controller before, k0s's EtcdMember object (`verdict.object`) may still exist.
+                    // `cleanStaleObject` tells the join to delete that object first.
+                    operation.kind === "worker"
+                        ? addWorker
+                        : step(addController, controllers, steps.cleanStaleObject ? verdict?.object : undefined),
+                ];
             case "continue-worker":
                 return [updateSteps, resumeWorkerJoin];
             case "continue-controller":

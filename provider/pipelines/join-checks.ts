@@ -21,9 +21,10 @@ import { checkFiles } from "../stages/files/managed-files";
 import { planConfiguration } from "../stages/files/sync-configuration";
 import { dryRunMkeRegistration } from "../stages/mke/update-mke-config";
 import type { HostOperation } from "../stages/operation";
+import { commandDeadline } from "../stages/timing";
 import { checkCompatibility } from "../stages/upgrade/compatibility";
 import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
-import { checkInheritedDropIns } from "../stages/files/inherited-drop-ins";
+import { checkInheritedDropIns, listOverwrittenDropIns } from "../stages/files/inherited-drop-ins";
 import { checkRunningImages } from "../stages/upgrade/running-images";
 import { type Check, dryRunChecks } from "./checks";
 import { pipeline, type StepResult, step, type Steps } from "./pipeline";
@@ -188,7 +189,8 @@ export const runJoinChecks = pipeline((_: HostOperation, context: JoinContext) =
 export async function checkDropInsAfterHook(operation: HostOperation): Promise<void> {
     const { hooks, files } = operation.inputs;
     if (hooks.beforeAdd.length === 0) return;
-    await checkCurrentDropIns(operation, { version: joinVersionOf(operation) }, Object.keys(files));
+    const replacedPaths = [...Object.keys(files), ...(await listOverwrittenDropIns(operation, commandDeadline()))];
+    await checkCurrentDropIns(operation, { version: joinVersionOf(operation) }, replacedPaths);
 }
 
 /** Runs every check, including the rehearsals. Used before a node is removed to make room for this join. */

@@ -15,6 +15,8 @@
  */
 import { CommandError, messageOf, reasonOf, TimeoutError, withAdvice } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
+import { ownershipMarkerOf } from "../decide/state/identity";
+import { settingsOf } from "../decide/tasks/changes";
 import { HEALTH_CHECK } from "../model/health";
 import { type StoredNodeSettings, type OperationRecord, RECONFIGURE } from "../model/host";
 import { findNodeByName } from "../model/node-lookup";
@@ -114,14 +116,25 @@ export function setPendingSettings({ progress }: HostOperation, isPending: boole
 const applyJoinSettings = pipeline(
     (operation: HostOperation, plan: ReconfigurePlan | undefined) =>
         plan && [
+            step(recordJoinSettings, { settings: plan.settings, restart: true }),
             step(writeSettings, plan),
             // Both branches restart k0s (the argument `isStopped` is false). Only an etcd voter also gets the safety
             // checks and the rollback.
             isVoter(operation) ? step(restartOrRollBack, plan, { stopped: false }) : restartService,
             // The interrupted join may already have written the host's MkeConfig entry with the old settings.
             plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
+            step(recordJoinSettings, { settings: [settingsOf(operation.inputs)], restart: false }),
         ],
 );
+
+/** Updates the join's record in the marker, so that another retry knows which settings the host may have. */
+async function recordJoinSettings(
+    operation: HostOperation,
+    change: Pick<OperationRecord, "settings" | "restart">,
+): Promise<void> {
+    const record = ownershipMarkerOf(operation.hostFacts)?.operation;
+    if (record?.kind === "add") await writeHostMarker(operation, { ...record, ...change }, commandDeadline());
+}
 
 /** A voter already counts towards etcd's quorum, so it needs the same care on restart as a fully joined controller. */
 function isVoter(operation: HostOperation): boolean {

@@ -15,6 +15,7 @@ import { omitUndefined } from "../basics/omit-undefined";
 import { memberIdToHex } from "../model/cluster";
 import { managedServiceFlags } from "../decide/host/flag-drift";
 import { ownershipMarkerOf } from "../decide/state/identity";
+import { settingsOf } from "../decide/tasks/changes";
 import { OtherMachineError } from "../basics/errors";
 import { environmentHash } from "../model/environment";
 import type { HostMarker, OperationRecord, CreatedOnHost } from "../model/host";
@@ -26,13 +27,14 @@ import { COMMAND_SECONDS } from "./timing";
 
 const STAGE = "recording the operation";
 
-/** Records the join. For a controller, also drops its addresses from the cluster's list of removed controllers. */
+/**
+ * Records the join. The marker also gets the k0s settings, which a killed create does not save in the state. For a
+ * controller, also drops its addresses from the cluster's list of removed controllers.
+ */
 export const recordJoin = stage(STAGE, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
-    await writeOperationRecord(
-        operation,
-        { host: operation, record: buildOperationRecord(operation, "add") },
-        deadline,
-    );
+    const record = buildOperationRecord(operation, "add");
+    const markerRecord = { ...record, settings: [settingsOf(operation.inputs)] };
+    await writeOperationRecord(operation, { host: operation, record, markerRecord }, deadline);
     if (operation.kind === "controller") await clearRemovalRecords(operation);
 });
 
@@ -178,7 +180,10 @@ function findOwnedMarker({ hostFacts, token }: InstallContext): HostMarker | und
 
 /** The marker's entries for the `files` input, including those that this operation has written. */
 export function recordedFiles(operation: InstallContext): NonNullable<HostMarker["files"]> {
-    return operation.progress.files ?? findOwnedMarker(operation)?.files ?? {};
+    const marker = ownershipMarkerOf(operation.hostFacts);
+    // The retry of a killed create has a new token, but the files of that create are its own.
+    const isOwnJoin = marker?.operation?.kind === "add" && marker.owner === operation.inputs.owner;
+    return operation.progress.files ?? (isOwnJoin ? marker : findOwnedMarker(operation))?.files ?? {};
 }
 
 /**

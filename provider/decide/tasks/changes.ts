@@ -149,6 +149,13 @@ export function previousSettingsIfChanged({ previous, changed }: InputChanges): 
     return changed.some((input) => K0S_SETTINGS.includes(input)) ? settingsWithVariables(previous) : undefined;
 }
 
+/** Settings that an interrupted join may have applied according to the marker, and that differ from the inputs. */
+export function outdatedJoinSettings(inputs: NodeInputs, host: HostFacts): NodeSettings | undefined {
+    const record = ownershipMarkerOf(host)?.operation;
+    if (record?.kind !== "add") return undefined;
+    return record.settings?.find((settings) => !isDeepStrictEqual(settings, settingsOf(inputs)));
+}
+
 /** Adds the environment's variables, which a rollback needs. `settingsOf` includes only their hash. */
 function settingsWithVariables(inputs: NodeInputs): StoredNodeSettings {
     return { ...settingsOf(inputs), variables: inputs.environment };

@@ -1,11 +1,13 @@
 import { parseRegistrySettings } from "../../adapters/k0s/containerd-config";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
+import { ownershipMarkerOf } from "../../decide/state/identity";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { isManagedFile } from "./copy-files";
 import { findHostDropInProblems, listDropInsExcept } from "./drop-ins";
+import { findObsoleteFiles } from "./managed-files";
 
 const STAGE = "checking inherited drop-ins";
 
@@ -26,7 +28,8 @@ export const checkInheritedDropIns = onlyIf(
         const { target, cluster, inputs } = operation;
         const k0s = { version: join.version, flags: inputs.installFlags };
         const onHost = await findHostDropInProblems(target, listOnHost(operation, join), k0s, deadline);
-        const own = onHost.find(({ isCertain }) => isCertain);
+        const overwrittenPaths = await listOverwrittenDropIns(operation, deadline);
+        const own = onHost.find(({ path, isCertain }) => isCertain && !overwrittenPaths.includes(path));
         if (own !== undefined) throw refusalError(operation, join, own.what, "Convert or remove the file on the host.");
         const onHelper = await findHostDropInProblems(cluster.helperController, listOnHelper(operation), k0s, deadline);
         for (const { path, content, what, isCertain } of onHelper) {
@@ -42,20 +45,33 @@ export const checkInheritedDropIns = onlyIf(
     }),
 );
 
+/** The drop-ins that an earlier attempt left on the host, and that the join copies from the helper controller again. */
+export async function listOverwrittenDropIns(operation: HostOperation, deadline: Deadline): Promise<string[]> {
+    const paths: string[] = [];
+    for (const path of listOnHelper(operation)) {
+        if (!isManagedFile(operation, path)) continue;
+        const content = (await operation.cluster.helperController.readFile(path, deadline))?.toString("utf8") ?? "";
+        if ((await parseRegistrySettings(path, content)).hasRegistries) paths.push(path);
+    }
+    return paths;
+}
+
 /**
- * Omits the drop-ins that `files` replaces. `hooks.beforeAdd` may correct the others, which are then checked after the
- * hook. An upgrade does not rely on that.
+ * Omits the drop-ins that `files` replaces or has dropped. `hooks.beforeAdd` may correct the others, which are then
+ * checked after the hook. An upgrade does not rely on that.
  */
-function listOnHost({ hostFacts, inputs }: HostOperation, { isUpgrade }: Join): string[] {
+function listOnHost(operation: HostOperation, { isUpgrade }: Join): string[] {
+    const { hostFacts, inputs } = operation;
     if (inputs.hooks.beforeAdd.length > 0 && !isUpgrade) return [];
-    return listDropInsExcept(hostFacts, Object.keys(inputs.files));
+    return listDropInsExcept(hostFacts, [...Object.keys(inputs.files), ...findObsoleteFiles(operation, {})]);
 }
 
 /** Omits the drop-ins that the host or its `files` input supplies instead. A join overwrites its own earlier copies. */
 function listOnHelper(operation: HostOperation): string[] {
     const { cluster, hostFacts, inputs } = operation;
     const { dropIns = [] } = cluster.helperControllerFacts;
-    const ownPaths = (hostFacts.dropIns ?? []).filter((path) => !isManagedFile(operation, path));
+    // Both lists date from the probe, so a managed file that the join has deleted since does not count as the host's.
+    const ownPaths = listDropInsExcept(hostFacts, ownershipMarkerOf(hostFacts)?.put?.files ?? []);
     return dropIns.filter((path) => !(path in inputs.files) && !ownPaths.includes(path));
 }
 

@@ -81,7 +81,7 @@ export async function planReconfigure(
     const desiredSettings = settingsOf(operation.inputs);
     // `variables` holds the values of the environment variables. `lastGood` has only their hash.
     const { variables = {}, ...lastGood } = previousSettings;
-    const settingsHistory = [lastGood, ...(interruptedUpdate?.settings ?? [])];
+    const settingsHistory = [lastGood, ...(record?.settings ?? [])];
     const unit = await planUnitChange(operation, settingsHistory, desiredSettings, deadline);
     const config = await planConfigChange(operation, settingsHistory, desiredSettings, unit.args, deadline);
     const environment = await planEnvironmentChange(operation, settingsHistory, operation.inputs, deadline);
@@ -90,15 +90,15 @@ export async function planReconfigure(
     const hasOtherWork = [unit.change, config.change, interruptedUpdate, mkeHostChange].some(
         (work) => work !== undefined,
     );
-    if (!changesEnvironment && !hasOtherWork) return undefined;
-    const attemptedSettings = [...(interruptedUpdate?.settings ?? []), desiredSettings];
+    const isRestartPending = record?.restart === true;
+    if (!changesEnvironment && !hasOtherWork && !isRestartPending) return undefined;
+    const attemptedSettings = [...(record?.settings ?? []), desiredSettings];
     const currentFiles = {
         config: config.rollbackFiles,
         unit: unit.rollbackFiles,
         environment: environment.rollbackFiles,
     };
-    const restart =
-        interruptedUpdate?.restart === true || config.change !== undefined || changesEnvironment || unit.needsRestart;
+    const restart = isRestartPending || config.change !== undefined || changesEnvironment || unit.needsRestart;
     const rollbackFiles =
         interruptedUpdate === undefined
             ? [...currentFiles.config, ...currentFiles.environment, ...currentFiles.unit]

@@ -151,19 +151,51 @@ describeScenes("a containerd drop-in", __filename, [
         },
     },
     {
-        title: "that a failed join wrote refuses the retry, although `files` no longer lists it",
+        title: "that a failed join wrote is deleted by the retry if `files` no longer lists it",
         start,
         async play(scene) {
-            const { files, failingScripts, units } = scene.sim.getHost("w3");
+            const { failingScripts } = scene.sim.getHost("w3");
             const lenient = { ...withDropIn(LEGACY_DROP_IN), installFlags: ["--ignore-pre-flight-checks"] };
             failingScripts.set("install-service", "the disk is full");
             assert.match(await scene.tryUp({ ...WITH_W3, per: { w3: lenient } }), /the disk is full/);
             failingScripts.clear();
-            const errors = await scene.tryUp(WITH_W3);
-            assert.match(errors, /containerd 1 format[^]*#configuration-files/);
-            assert.equal(units.installed, undefined);
-            files.remove(DROP_IN);
             await scene.up(WITH_W3);
+            assert.deepEqual(hostsWith(scene, DROP_IN), []);
+        },
+    },
+    {
+        title: "that the retry of a join would copy in place of a dropped entry of `files` refuses the retry",
+        start,
+        async play(scene) {
+            const { failingScripts } = scene.sim.getHost("w3");
+            scene.sim.getHost("c1").files.write(DROP_IN, LEGACY_REGISTRY);
+            failingScripts.set("install-service", "the disk is full");
+            const replaced = { ...WITH_W3, per: { w3: withDropIn(CURRENT_REGISTRY) } };
+            assert.match(await scene.tryUp(replaced), /the disk is full/);
+            failingScripts.clear();
+            assert.match(await scene.tryUp(WITH_W3), /would copy a drop-in/);
+        },
+    },
+    {
+        title: "that a failed join copied refuses the retry only until the retry would copy a corrected one",
+        start,
+        async play(scene) {
+            const [helper, { files, failingScripts }] = [scene.sim.getHost("c1"), scene.sim.getHost("w3")];
+            helper.files.write(DROP_IN, LEGACY_REGISTRY);
+            failingScripts.set("install-service", "the disk is full");
+            const lenient = { ...WITH_W3, per: { w3: { installFlags: ["--ignore-pre-flight-checks"] } } };
+            assert.match(await scene.tryUp(lenient), /the disk is full/);
+            failingScripts.clear();
+            // A drop-in without registry settings is not copied.
+            helper.files.write(DROP_IN, "version = 3\n");
+            assert.match(await scene.tryUp(WITH_W3), /containerd 1 format[^]*#configuration-files/);
+            helper.files.write(DROP_IN, CURRENT_REGISTRY);
+            failingScripts.set("install-service", "the disk is full");
+            assert.match(await scene.tryUp(WITH_W3), /the disk is full/);
+            failingScripts.clear();
+            files.write(DROP_IN, LEGACY_REGISTRY);
+            await scene.up({ ...WITH_W3, per: { w3: { hooks: { beforeAdd: ["echo prepare"] } } } });
+            assert.equal(files.text(DROP_IN), CURRENT_REGISTRY);
         },
     },
     {
