@@ -35,7 +35,7 @@ describe("a simulated cluster under faults", () => {
     /** Returns the output of the provider's probe script: one tab-separated fact per line. */
     async function probe(hostName: string): Promise<string> {
         const variables = { DATA_DIR: "/var/lib/k0s", K0S: K0S_PATH, KUBELET_ROOT_DIR: "", MARKER: "/none" };
-        return (await runOn(hostName, "probe", variables)).stdout.toString();
+        return (await runOn(hostName, "probe", variables)).stdout;
     }
 
     it("restarts a controller that has no quorum after two minutes, and recovers when a second controller starts", () => {
@@ -153,7 +153,7 @@ describe("a simulated cluster under faults", () => {
         const host = sim.getHost("c1");
         host.stopService();
         // No files are preserved, so the output starts with the exit code of `k0s reset`.
-        assert.match((await runOn("c1", "reset", variables)).stdout.toString(), /^0\n/);
+        assert.match((await runOn("c1", "reset", variables)).stdout, /^0\n/);
         assert.equal(host.files.exists("/var/lib/k0s"), false);
         assert.equal(host.files.isFile("/etc/k0s/k0s.yaml"), true);
         assert.equal(host.units.installed, undefined);
