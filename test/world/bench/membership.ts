@@ -47,7 +47,7 @@ export async function measureMembership(layout: Layout, engine: Engine, k0s: K0s
 export function membershipFigures(runs: readonly MembershipTimings[]): Figure[] {
     const [backup, backupWithBundle] = [median(runs, "backup"), median(runs, "backupWithBundle")];
     return [
-        ratio("membership backup beside a 450 MB bundle on real k0s", backupWithBundle, backup, BACKUP_GOAL),
+        ratio("membership backup beside a 450 MiB bundle on real k0s", backupWithBundle, backup, BACKUP_GOAL),
         ratio("two controllers to one on real k0s", median(runs, "twoToOne"), median(runs, "threeToTwo"), REMOVAL_GOAL),
     ];
 }
