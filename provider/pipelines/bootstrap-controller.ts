@@ -7,7 +7,7 @@ import { stageBootstrapBinary } from "../stages/files/stage-binary";
 import { setFileOwners } from "../stages/files/sync-configuration";
 import { writeConfiguration } from "../stages/files/write-configuration";
 import { runBeforeAdd } from "../stages/hooks";
-import { writeInitialEnvironment, writeEnvironment } from "../stages/service/environment";
+import { writeInitialEnvironment } from "../stages/service/environment";
 import {
     type BootstrapNode,
     installBootstrapService,
@@ -64,7 +64,7 @@ export const bootstrapController = pipeline(
                 step(stageBootstrapBinary, version),
                 labelSelinux,
                 writeConfiguration,
-                hostFacts.environment === undefined ? writeInitialEnvironment : writeEnvironment,
+                writeInitialEnvironment,
                 confirmNoCluster,
                 installBootstrapService,
                 // The lists are empty because no files were copied from another controller.

@@ -71,9 +71,10 @@ export const writeEnvironment = stage(STAGE, COMMAND_SECONDS, async (operation: 
     return Object.keys(inputs.environment).sort().join(", ") || "no variables";
 });
 
-/** Writes the environment during a join, before k0s first starts. */
+/** Writes the environment during a join, before k0s first starts. Replaces that of an earlier attempt. */
 export const writeInitialEnvironment = onlyIf(
-    ({ inputs }: InstallContext) => Object.keys(inputs.environment).length > 0,
+    ({ inputs, hostFacts }: InstallContext) =>
+        Object.keys(inputs.environment).length > 0 || hostFacts.environment !== undefined,
     writeEnvironment,
 );
 

@@ -133,11 +133,13 @@ function dataDirFacts(host: SimHost, dataDir: string): Facts {
     };
 }
 
-/** Returns undefined unless the k0s service loads the provider's environment file. */
-function environmentChecksum({ files, units }: SimHost): string | undefined {
+/** Returns undefined unless a drop-in loads the provider's environment file. The service need not be installed. */
+function environmentChecksum({ files }: SimHost): string | undefined {
     const content = files.read(ENVIRONMENT_FILE);
-    const dropIn = files.text(`/etc/systemd/system/${units.installed?.name}.service.d/pulumi-mke.conf`) ?? "";
-    return content !== undefined && dropIn.includes(ENVIRONMENT_FILE) ? sha256Hex(content) : undefined;
+    const isLoaded = ["k0scontroller", "k0sworker"].some((unit) =>
+        (files.text(`/etc/systemd/system/${unit}.service.d/pulumi-mke.conf`) ?? "").includes(ENVIRONMENT_FILE),
+    );
+    return content !== undefined && isLoaded ? sha256Hex(content) : undefined;
 }
 
 /** The marker records each file as `<checksum> <size> <mtime>`. The checksum is reused if the size and mtime match. */
