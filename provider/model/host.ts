@@ -233,6 +233,8 @@ export interface OperationRecord {
      * root can read.
      */
     readonly settings?: readonly NodeSettings[];
+    /** For a join, and stored only in the marker: the `labels` input with which the service was installed. */
+    readonly labels?: Readonly<Record<string, string>>;
     /** For a reconfiguration or a resumed join: k0s must restart to pick up the settings. */
     readonly restart?: boolean;
     /** For an upgrade, and stored only in the marker. Absent in records of older releases. */

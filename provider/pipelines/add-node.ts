@@ -10,7 +10,7 @@ import { addController, resumeControllerJoin } from "./add-controller";
 import { addWorker, resumeWorkerJoin } from "./add-worker";
 import { pipeline, step } from "./pipeline";
 import { reconcileNode } from "./reconcile-node";
-import { setPendingSettings, updateJoinSettings } from "./reconfigure-node";
+import { removeJoinFiles, setPendingSettings, updateJoinSettings } from "./reconfigure-node";
 
 /**
  * Makes a host a node of the cluster. Depending on `plan`, this joins the host, resumes an interrupted join, or adopts
@@ -18,7 +18,7 @@ import { setPendingSettings, updateJoinSettings } from "./reconfigure-node";
  *
  * `controllers` are the existing controllers, which must be able to reach a joining controller. `previousSettings`
  * holds the settings that an interrupted join used, if the state has them and the Pulumi program has changed them
- * since. Otherwise they are taken from the host's marker.
+ * since. The settings in the host's marker take precedence.
  */
 export const addNode = pipeline(
     (_: HostOperation, plan: AddPlan, controllers: readonly HostView[], previousSettings?: StoredNodeSettings) => [
@@ -38,15 +38,12 @@ const joinOrAdopt = pipeline(
         // `resumedOperation` is set if an earlier operation was interrupted. The `files` input may have changed since,
         // so update the host's files. `{}` stands for the previous `files` input, which a new resource lacks. Obsolete
         // files are found in the host's own record of written files instead.
-        const fileSteps = resumedOperation !== undefined && [
-            step(checkDropIns, dropInsOfResumedJoin(operation, steps)),
-            writeManagedFiles,
-            step(removeObsoleteFiles, {}),
-        ];
-        const outdatedSettings = previousSettings ?? outdatedJoinSettings(operation.inputs, operation.hostFacts);
+        const isResumed = resumedOperation !== undefined;
+        const writeFiles = isResumed && [step(checkDropIns, dropInsOfResumedJoin(operation, steps)), writeManagedFiles];
+        const outdatedSettings = outdatedJoinSettings(operation.inputs, operation.hostFacts, previousSettings);
         const updateSteps = outdatedSettings
-            ? [step(setPendingSettings, true), fileSteps, step(updateJoinSettings, outdatedSettings)]
-            : fileSteps;
+            ? [step(setPendingSettings, true), writeFiles, step(updateJoinSettings, outdatedSettings)]
+            : [writeFiles, isResumed && step(removeJoinFiles, undefined)];
         switch (steps.kind) {
             case "join":
                 return [
@@ -66,7 +63,7 @@ const joinOrAdopt = pipeline(
                 return [updateSteps, step(resumeControllerJoin, steps.ownMember)];
             default:
                 // The host is already a node. `steps.kind` is "adopt", or names the repair that the node needs.
-                return [fileSteps, step(reconcileNode, steps.kind)];
+                return [writeFiles, isResumed && step(removeObsoleteFiles, {}), step(reconcileNode, steps.kind)];
         }
     },
 );

@@ -15,14 +15,15 @@
  */
 import { CommandError, messageOf, reasonOf, TimeoutError, withAdvice } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
-import { ownershipMarkerOf } from "../decide/state/identity";
-import { settingsOf } from "../decide/tasks/changes";
+import { joinRecordOf, settingsOf } from "../decide/tasks/changes";
 import { HEALTH_CHECK } from "../model/health";
-import { type StoredNodeSettings, type OperationRecord, RECONFIGURE } from "../model/host";
+import { type NodeSettings, type StoredNodeSettings, type OperationRecord, RECONFIGURE } from "../model/host";
 import { findNodeByName } from "../model/node-lookup";
 import { TURN_ANNOTATIONS } from "../model/rollout-turn";
 import { annotateNodeOrMember } from "../stages/record-update";
 import { checkCurrentDropIns } from "../stages/files/drop-ins";
+import { requireFilesUnreferenced } from "../stages/files/files-in-use";
+import { findObsoleteFiles, removeObsoleteFiles } from "../stages/files/managed-files";
 import { changedArgumentsOf, type ReconfigurePlan } from "../stages/service/plan-reconfigure";
 import { extendLockLease } from "../stages/hold-lock";
 import {
@@ -42,6 +43,7 @@ import {
 import { writeEnvironment } from "../stages/service/environment";
 import { dryRunReconfigure } from "../stages/service/dry-run-reconfigure";
 import { restartService } from "../stages/service/install-service";
+import { replaceJoinTaints } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
@@ -97,34 +99,50 @@ export function assumedReconfigurePlan(): StepResult<ReconfigurePlan | undefined
 
 /**
  * An unfinished join may have failed because of the settings that it used (`previousSettings`). This replaces them with
- * the settings that the Pulumi program specifies now, and restarts k0s.
+ * the settings that the Pulumi program specifies now, removes obsolete files, and restarts k0s if necessary.
  */
 export const updateJoinSettings = pipeline((operation: HostOperation, previousSettings: StoredNodeSettings) => {
     const plan = assumedReconfigurePlan();
+    // A join of an older release has recorded no settings. The environment's values must not reach the marker.
+    const { variables: _, ...storedSettings } = previousSettings;
+    const attempts = joinRecordOf(operation.hostFacts)?.settings ?? [storedSettings];
     return [
         plan.captureFrom(dryRunReconfigure, previousSettings),
-        () => plan.value && checkCurrentDropIns(operation, { flags: changedArgumentsOf(operation, plan.value) }),
+        step(removeJoinFiles, plan),
+        step(applyJoinSettings, plan, attempts),
+        step(replaceJoinTaints, attempts),
+        step(recordJoinSettings, { settings: [settingsOf(operation.inputs)], restart: false }),
         step(setPendingSettings, false),
-        step(applyJoinSettings, plan),
     ];
 });
+
+/** Deletes the files of an unfinished join that the program has dropped. Refuses if k0s needs them after `plan`. */
+export const removeJoinFiles = pipeline((operation: HostOperation, plan: ReconfigurePlan | undefined) => [
+    () => requireFilesUnreferenced(operation, plan, findObsoleteFiles(operation, {}), commandDeadline()),
+    step(removeObsoleteFiles, {}),
+]);
 
 export function setPendingSettings({ progress }: HostOperation, isPending: boolean): void {
     progress.hasPendingSettings = isPending;
 }
 
 const applyJoinSettings = pipeline(
-    (operation: HostOperation, plan: ReconfigurePlan | undefined) =>
-        plan && [
-            step(recordJoinSettings, { settings: plan.settings, restart: true }),
+    (operation: HostOperation, plan: ReconfigurePlan | undefined, attempts: readonly NodeSettings[]) => {
+        if (plan === undefined) return [];
+        const { clusterFacts, inputs, nodeName } = operation;
+        // A kubelet that has yet to register its Node would do so with the old taints.
+        const restart = plan.restart || findNodeByName(clusterFacts.nodes, nodeName) === undefined;
+        return [
+            restart && (() => checkCurrentDropIns(operation, { flags: changedArgumentsOf(operation, plan) })),
+            step(recordJoinSettings, { settings: [...attempts, settingsOf(inputs)], restart }),
+            step(setPendingSettings, false),
             step(writeSettings, plan),
-            // Both branches restart k0s (the argument `isStopped` is false). Only an etcd voter also gets the safety
-            // checks and the rollback.
-            isVoter(operation) ? step(restartOrRollBack, plan, { stopped: false }) : restartService,
+            // Only an etcd voter gets the safety checks and the rollback.
+            restart && (isVoter(operation) ? step(restartOrRollBack, plan, { stopped: false }) : restartService),
             // The interrupted join may already have written the host's MkeConfig entry with the old settings.
             plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
-            step(recordJoinSettings, { settings: [settingsOf(operation.inputs)], restart: false }),
-        ],
+        ];
+    },
 );
 
 /** Updates the join's record in the marker, so that another retry knows which settings the host may have. */
@@ -132,8 +150,8 @@ async function recordJoinSettings(
     operation: HostOperation,
     change: Pick<OperationRecord, "settings" | "restart">,
 ): Promise<void> {
-    const record = ownershipMarkerOf(operation.hostFacts)?.operation;
-    if (record?.kind === "add") await writeHostMarker(operation, { ...record, ...change }, commandDeadline());
+    const record = joinRecordOf(operation.hostFacts);
+    if (record !== undefined) await writeHostMarker(operation, { ...record, ...change }, commandDeadline());
 }
 
 /** A voter already counts towards etcd's quorum, so it needs the same care on restart as a fully joined controller. */
@@ -255,7 +273,7 @@ async function restoreSettings(operation: HostOperation, plan: ReconfigurePlan, 
     // k0s runs with the old settings again. Record that, so that k0s is not restarted when the user reverts the Pulumi
     // program. If this write fails, the only cost is an unnecessary restart.
     const { record } = operation.progress.lastMarkerWrite ?? {};
-    if (record?.kind === RECONFIGURE)
+    if (record?.kind === RECONFIGURE || record?.kind === "add")
         await writeHostMarker(operation, { ...record, restart: false }, commandDeadline()).catch(() => undefined);
     // Clear the annotation that makes other nodes wait for this restart. Suppose that c1 accepted the new settings and
     // c2 was rolled back. When the user reverts the program, Pulumi updates c1 first, and c2's annotation would block

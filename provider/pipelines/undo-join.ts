@@ -1,6 +1,7 @@
 import type { PartialJoinCleanup } from "../decide/plans/plan";
 import { removeUnstartedMember } from "../stages/membership/leave-etcd";
 import { requireLockHeld } from "../stages/hold-lock";
+import { replaceJoinMetadata } from "../stages/node/mark-node";
 import { cleanFolders, resetHost, stopService } from "../stages/service/reset-host";
 import { requireResettable } from "../stages/service/reset-scope";
 import type { HostOperation } from "../stages/operation";
@@ -18,6 +19,7 @@ export const undoJoin = pipeline(({ heldLock, kind, inputs }: HostOperation, und
     // Before changing anything, check that the reset can save the files that must survive it.
     undo.resetHost && [requireResettable, stopService],
     undo.member && step(removeUnstartedMember, undo.member),
+    undo.resetHost && replaceJoinMetadata,
     // `resetHost` runs `k0s reset`, and `cleanFolders` deletes what that command leaves behind. Both erase data, so
     // each follows a check that this operation still holds its lock (a Kubernetes Lease). The two checks are the same,
     // except that `requireLockHeld` retries during a brief API outage.

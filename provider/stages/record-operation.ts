@@ -33,10 +33,15 @@ const STAGE = "recording the operation";
  */
 export const recordJoin = stage(STAGE, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     const record = buildOperationRecord(operation, "add");
-    const markerRecord = { ...record, settings: [settingsOf(operation.inputs)] };
+    const markerRecord = { ...record, ...joinInputsOf(operation) };
     await writeOperationRecord(operation, { host: operation, record, markerRecord }, deadline);
     if (operation.kind === "controller") await clearRemovalRecords(operation);
 });
+
+/** The inputs that a retry of the join must undo if the program has changed them. */
+export function joinInputsOf({ inputs }: HostContext): Pick<OperationRecord, "settings" | "labels"> {
+    return { settings: [settingsOf(inputs)], labels: inputs.labels };
+}
 
 /**
  * Records a removal. `host` is the same operation with access to the host, or undefined if the host is left untouched.

@@ -149,11 +149,24 @@ export function previousSettingsIfChanged({ previous, changed }: InputChanges): 
     return changed.some((input) => K0S_SETTINGS.includes(input)) ? settingsWithVariables(previous) : undefined;
 }
 
-/** Settings that an interrupted join may have applied according to the marker, and that differ from the inputs. */
-export function outdatedJoinSettings(inputs: NodeInputs, host: HostFacts): NodeSettings | undefined {
+/** The marker's record of an unfinished join. */
+export function joinRecordOf(host: HostFacts): OperationRecord | undefined {
     const record = ownershipMarkerOf(host)?.operation;
-    if (record?.kind !== "add") return undefined;
-    return record.settings?.find((settings) => !isDeepStrictEqual(settings, settingsOf(inputs)));
+    return record?.kind === "add" ? record : undefined;
+}
+
+/**
+ * Settings that an interrupted join may have applied, and that differ from the inputs. `storedSettings`, from the state,
+ * count only if the marker lists none, because a failed create also stores settings that it has refused.
+ */
+export function outdatedJoinSettings(
+    inputs: NodeInputs,
+    host: HostFacts,
+    storedSettings?: StoredNodeSettings,
+): StoredNodeSettings | undefined {
+    const recordedSettings = joinRecordOf(host)?.settings;
+    if (recordedSettings === undefined) return storedSettings;
+    return recordedSettings.find((settings) => !isDeepStrictEqual(settings, settingsOf(inputs)));
 }
 
 /** Adds the environment's variables, which a rollback needs. `settingsOf` includes only their hash. */

@@ -3,6 +3,7 @@
  * Node's annotations and in the "marker", pulumi-mke's state file on the host. The marker also records the operation in
  * progress, so that an interrupted operation can be resumed.
  */
+import { isDeepStrictEqual } from "node:util";
 import {
     API_SERVER_ANNOTATION,
     LABELS_ANNOTATION,
@@ -12,9 +13,12 @@ import {
     TOKEN_ANNOTATION,
 } from "../../decide/host/names";
 import { planTaintsChange } from "../../decide/host/taints";
+import { joinRecordOf } from "../../decide/tasks/changes";
 import { ApiError } from "../../basics/errors";
 import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
+import type { NodeSettings } from "../../model/host";
+import { findNodeByName } from "../../model/node-lookup";
 import { annotateReplacedNodes } from "../health/successors";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
 import { writeHostMarker, captureAppliedSettings } from "../record-operation";
@@ -63,7 +67,7 @@ async function applyNodeMetadata(operation: HostOperation, deadline: Deadline, k
     if (!runsWorkloads(operation)) return;
     const apiServer =
         operation.kind === "worker" ? (knownServer ?? (await readApiServer(operation, deadline))) : undefined;
-    await applyLabels(operation, {});
+    await applyLabels(operation, joinRecordOf(operation.hostFacts)?.labels ?? {});
     await applyTaints(operation, { previous: [], shouldSetAll: false });
     await operation.cluster.kube.annotateNode(operation.nodeName, {
         [OWNER_ANNOTATION]: operation.inputs.owner,
@@ -89,6 +93,23 @@ export const reconcileTaints = loggedStage(
     (operation: Operation, previous: readonly string[]) => applyTaints(operation, { previous, shouldSetAll: true }),
     { retriesApi: true },
 );
+
+/** Replaces the taints with which the earlier `attempts` at a join may have registered the Node. */
+export async function replaceJoinTaints(operation: HostOperation, attempts: readonly NodeSettings[]): Promise<void> {
+    const taintLists = attempts.map(({ taints }) => taints);
+    if (taintLists.some((taints) => !isDeepStrictEqual(taints, operation.inputs.taints)))
+        await reconcileTaints(operation, taintLists.flat());
+}
+
+/** Updates the Node of a join that is rolled back. The Node outlives the reset, but the join's record does not. */
+export async function replaceJoinMetadata(operation: HostOperation): Promise<void> {
+    const { clusterFacts, hostFacts, inputs, nodeName } = operation;
+    if (findNodeByName(clusterFacts.nodes, nodeName)?.machineId !== hostFacts.machineId) return;
+    const record = joinRecordOf(hostFacts);
+    await replaceJoinTaints(operation, record?.settings ?? []);
+    const labels = record?.labels ?? {};
+    if (Object.keys(labels).some((key) => !(key in inputs.labels))) await reconcileLabels(operation, labels);
+}
 
 /**
  * Applies the program's labels, because install flags affect only a new Node (MKE 4 "Add nodes", "Node label

@@ -18,10 +18,11 @@ import { silentLog } from "../../basics/log";
 import { readCluster } from "../../cluster/cluster-view";
 import { connectCluster } from "../../cluster/helper";
 import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
+import { joinRecordOf } from "../../decide/tasks/changes";
 import type { OperationRecord } from "../../model/host";
 import { pinCheckedNodeName } from "../checks/new-host";
 import type { InstallContext } from "../operation";
-import { writeHostMarker } from "../record-operation";
+import { joinInputsOf, writeHostMarker } from "../record-operation";
 import { stageValue, loggedStage, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { waitWithDiagnosis } from "./wait-with-diagnosis";
@@ -187,7 +188,10 @@ export const consumeBootstrapTicket = stage(
     { runsAfterEngineExit: true },
 );
 
-function buildBootstrapRecord({ token, inputs, nodeName }: BootstrapNode): OperationRecord {
+function buildBootstrapRecord(bootstrapNode: BootstrapNode): OperationRecord {
+    const { token, inputs, nodeName, hostFacts, isAlreadyRunning } = bootstrapNode;
+    // A running k0s keeps its settings until the join that follows the bootstrap replaces them.
+    const installed = isAlreadyRunning ? joinRecordOf(hostFacts) : joinInputsOf(bootstrapNode);
     // `token` is the resource's random ID, not a join token. `baseline` lists the etcd members before the operation.
-    return { id: token, kind: "add", owner: inputs.owner, target: inputs.host, nodeName, baseline: [] };
+    return { ...installed, id: token, kind: "add", owner: inputs.owner, target: inputs.host, nodeName, baseline: [] };
 }

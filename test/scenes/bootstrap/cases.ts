@@ -207,4 +207,17 @@ export const BOOTSTRAP_CASES: readonly BootstrapCase[] = [
                 return site.wait();
             }),
     },
+    ...Object.entries({ "as k0s starts": isStart, "in its last hook": isCommandStart("echo joined") }).map(
+        ([when, shouldKill]): BootstrapCase => ({
+            title: `removes a flag that the program has dropped since a kill ${when}`,
+            async play(site) {
+                const hooks = { afterAdd: ["echo joined"] };
+                assert.ok(await site.upUntilKilled(ONE, shouldKill, { hooks, installFlags: ["--debug"] }));
+                await site.wait();
+                await site.up(ONE, { hooks });
+                site.assertCluster(ONE);
+                assert.doesNotMatch(String(site.sim.getHost("c1").units.installed?.args), /--debug/);
+            },
+        }),
+    ),
 ];

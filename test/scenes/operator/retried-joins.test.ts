@@ -1,7 +1,10 @@
 /** Joins that are retried with a changed program. A killed create leaves no record of its inputs in the state. */
 import assert from "node:assert/strict";
+import { ENVIRONMENT_PATH } from "../../../provider/adapters/k0s/environment";
 import { isScript } from "../../world/engine/events";
+import { markerText } from "../../world/engine/queries";
 import { ran, type Scene } from "../../world/engine/scene";
+import type { SharedInputs } from "../../world/engine/scene-program";
 import { isRestart } from "../../world/support/upgrade";
 import { describeScenes, type SceneCase } from "./scenes";
 
@@ -85,4 +88,110 @@ function casesFor({ name, nodes }: (typeof JOINS)[number]): SceneCase[] {
     ];
 }
 
-describeScenes("a retried join", __filename, JOINS.flatMap(casesFor));
+const withC4 = (inputs: SharedInputs = {}) => ({ cp: "c1 c2 c3 c4", per: { c4: { hooks, ...inputs } } });
+const countRestarts = ({ sim }: Scene): number => sim.events.filter(isRestart).length;
+
+/** By default, the join fails in its last hook. */
+async function failJoin(scene: Scene, inputs: SharedInputs, script = "run-command"): Promise<void> {
+    const { failingScripts } = scene.sim.getHost("c4");
+    failingScripts.set(script, "the disk is full");
+    assert.match(await scene.tryUp(withC4(inputs)), /the disk is full/);
+    failingScripts.clear();
+}
+
+describeScenes("a retried join", __filename, [
+    ...JOINS.flatMap(casesFor),
+    {
+        title: "that starts over removes an environment that the program has dropped",
+        start,
+        async play(scene) {
+            await failJoin(scene, { environment: { EXAMPLE: "old" } }, "install-service");
+            await scene.up(withC4());
+            assert.equal(scene.sim.getHost("c4").files.exists(ENVIRONMENT_PATH), false);
+        },
+    },
+    {
+        title: "replaces the taints and labels of its Node without a restart",
+        start,
+        async play(scene) {
+            await failJoin(scene, { taints: ["example-old:NoSchedule"], labels: { "example-old": "1" } });
+            const inputs = { taints: ["example-new:NoSchedule"], labels: { "example-new": "1" } };
+            await failJoin(scene, inputs);
+            await scene.up(withC4(inputs));
+            const { spec, metadata } = scene.node("c4") ?? assert.fail();
+            const keys = [spec?.["taints"], metadata.labels].map((all) => JSON.stringify(all).match(/example-\w+/g));
+            assert.deepEqual([keys, countRestarts(scene)], [[["example-new"], ["example-new"]], 0]);
+        },
+    },
+    {
+        title: "that resets its worker first replaces the taints and labels of the remaining Node",
+        start,
+        async play(scene) {
+            const withKey = (key: string) => ({
+                pools: { pool: "w1 w2" },
+                per: { w2: { hooks, taints: [`${key}:NoSchedule`], labels: { [key]: "1" } } },
+            });
+            scene.once(ran("echo joined"), scene.kill);
+            await scene.tryUp(withKey("example-old"));
+            scene.sim.getHost("w2").stopService();
+            await scene.wait();
+            await scene.up(withKey("example-new"));
+            assert.deepEqual(scene.erased, ["w2"]);
+            assert.doesNotMatch(JSON.stringify(scene.node("w2")), /example-old/);
+            assert.match(JSON.stringify(scene.node("w2")?.spec), /example-new/);
+        },
+    },
+    {
+        title: "deletes a file only together with the flag that names it",
+        start,
+        async play(scene) {
+            const { files } = scene.sim.getHost("c4");
+            const installFlags = [`--kubelet-extra-args=--resolv-conf=${FILE}`];
+            await failJoin(scene, { installFlags, files: { [FILE]: { content: "old" } } });
+            for (const flags of [installFlags, installFlags, [...installFlags, "--debug"]])
+                assert.match(await scene.tryUp(withC4({ installFlags: flags })), /files that k0s still needs/);
+            assert.equal(files.text(FILE), "old");
+            await scene.up(withC4());
+            assert.equal(files.exists(FILE), false);
+        },
+    },
+    {
+        title: "finishes once a refused flag is reverted",
+        start,
+        async play(scene) {
+            scene.once(ran("echo joined"), scene.kill);
+            await scene.tryUp(withC4());
+            assert.match(await scene.tryUp(withC4({ installFlags: ["--env=A=b"] })), /--env cannot be changed/);
+            await scene.up(withC4());
+        },
+    },
+    {
+        title: "of an older release, whose record has no settings, drops a flag after a failed restart",
+        start,
+        async play(scene) {
+            const host = scene.sim.getHost("c4");
+            await failJoin(scene, { installFlags: ["--debug"] });
+            const marker = JSON.parse(markerText(host)) as { operation: { settings?: unknown } };
+            delete marker.operation.settings;
+            host.files.write("/etc/pulumi-mke/node.json", JSON.stringify(marker));
+            await failJoin(scene, {}, "service");
+            await scene.up(withC4());
+            assert.equal(countRestarts(scene), 1);
+        },
+    },
+    {
+        title: "does not restart k0s for the revert of settings that were rolled back",
+        start,
+        async play(scene) {
+            await failJoin(scene, {});
+            const unit = scene.sim.getHost("c4").units.installed ?? assert.fail();
+            scene.on(({ detail }) => {
+                if (detail === "k0scontroller runs" && unit.flag("debug") === "true")
+                    scene.sim.world.clock.after(0, () => unit.crash("Error: cannot start"));
+            });
+            assert.match(await scene.tryUp(withC4({ installFlags: ["--debug"] })), /k0s runs with them/);
+            await scene.up(withC4());
+            assert.equal(countRestarts(scene), 2);
+        },
+    },
+]);
