@@ -93,7 +93,20 @@ export class Lab {
     /** Runs `pulumi up` with a program that declares these nodes. */
     async up(nodes: DesiredNodes, options: RefreshOption = {}): Promise<UpSummary> {
         await this.placeImage(...nodes.controllers, ...(nodes.workers ?? []));
-        return this.engine.up(() => this.declareNodes(nodes), options);
+        return this.engine.up(async () => {
+            const { controllers, workers } = this.resourcesOf(nodes);
+            for (const { name, args } of controllers) new MkeControllerNode(name, args);
+            for (const { name, args } of workers) new MkeWorkerNode(name, args);
+        }, options);
+    }
+
+    /** Saves the program of `up` to disk, for Pulumi commands in `engine.shell`. */
+    saveProgram(nodes: DesiredNodes): Promise<void> {
+        return this.engine.saveProgram(`
+            const { MkeControllerNode, MkeWorkerNode } = require("pulumi-mke");
+            const { controllers, workers } = ${JSON.stringify(this.resourcesOf(nodes))};
+            for (const { name, args } of controllers) new MkeControllerNode(name, args);
+            for (const { name, args } of workers) new MkeWorkerNode(name, args);`);
     }
 
     /** Copies the image of the lab's pods to each of these machines that is blank. */
@@ -158,17 +171,19 @@ export class Lab {
         };
     }
 
-    private async declareNodes(nodes: DesiredNodes): Promise<void> {
+    private resourcesOf(nodes: DesiredNodes) {
         const { controllers, workers = [], controllerInputs = {}, inputsFor, workerInputs = {} } = nodes;
         const common = this.inputs(this.controllers);
-        for (const machine of controllers) {
-            const args = { ...common, host: machine.address, installFlags: CONTROLLER_FLAGS };
-            new MkeControllerNode(machine.name, { ...args, ...controllerInputs, ...inputsFor?.(machine) });
-        }
-        for (const { name, address } of workers) {
-            const args = { ...common, host: address, installFlags: WORKER_FLAGS, labels: { zone: "a" } };
-            new MkeWorkerNode(name, { ...args, ...workerInputs });
-        }
+        return {
+            controllers: controllers.map((machine) => {
+                const args = { ...common, host: machine.address, installFlags: CONTROLLER_FLAGS };
+                return { name: machine.name, args: { ...args, ...controllerInputs, ...inputsFor?.(machine) } };
+            }),
+            workers: workers.map(({ name, address }) => {
+                const args = { ...common, host: address, installFlags: WORKER_FLAGS, labels: { zone: "a" } };
+                return { name, args: { ...args, ...workerInputs } };
+            }),
+        };
     }
 }
 

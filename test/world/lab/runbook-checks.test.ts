@@ -14,23 +14,18 @@ import { shellQuote } from "../../../provider/basics/shell";
 import { type Topic, TOPICS } from "../../../provider/basics/topics";
 import { CONTROL_PLANE_LEASE } from "../../../provider/lock/leases";
 import { PROJECT } from "../support/engine-backend";
+import { skipWithout } from "../support/prerequisites";
 import { root } from "../support/root";
 import { eventually } from "./checks";
 import { etcdctl, kubectl, memberIdOf, peerUrlOf, readClusterId, transferLeadership } from "./inspect";
 import { describeOnOwnLab, type Lab } from "./lab";
-import { c1, c2, c3, type Machine, machineAt, readLabFile, runOn, w1 } from "./machines";
+import { c1, c2, c3, type Machine, machineAt, PREFLIGHT, readLabFile, runOn, w1 } from "./machines";
+import { createMkeConfig, MKE_VERSION } from "./mkectl";
 import { apply } from "./pods";
 import { checkBlocksOf, type CheckOutput, runCheck } from "./runbook";
 
 const FIRST_STEPS = "Before anything else";
 type Section = Topic | typeof FIRST_STEPS;
-
-/** The blocks that cannot run here, by section and index, with the reason. */
-const NOT_RUN: Readonly<Record<string, string>> = {
-    "version-mismatch 1": "It reads the MkeConfig of MKE 4, which the lab cannot install.",
-    "still-declared 0": "It runs `pulumi preview`, which needs a program on disk. The scene's program is inline.",
-    "replacement-refused 0": "It runs `pulumi preview`, as above.",
-};
 
 /** Strings and patterns that an output must contain. */
 type Evidence = readonly (string | RegExp)[];
@@ -104,11 +99,14 @@ class Checks {
 }
 
 describeOnOwnLab("the runbook's checks on a real cluster", { controllers: [c1, c2, c3], balancer: false }, (lab) => {
-    it("prints the evidence that each runbook section describes", async () => {
+    it("prints the evidence that each runbook section describes", async function () {
+        skipWithout(this, "pulumi-language-nodejs");
         const checks = new Checks(lab());
         const states = [
             duringJoins,
             withHealthyNodes,
+            withRefusedEdits,
+            withUnfinishedMkeUpgrade,
             withPendingWork,
             withBrokenWorker,
             withWrongObjects,
@@ -123,7 +121,7 @@ describeOnOwnLab("the runbook's checks on a real cluster", { controllers: [c1, c
             checkBlocksOf(section).map((_, index) => `${section} ${index}`),
         );
         const notRun = blocks.filter((block) => !checks.attempted.has(block)).sort();
-        assert.deepEqual({ failures: checks.failures, notRun }, { failures: [], notRun: Object.keys(NOT_RUN).sort() });
+        assert.deepEqual({ failures: checks.failures, notRun }, { failures: [], notRun: [] });
     });
 });
 
@@ -192,6 +190,32 @@ async function withHealthyNodes(checks: Checks): Promise<void> {
         host: ["No such file"],
     });
     await runOn(c1, "mv /root/k0s.yaml /etc/k0s/k0s.yaml");
+}
+
+/** The worker's resource is renamed without an alias. Then it is replaced by a successor that lacks disk space. */
+async function withRefusedEdits(checks: Checks): Promise<void> {
+    const { lab } = checks;
+    const assertRefused = async (topic: Topic): Promise<void> => {
+        const { stdout } = await lab.engine.shell("pulumi up --yes --skip-preview --continue-on-error 2>&1");
+        assertContains(stdout, [topic]);
+    };
+    await lab.saveProgram({ controllers: [c2, c3], workers: [{ ...w1, name: "renamed" }] });
+    await assertRefused("still-declared");
+    await checks.expect("still-declared", { workstation: [/ renamed +create/, / w1 +delete/, /URN: \S+::w1$/m] });
+
+    const workerInputs = { triggers: [2], preflight: { ...PREFLIGHT, minDiskMiB: 10 ** 9 } };
+    await lab.saveProgram({ controllers: [c2, c3], workers: [w1], workerInputs });
+    await assertRefused("replacement-refused");
+    await checks.expect("replacement-refused", { workstation: [/WorkerNode: \(replace\)/, /[+~] triggers/] });
+}
+
+/** MKE itself does not run in the lab, so this creates its MkeConfig, and labels one Node with an older version. */
+async function withUnfinishedMkeUpgrade(checks: Checks): Promise<void> {
+    await createMkeConfig([c1, c2, c3], [w1]);
+    await kubectl(c1, "label node c3 mke/version=v4.0.1");
+    await checks.expect("version-mismatch", { block: 1, helper: [MKE_VERSION, /^c3 .* v4\.0\.1$/m] });
+    await kubectl(c1, "label node c3 mke/version-");
+    await kubectl(c1, "delete crd mkeconfigs.mke.mirantis.com mkereleases.mke.mirantis.com");
 }
 
 /** A pod whose image is missing, a database whose volume cannot be mounted, and an unfinished autopilot plan. */

@@ -1,7 +1,7 @@
 /** Runs the real Pulumi engine on a temporary stack, through the Automation API. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdir, mkdtemp, readdir, readFile, rm } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
@@ -21,6 +21,7 @@ import {
 import { killProcess, type EngineProcess, processesWithVariable } from "./engine-processes";
 import { hostProviders } from "./fast-start/hosted-providers";
 import { keyService } from "./key-service";
+import { root } from "./root";
 
 disableSharedGrpcPool();
 
@@ -171,6 +172,15 @@ export class Engine {
             );
             child.stderr?.on("data", (text: string) => this.recordOutput(text));
         });
+    }
+
+    /** Saves a JavaScript program for commands in `shell`. Running it requires `pulumi-language-nodejs`. */
+    async saveProgram(source: string): Promise<void> {
+        const path = (name: string): string => join(this.stack.workspace.workDir, name);
+        await writeFile(path("Pulumi.yaml"), `name: ${PROJECT}\nruntime: nodejs\n`);
+        await writeFile(path("index.js"), source);
+        await rm(path("node_modules"), { force: true });
+        await symlink(join(root, "node_modules"), path("node_modules"));
     }
 
     /** Returns the directory and environment of a shell in which this stack is selected. */
