@@ -2,8 +2,8 @@
 import type { Range } from "./model/random";
 
 /**
- * Each entry is in seconds: a fixed value, or the range [shortest, longest]. Unless a comment names another source, the
- * values were recorded on k0s 1.36.3+k0s.2 (`test/world/fixtures/timelines`).
+ * Each duration is in seconds: a fixed value, or the range [shortest, longest]. Unless a comment names another source,
+ * the values were recorded on k0s 1.36.3+k0s.2 (`test/world/fixtures/timelines`).
  */
 export const TIMING = {
     /** From the start of a joining controller until it has fetched the CA and filled `pki/`. */

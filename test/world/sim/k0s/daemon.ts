@@ -94,12 +94,12 @@ export abstract class K0sDaemon {
     private preflightFailure(): string | undefined {
         const { enableWorker, ignorePreflight, version } = this.config;
         const { files, options } = this.host;
-        if (!enableWorker) return undefined;
+        if (!enableWorker || ignorePreflight) return undefined;
         const isBefore135 = /^v1\.3[0-4]\./.test(version);
-        if (options.cgroup === 1 && !isBefore135 && !ignorePreflight) return "Rejected: cgroup v1 is not supported";
+        if (options.cgroup === 1 && !isBefore135) return "Rejected: cgroup v1 is not supported";
         if (isBefore135 || version.startsWith("v1.35.")) return undefined;
         const dropIns = files.list(CONTAINERD_DROP_INS).map((name) => files.text(`${CONTAINERD_DROP_INS}/${name}`));
-        const hasVersion2 = dropIns.some((text) => text?.startsWith("version = 2"));
+        const hasVersion2 = dropIns.some((text) => /^version = 2\b/m.test(text ?? ""));
         return hasVersion2 ? "unsupported configuration version: expected 3, got 2" : undefined;
     }
 
