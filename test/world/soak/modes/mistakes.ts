@@ -1,7 +1,9 @@
 /**
- * `--mode slips` and `--mode incidents`: an edit goes wrong, and the user reverts or corrects it. No run may destroy more than
- * its program asks for, and one `up` of a correct program must converge.
+ * An edit goes wrong, and the user reverts or corrects it. In `--mode slips`, the edit itself is a mistake. In
+ * `--mode incidents`, a valid edit is disrupted while it runs. No run may destroy more than its program asks for, and
+ * one `up` of a correct program must converge.
  */
+import assert from "node:assert/strict";
 import { type Cluster, runOnRandomCluster } from "../cluster";
 import type { Mode } from "../driver";
 import { DISRUPTED_EDITS } from "../edits/disrupted";
@@ -14,19 +16,26 @@ import { TrialRandom } from "../random";
 
 const ROUNDS = 3;
 const MAX_NODES = 3;
-const PLAIN = { continueOnError: false };
-const CONTINUING = { continueOnError: true };
-/** The possible series of runs after one mistake, as the options of each run. */
-const RUN_SERIES = [[PLAIN], [CONTINUING], [CONTINUING], [PLAIN, CONTINUING]] as const;
+const STOP_ON_ERROR = { continueOnError: false };
+const CONTINUE_ON_ERROR = { continueOnError: true };
+/** The user runs a mistaken program once or twice, with these options. A repeated entry is chosen twice as often. */
+const RUN_SERIES = [
+    [STOP_ON_ERROR],
+    [CONTINUE_ON_ERROR],
+    [CONTINUE_ON_ERROR],
+    [STOP_ON_ERROR, CONTINUE_ON_ERROR],
+] as const;
 
 export const mistakesMode = modeOf(MISTAKES);
 export const incidentsMode = modeOf(DISRUPTED_EDITS);
+/** Searches both catalogues for an edit that exposes a deliberate bug in the provider (see planted-faults.ts). */
 export const plantedMistakesMode = modeOf([...MISTAKES, ...DISRUPTED_EDITS]);
 
 function modeOf(catalogue: readonly RiskyEdit[]): Mode {
     return (options) => {
         const focus = options.planted?.focus;
         const edits = catalogue.filter(({ title }) => focus?.edits?.test(title) ?? true);
+        assert(edits.length > 0, "no edit matches the planted fault's focus");
         const random = new TrialRandom(options);
         const size = { controllers: random.pick([1, 1, 2, MAX_NODES, MAX_NODES]), workers: random.pick([1, 2, 2, 3]) };
         return runOnRandomCluster(options, random, { ...size, spares: ROUNDS * MAX_NODES }, async (trial, cluster) => {
@@ -95,7 +104,7 @@ async function destroy(editor: Editor): Promise<void> {
     const { sim, checker } = editor.trial;
     if (editor.program.onDestroy !== "reset") {
         editor.program = { ...editor.program, onDestroy: "reset" };
-        await editor.converge("opt-in");
+        await editor.converge("permit the destroy");
     }
     if (!checker.isClean) return;
     editor.trial.recordTestedCase('destroyed with onDestroy: "reset"');
