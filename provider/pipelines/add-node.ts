@@ -3,7 +3,7 @@ import type { AddPlan } from "../decide/plans/plan-types";
 import { outdatedJoinSettings } from "../decide/tasks/changes";
 import type { StoredNodeSettings } from "../model/host";
 import { checkDropIns, type DropInChange, listDropInsExcept } from "../stages/files/drop-ins";
-import { findObsoleteFiles, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
+import { listReplacedPaths, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import type { HostOperation } from "../stages/operation";
 import { requireRestoredKeys } from "../stages/restore/keys";
 import { addController, resumeControllerJoin } from "./add-controller";
@@ -73,7 +73,7 @@ function dropInsOfResumedJoin(operation: HostOperation, { kind }: AddPlan["steps
     const { hostFacts, inputs } = operation;
     const continuesJoin = kind === "continue-worker" || kind === "continue-controller";
     const startsK0s = continuesJoin && hostFacts.status.state !== "responding";
-    const replacedPaths = [...Object.keys(inputs.files), ...findObsoleteFiles(operation, {})];
+    const replacedPaths = listReplacedPaths(operation);
     const existingPaths = startsK0s ? listDropInsExcept(hostFacts, replacedPaths) : [];
     return { files: inputs.files, existingPaths, startsK0s, isUpdate: true };
 }

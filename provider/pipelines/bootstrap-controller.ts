@@ -2,7 +2,7 @@ import { NO_CLUSTER_YET } from "../model/bootstrap";
 import { replanIfHostRenamed } from "../stages/checks/new-host";
 import { checkCurrentDropIns, checkDropIns, dropInsOfInstall, listDropInsExcept } from "../stages/files/drop-ins";
 import { labelSelinux } from "../stages/files/label-selinux";
-import { checkFiles, findObsoleteFiles, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
+import { checkFiles, listReplacedPaths, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { stageBootstrapBinary } from "../stages/files/stage-binary";
 import { setFileOwners } from "../stages/files/sync-configuration";
 import { writeConfiguration } from "../stages/files/write-configuration";
@@ -41,7 +41,7 @@ export const bootstrapController = pipeline(
         const { inputs, hostFacts, version, isAlreadyRunning } = node;
         // The service of an interrupted bootstrap is replaced, so its flags do not count.
         const k0s = { version, flags: inputs.installFlags };
-        const replacedPaths = [...Object.keys(inputs.files), ...findObsoleteFiles(node, {})];
+        const replacedPaths = listReplacedPaths(node);
         // `hooks.beforeAdd` may correct the host's drop-ins, which are then checked after the hook.
         const hasHook = inputs.hooks.beforeAdd.length > 0;
         const existingPaths = hasHook ? [] : listDropInsExcept(hostFacts, replacedPaths);

@@ -7,7 +7,7 @@ import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { isManagedFile } from "./copy-files";
 import { findHostDropInProblems, listDropInsExcept } from "./drop-ins";
-import { findObsoleteFiles } from "./managed-files";
+import { listReplacedPaths } from "./managed-files";
 
 const STAGE = "checking inherited drop-ins";
 
@@ -63,7 +63,7 @@ export async function listOverwrittenDropIns(operation: HostOperation, deadline:
 function listOnHost(operation: HostOperation, { isUpgrade }: Join): string[] {
     const { hostFacts, inputs } = operation;
     if (inputs.hooks.beforeAdd.length > 0 && !isUpgrade) return [];
-    return listDropInsExcept(hostFacts, [...Object.keys(inputs.files), ...findObsoleteFiles(operation, {})]);
+    return listDropInsExcept(hostFacts, listReplacedPaths(operation));
 }
 
 /** Omits the drop-ins that the host or its `files` input supplies instead. A join overwrites its own earlier copies. */

@@ -153,6 +153,11 @@ export function findObsoleteFiles(operation: InstallContext, previousFiles: Node
     return [...knownPaths].filter((path) => !(path in operation.inputs.files) && isManagedFile(operation, path));
 }
 
+/** The paths that a join or a bootstrap overwrites or deletes to apply the `files` input. */
+export function listReplacedPaths(operation: InstallContext): string[] {
+    return [...Object.keys(operation.inputs.files), ...findObsoleteFiles(operation, {})];
+}
+
 /** Returns the image bundles among `paths` if the node still awaits its upgrade, and otherwise an empty list. */
 async function bundlesInUse(
     operation: InstallContext,
