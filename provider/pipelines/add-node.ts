@@ -10,7 +10,7 @@ import { addController, resumeControllerJoin } from "./add-controller";
 import { addWorker, resumeWorkerJoin } from "./add-worker";
 import { pipeline, step } from "./pipeline";
 import { reconcileNode } from "./reconcile-node";
-import { removeJoinFiles, setPendingSettings, updateJoinSettings } from "./reconfigure-node";
+import { removeJoinFiles, setPendingSettings, updateJoinSettings } from "./join-settings";
 
 /**
  * Makes a host a node of the cluster. Depending on `plan`, this joins the host, resumes an interrupted join, or adopts

@@ -15,16 +15,12 @@
  */
 import { CommandError, messageOf, reasonOf, TimeoutError, withAdvice } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
-import { joinRecordOf, settingsOf } from "../decide/tasks/changes";
 import { HEALTH_CHECK } from "../model/health";
-import { type NodeSettings, type StoredNodeSettings, type OperationRecord, RECONFIGURE } from "../model/host";
+import { type OperationRecord, RECONFIGURE } from "../model/host";
 import { findNodeByName } from "../model/node-lookup";
 import { TURN_ANNOTATIONS } from "../model/rollout-turn";
 import { annotateNodeOrMember } from "../stages/record-update";
-import { checkCurrentDropIns } from "../stages/files/drop-ins";
-import { requireFilesUnreferenced } from "../stages/files/files-in-use";
-import { findObsoleteFiles, removeObsoleteFiles } from "../stages/files/managed-files";
-import { changedArgumentsOf, type ReconfigurePlan } from "../stages/service/plan-reconfigure";
+import type { ReconfigurePlan } from "../stages/service/plan-reconfigure";
 import { extendLockLease } from "../stages/hold-lock";
 import {
     writeHostMarker,
@@ -34,16 +30,12 @@ import {
 } from "../stages/record-operation";
 import {
     isRollbackQuorumSafe,
-    findNodeMember,
     restorePreviousFiles,
     restartWithNewSettings,
     rewriteService,
     rewriteConfig,
 } from "../stages/service/reconfigure-service";
 import { writeEnvironment } from "../stages/service/environment";
-import { dryRunReconfigure } from "../stages/service/dry-run-reconfigure";
-import { restartService } from "../stages/service/install-service";
-import { replaceJoinTaints } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
@@ -97,96 +89,34 @@ export function assumedReconfigurePlan(): StepResult<ReconfigurePlan | undefined
     return new StepResult<ReconfigurePlan | undefined>(RESTART_ONLY_PLAN);
 }
 
-/**
- * An unfinished join may have failed because of the settings that it used (`previousSettings`). This replaces them with
- * the settings that the Pulumi program specifies now, removes obsolete files, and restarts k0s if necessary.
- */
-export const updateJoinSettings = pipeline((operation: HostOperation, previousSettings: StoredNodeSettings) => {
-    const plan = assumedReconfigurePlan();
-    // A join of an older release has recorded no settings. The environment's values must not reach the marker.
-    const { variables: _, ...storedSettings } = previousSettings;
-    const attempts = joinRecordOf(operation.hostFacts)?.settings ?? [storedSettings];
-    return [
-        plan.captureFrom(dryRunReconfigure, previousSettings),
-        step(removeJoinFiles, plan),
-        step(applyJoinSettings, plan, attempts),
-        step(replaceJoinTaints, attempts),
-        step(recordJoinSettings, { settings: [settingsOf(operation.inputs)], restart: false }),
-        step(setPendingSettings, false),
-    ];
-});
-
-/** Deletes the files of an unfinished join that the program has dropped. Refuses if k0s needs them after `plan`. */
-export const removeJoinFiles = pipeline((operation: HostOperation, plan: ReconfigurePlan | undefined) => [
-    () => requireFilesUnreferenced(operation, plan, findObsoleteFiles(operation, {}), commandDeadline()),
-    step(removeObsoleteFiles, {}),
-]);
-
-export function setPendingSettings({ progress }: HostOperation, isPending: boolean): void {
-    progress.hasPendingSettings = isPending;
-}
-
-const applyJoinSettings = pipeline(
-    (operation: HostOperation, plan: ReconfigurePlan | undefined, attempts: readonly NodeSettings[]) => {
-        if (plan === undefined) return [];
-        const { clusterFacts, inputs, nodeName } = operation;
-        // A kubelet that has yet to register its Node would do so with the old taints.
-        const restart = plan.restart || findNodeByName(clusterFacts.nodes, nodeName) === undefined;
-        return [
-            restart && (() => checkCurrentDropIns(operation, { flags: changedArgumentsOf(operation, plan) })),
-            step(recordJoinSettings, { settings: [...attempts, settingsOf(inputs)], restart }),
-            step(setPendingSettings, false),
-            step(writeSettings, plan),
-            // Only an etcd voter gets the safety checks and the rollback.
-            restart && (isVoter(operation) ? step(restartOrRollBack, plan, { stopped: false }) : restartService),
-            // The interrupted join may already have written the host's MkeConfig entry with the old settings.
-            plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
-        ];
-    },
-);
-
-/** Updates the join's record in the marker, so that another retry knows which settings the host may have. */
-async function recordJoinSettings(
-    operation: HostOperation,
-    change: Pick<OperationRecord, "settings" | "restart">,
-): Promise<void> {
-    const record = joinRecordOf(operation.hostFacts);
-    if (record !== undefined) await writeHostMarker(operation, { ...record, ...change }, commandDeadline());
-}
-
-/** A voter already counts towards etcd's quorum, so it needs the same care on restart as a fully joined controller. */
-function isVoter(operation: HostOperation): boolean {
-    const member = findNodeMember(operation);
-    // An etcd member has no name until it has started for the first time.
-    return operation.kind === "controller" && member !== undefined && member.name !== "" && !member.learner;
-}
-
-const writeSettings = pipeline(({ log }: HostOperation, plan: ReconfigurePlan) => [
+export const writeSettings = pipeline(({ log }: HostOperation, plan: ReconfigurePlan) => [
     () => plan.notes.forEach((note) => log.line(note, "quiet")),
     plan.config && step(rewriteConfig, plan.config),
     plan.environment && writeEnvironment,
     step(rewriteService, plan),
 ]);
 
-const restartOrRollBack = pipeline(({ kind }: HostOperation, plan: ReconfigurePlan, service: { stopped: boolean }) => {
-    // `restartWithNewSettings` first checks that a restart is safe. A failure of that check causes no rollback.
-    const restartState = { hasBegun: false };
-    const rollBackOnFailure = (operation: HostOperation, run: () => Promise<void>): Promise<void> =>
-        run().catch(async (error: unknown) => {
-            throw restartState.hasBegun ? await rollBack(operation, plan, error, ROLLBACK_DURING_START) : error;
-        });
-    return [
-        // The operation's lock is a Kubernetes Lease. Restarting a controller may interrupt the API, and the Lease
-        // could then expire for lack of renewals. So raise its duration to 15 minutes. `verifyAfterRestart` restores
-        // the normal duration.
-        kind === "controller" && extendLockLease,
-        around(rollBackOnFailure, [
-            step(restartWithNewSettings, service, () => void (restartState.hasBegun = true)),
-            waitForK0sAfterRestart,
-        ]),
-        verifyAfterRestart,
-    ];
-});
+export const restartOrRollBack = pipeline(
+    ({ kind }: HostOperation, plan: ReconfigurePlan, service: { stopped: boolean }) => {
+        // `restartWithNewSettings` first checks that a restart is safe. A failure of that check causes no rollback.
+        const restartState = { hasBegun: false };
+        const rollBackOnFailure = (operation: HostOperation, run: () => Promise<void>): Promise<void> =>
+            run().catch(async (error: unknown) => {
+                throw restartState.hasBegun ? await rollBack(operation, plan, error, ROLLBACK_DURING_START) : error;
+            });
+        return [
+            // The operation's lock is a Kubernetes Lease. Restarting a controller may interrupt the API, and the Lease
+            // could then expire for lack of renewals. So raise its duration to 15 minutes. `verifyAfterRestart` restores
+            // the normal duration.
+            kind === "controller" && extendLockLease,
+            around(rollBackOnFailure, [
+                step(restartWithNewSettings, service, () => void (restartState.hasBegun = true)),
+                waitForK0sAfterRestart,
+            ]),
+            verifyAfterRestart,
+        ];
+    },
+);
 
 /**
  * Restores the old settings if the node does not recover. If the Node was already NotReady before the restart, the new

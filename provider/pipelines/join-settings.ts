@@ -1,0 +1,82 @@
+/** Applies the current program to a join that an earlier run began with other settings. */
+import { joinRecordOf, settingsOf } from "../decide/tasks/changes";
+import type { NodeSettings, OperationRecord, StoredNodeSettings } from "../model/host";
+import { findNodeByName } from "../model/node-lookup";
+import { checkCurrentDropIns } from "../stages/files/drop-ins";
+import { requireFilesUnreferenced } from "../stages/files/files-in-use";
+import { findObsoleteFiles, removeObsoleteFiles } from "../stages/files/managed-files";
+import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
+import { replaceJoinTaints } from "../stages/node/mark-node";
+import type { HostOperation } from "../stages/operation";
+import { writeHostMarker } from "../stages/record-operation";
+import { dryRunReconfigure } from "../stages/service/dry-run-reconfigure";
+import { restartService } from "../stages/service/install-service";
+import { type ReconfigurePlan, changedArgumentsOf } from "../stages/service/plan-reconfigure";
+import { findNodeMember } from "../stages/service/reconfigure-service";
+import { commandDeadline } from "../stages/timing";
+import { pipeline, step } from "./pipeline";
+import { assumedReconfigurePlan, restartOrRollBack, writeSettings } from "./reconfigure-node";
+
+/**
+ * An unfinished join may have failed because of the settings that it used (`previousSettings`). This replaces them with
+ * the settings that the Pulumi program specifies now, removes obsolete files, and restarts k0s if necessary.
+ */
+export const updateJoinSettings = pipeline((operation: HostOperation, previousSettings: StoredNodeSettings) => {
+    const plan = assumedReconfigurePlan();
+    // A join of an older release has recorded no settings. The environment's values must not reach the marker.
+    const { variables: _, ...storedSettings } = previousSettings;
+    const attempts = joinRecordOf(operation.hostFacts)?.settings ?? [storedSettings];
+    return [
+        plan.captureFrom(dryRunReconfigure, previousSettings),
+        step(removeJoinFiles, plan),
+        step(applyJoinSettings, plan, attempts),
+        step(replaceJoinTaints, attempts),
+        step(recordJoinSettings, { settings: [settingsOf(operation.inputs)], restart: false }),
+        step(setPendingSettings, false),
+    ];
+});
+
+/** Deletes the files of an unfinished join that the program has dropped. Refuses if k0s needs them after `plan`. */
+export const removeJoinFiles = pipeline((operation: HostOperation, plan: ReconfigurePlan | undefined) => [
+    () => requireFilesUnreferenced(operation, plan, findObsoleteFiles(operation, {}), commandDeadline()),
+    step(removeObsoleteFiles, {}),
+]);
+
+export function setPendingSettings({ progress }: HostOperation, isPending: boolean): void {
+    progress.hasPendingSettings = isPending;
+}
+
+const applyJoinSettings = pipeline(
+    (operation: HostOperation, plan: ReconfigurePlan | undefined, attempts: readonly NodeSettings[]) => {
+        if (plan === undefined) return [];
+        const { clusterFacts, inputs, nodeName } = operation;
+        // A kubelet that has yet to register its Node would do so with the old taints.
+        const restart = plan.restart || findNodeByName(clusterFacts.nodes, nodeName) === undefined;
+        return [
+            restart && (() => checkCurrentDropIns(operation, { flags: changedArgumentsOf(operation, plan) })),
+            step(recordJoinSettings, { settings: [...attempts, settingsOf(inputs)], restart }),
+            step(setPendingSettings, false),
+            step(writeSettings, plan),
+            // Only an etcd voter gets the safety checks and the rollback.
+            restart && (isVoter(operation) ? step(restartOrRollBack, plan, { stopped: false }) : restartService),
+            // The interrupted join may already have written the host's MkeConfig entry with the old settings.
+            plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
+        ];
+    },
+);
+
+/** Updates the join's record in the marker, so that another retry knows which settings the host may have. */
+async function recordJoinSettings(
+    operation: HostOperation,
+    change: Pick<OperationRecord, "settings" | "restart">,
+): Promise<void> {
+    const record = joinRecordOf(operation.hostFacts);
+    if (record !== undefined) await writeHostMarker(operation, { ...record, ...change }, commandDeadline());
+}
+
+/** A voter already counts towards etcd's quorum, so it needs the same care on restart as a fully joined controller. */
+function isVoter(operation: HostOperation): boolean {
+    const member = findNodeMember(operation);
+    // An etcd member has no name until it has started for the first time.
+    return operation.kind === "controller" && member !== undefined && member.name !== "" && !member.learner;
+}
