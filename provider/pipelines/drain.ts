@@ -4,14 +4,12 @@
  * Pulumi changes nodes in parallel, so two semaphores limit the disruption. A permit is called a "slot". A drain slot
  * counts against `drain.concurrency`. A pool slot counts against a worker pool's `pool.maxUnavailable`.
  */
-import { bestEffort } from "../basics/best-effort";
-import { runAfterStart, runBeforeStop } from "../stages/hooks";
 import { waitForVolumeDetach } from "../stages/node/volumes";
 import { cordonNode, drainNode, type DrainConditions } from "../stages/node/drain-node";
 import { applyEvictTaint } from "../stages/node/evict-taint";
 import { taintDepartingNodes } from "../stages/node/departing-taint";
-import type { HostContext, Operation } from "../stages/operation";
-import { around, runOn, runSteps, pipeline, step, type Steps, titlesOf } from "./pipeline";
+import type { Operation } from "../stages/operation";
+import { around, runSteps, pipeline, step, type Steps, titlesOf } from "./pipeline";
 import { action } from "../stages/stage";
 import { checkLossesOfUpdate } from "../stages/workloads/check-losses";
 import { deleteClaims } from "../stages/workloads/recreate-claims";
@@ -78,17 +76,3 @@ export const drainForUpdate = pipeline((operation: Operation) =>
         step(drainInSlot, { isUpdate: true }),
     ),
 );
-
-/**
- * Runs `hooks.beforeStop`, then the steps that stop k0s. If either fails, the node may still be serving, so
- * `hooks.afterStart` runs to undo the effects of `beforeStop`.
- */
-export function withStopHooks<Subject>(host: HostContext | undefined, steps: Steps<Subject>): Steps<Subject> {
-    if (host === undefined) return steps;
-    const undoOnFailure = (_: Subject, run: () => Promise<void>): Promise<void> =>
-        run().catch(async (error: unknown) => {
-            await bestEffort(runAfterStart(host));
-            throw error;
-        });
-    return around<Subject>(undoOnFailure, [runOn(host, runBeforeStop), steps]);
-}

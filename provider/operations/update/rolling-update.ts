@@ -105,63 +105,72 @@ export async function updateOrDefer(
     return { kind: "finished", outs: withDriftOnce(outs, driftOf("update-deferred")) };
 }
 
-/**
- * Runs an upgrade or a maintenance in two steps. The preparation checks the node and, for an upgrade, copies the new
- * k0s binary to the host. The node then waits for its turn, in which the change is applied.
- */
+/** Runs an upgrade or a maintenance: prepare → wait for the turn → apply the change, or else defer it. */
 export async function runUpgradeOrMaintenance(
     rolloutEntry: RolloutEntry,
     request: UpdateRequest,
 ): Promise<UpdateResult> {
     const { rollout, participant } = rolloutEntry;
-    const { run, olds, newInputs } = request;
+    const { olds, newInputs } = request;
     const isUpgrade = needsUpgrade(olds, newInputs);
-    const isMaintenance = needsMaintenance(olds, newInputs);
     const markMaintenancePending = (result: UpdateResult): UpdateResult =>
-        isMaintenance ? { ...result, outs: withPendingMaintenance(result.outs, olds) } : result;
-    // The node's outputs so far. A repair during the preparation replaces them.
-    let resultSoFar: UpdateResult = { kind: "finished", outs: withoutPendingUpgrade(olds) };
-    const prepareNode = (): ReturnType<typeof prepareForRollout> =>
-        prepareForRollout(newNode(run, expandControllers(newInputs), resultSoFar.outs));
+        needsMaintenance(olds, newInputs) ? { ...result, outs: withPendingMaintenance(result.outs, olds) } : result;
 
-    const finalPreparation = await rollout.prepare(participant, async () => {
-        const preparation = await prepareNode();
-        // A queue means that the node is prepared. Otherwise the node is up to date or needs a repair first, so run an
-        // ordinary update. If that repairs the node and the change is still due, prepare again.
-        if (preparation.kind === "queued") return preparation;
-        const repairInputs = inputsForPreUpgradeRepair(preparation.version, resultSoFar.outs, newInputs);
-        const repairRequest = { ...request, olds: resultSoFar.outs, newInputs: repairInputs };
-        resultSoFar = await updateOrDefer(rolloutEntry, repairRequest, POSTPONE_ALL_BUT_REPAIR);
-        // A repair does not clear an interrupted maintenance, because it postpones the maintenance.
-        const isRepaired = resultSoFar.outs.drift.every(({ kind }) => kind === "maintenance-interrupted");
-        if (!isRepaired) return preparation;
-        const isStillDue = isMaintenance || needsUpgrade(resultSoFar.outs, newInputs);
-        return isStillDue ? prepareNode() : preparation;
-    });
-    const { outs, origin } = resultSoFar;
-    // Without a queue, the ordinary update was all that could be done. Record a maintenance that is still due.
-    if (finalPreparation.kind !== "queued") {
+    const { turn, ...prepared } = await rollout.prepare(participant, () => repairAndPrepare(rolloutEntry, request));
+    const { outs, origin } = prepared;
+    // The ordinary update was all that could be done. Record a maintenance that is still due.
+    if (turn === undefined) {
         const mayNeedMaintenance = outs.status !== "ready" || requestsMaintenance(outs, newInputs);
-        return mayNeedMaintenance ? markMaintenancePending(resultSoFar) : resultSoFar;
+        return mayNeedMaintenance ? markMaintenancePending(prepared) : prepared;
     }
 
     // This entry is added to the `drift` output if the attempt fails after changing the host.
     const driftOnFailure = isUpgrade ? "upgrade-interrupted" : "maintenance-interrupted";
-    const result = await runInRolloutTurn(rolloutEntry, finalPreparation, () =>
+    const result = await runInRolloutTurn(rolloutEntry, turn, () =>
         stopRolloutOnFailure(
             request,
             updateOnHost({ ...request, olds: outs }, { postponed: [], hasTurn: true }, driftOnFailure),
         ),
     );
     if (result.kind === "finished") return { ...result, origin };
+
     participant.log.warn(`${isUpgrade ? "upgrade" : "maintenance"} deferred: ${result.what}`);
-    // Apply the changes that need not wait. If the node is ready and they affect only Pulumi's state, skip the host.
     const remainingRequest = { ...request, olds: outs, newInputs: inputsWhileDeferred(newInputs, outs, isUpgrade) };
-    const needsHostUpdate =
-        outs.status !== "ready" ||
-        !isStateOnlyChange(inputChangesOf(outs, expandControllers(remainingRequest.newInputs)).changed);
-    if (!needsHostUpdate) return markMaintenancePending({ ...storeInputs(remainingRequest), origin });
-    return markMaintenancePending(await updateOrDefer(rolloutEntry, remainingRequest, POSTPONE_ALL_BUT_REPAIR));
+    return markMaintenancePending({ origin, ...(await applyWhileDeferred(rolloutEntry, remainingRequest)) });
+}
+
+/**
+ * Checks the node and, for an upgrade, copies the new k0s binary to the host. A node that is up to date or broken gets
+ * an ordinary update instead, and is prepared afterwards if the change is still due. Returns the node's outputs so far,
+ * and the `turn` to wait for if the node is prepared.
+ */
+async function repairAndPrepare(
+    rolloutEntry: RolloutEntry,
+    request: UpdateRequest,
+): Promise<UpdateResult & { readonly turn?: QueuedTurn }> {
+    const { run, olds, newInputs } = request;
+    const outs = withoutPendingUpgrade(olds);
+    const preparation = await prepareForRollout(newNode(run, expandControllers(newInputs), outs));
+    if (preparation.kind === "queued") return { kind: "finished", outs, turn: preparation };
+
+    const repairInputs = inputsForPreUpgradeRepair(preparation.version, outs, newInputs);
+    const repairRequest = { ...request, olds: outs, newInputs: repairInputs };
+    const repaired = await updateOrDefer(rolloutEntry, repairRequest, POSTPONE_ALL_BUT_REPAIR);
+    // A repair does not clear an interrupted maintenance, because it postpones the maintenance.
+    const isRepaired = repaired.outs.drift.every(({ kind }) => kind === "maintenance-interrupted");
+    const isStillDue = needsMaintenance(olds, newInputs) || needsUpgrade(repaired.outs, newInputs);
+    if (!isRepaired || !isStillDue) return repaired;
+
+    const turn = await prepareForRollout(newNode(run, expandControllers(newInputs), repaired.outs));
+    return turn.kind === "queued" ? { ...repaired, turn } : repaired;
+}
+
+/** Applies the changes that need not wait. If the node is ready and they affect only Pulumi's state, skips the host. */
+async function applyWhileDeferred(rolloutEntry: RolloutEntry, request: UpdateRequest): Promise<UpdateResult> {
+    const { olds, newInputs } = request;
+    const { changed } = inputChangesOf(olds, expandControllers(newInputs));
+    if (olds.status === "ready" && isStateOnlyChange(changed)) return storeInputs(request);
+    return updateOrDefer(rolloutEntry, request, POSTPONE_ALL_BUT_REPAIR);
 }
 
 /**
