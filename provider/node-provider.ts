@@ -6,6 +6,7 @@ import { withMachineDefaults } from "./inputs/machine-defaults";
 import type { StoredInputs, NodeKind } from "./model/inputs";
 import type { CheckResult } from "./inputs/check";
 import { nodeKey } from "./model/owner";
+import { parseResourceId } from "./run/program";
 import type { DiffResult } from "./state/diff";
 import type { RawObject } from "./model/raw-object";
 import { CASCADE_LIMIT_INPUT } from "./model/cascade";
@@ -116,6 +117,9 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 requireUpgradePath(migratedOlds, news, result);
                 requireInstallableSuccessor(olds, news, result);
                 run.program.recordDiff(kind, migratedOlds, news, result);
+                // A refresh calls `diff` too, without a `check`.
+                if (run.program.intentOf(parseResourceId(news)) !== undefined)
+                    run.controllerStates.recordDiff(news["owner"], migratedOlds, result);
                 await review.afterDiff(kind, migratedOlds, news, result);
                 // Assume that the controllers in the new inputs belong to the node's current cluster. The exception is
                 // a replaced worker, which may be moving to another cluster.
@@ -147,6 +151,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                         load.create().create(run, checkedInputs),
                     ),
             );
+            run.controllerStates.recordApplied(outs);
             return { id, outs: recordAndEncodeOutputs(outs) };
         },
 

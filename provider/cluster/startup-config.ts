@@ -3,7 +3,8 @@ import { CONFIG_PATH } from "../adapters/k0s/paths";
 import { RUNTIME_CONFIG } from "../adapters/kube/local-api-server";
 import type { Deadline } from "../basics/deadline";
 import { RefusedError } from "../basics/errors";
-import { readYaml, type RuntimeConfig, UnusableHelper } from "./controller";
+import { usesDynamicConfig } from "../model/flags";
+import { readYaml, type RuntimeConfig, UnusableHelper, type ClusterConnection } from "./controller";
 
 /**
  * Reads the k0s.yaml that a controller will load at its next start. If that file is missing, returns the configuration
@@ -25,4 +26,13 @@ export async function readStartupConfig(
         const advice = "Repair the file, then run `pulumi up` again.";
         throw new RefusedError({ stage: "reading k0s.yaml", host: host.address, what: error.message, advice });
     }
+}
+
+/** The configuration from which k0s takes its cluster-wide settings: the ClusterConfig object, or else k0s.yaml. */
+export async function readClusterWideConfig({
+    config,
+    helperControllerFacts: { args = [] },
+    kube,
+}: ClusterConnection): Promise<unknown> {
+    return (usesDynamicConfig(args) ? await kube.dynamicConfig() : undefined) ?? config;
 }

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { parseRawArgs } from "./raw-args";
 
 /** `k0s install` expands short flags when it writes the service (k0s 1.36.3). */
 const LONG_NAMES: Readonly<Record<string, string>> = { "-d": "--debug", "-v": "--verbose", "-l": "--logging" };
@@ -62,4 +63,20 @@ export function nodeIps(inputs: {
 /** Finds the kubelet's `--hostname-override` in k0s flags such as `--kubelet-extra-args=--hostname-override=w1`. */
 export function hostnameOverride(flags: readonly string[]): string | undefined {
     return /--hostname-override[=\s]+["']?(?<name>[^\s"']+)/.exec(flags.join(" "))?.groups?.["name"];
+}
+
+/** Whether a boolean flag is set. Accepts the spellings of Go's `strconv.ParseBool`. */
+export function isFlagEnabled(flags: readonly string[], name: string): boolean {
+    return /^(1|t|true)$/i.test(allFlagValues(flags, name).at(-1) ?? "");
+}
+
+/** With dynamic configuration, k0s reads cluster-wide settings from the ClusterConfig object instead of k0s.yaml. */
+export function usesDynamicConfig(flags: readonly string[]): boolean {
+    return isFlagEnabled(flags, "--enable-dynamic-config");
+}
+
+export function listDisabledComponents(flags: readonly string[]): string[] {
+    return parseRawArgs(flags).flatMap(({ name, value = "" }) =>
+        name === "disable-components" ? value.split(",") : [],
+    );
 }

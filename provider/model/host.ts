@@ -69,6 +69,8 @@ export interface HostFacts {
     readonly binary: K0sBinary | undefined;
     readonly units: { readonly controller: UnitFacts | undefined; readonly worker: UnitFacts | undefined };
     readonly status: K0sStatus;
+    /** What k0s may supervise besides etcd and the API server. Absent unless the host runs an API server. */
+    readonly processes?: readonly SupervisedProcess[];
     /** A k0s daemon holds `/run/k0s/k0s.yaml.lock`, whatever its unit says. */
     readonly isDaemonLockHeld: boolean;
     readonly ca: CaFacts;
@@ -88,6 +90,13 @@ export interface HostFacts {
     readonly podNetwork?: PodNetwork;
     /** Set if k0sctl is working on the host: its lock file was touched in the last 30 s (as of k0sctl v0.32). */
     readonly k0sctlLock: { readonly holder: string; readonly ageSeconds: number } | undefined;
+}
+
+export interface SupervisedProcess {
+    readonly name: string;
+    /** `unhealthy`: it runs, but its health endpoint reports an error or does not respond. */
+    readonly state: "running" | "unhealthy" | "exited";
+    readonly ageSeconds: number;
 }
 
 export interface K0sBinary {

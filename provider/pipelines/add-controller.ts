@@ -23,7 +23,6 @@ import { writeManagedFiles } from "../stages/files/managed-files";
 import { syncProfileFiles } from "../stages/files/profile-files";
 import { installJoinBinary } from "../stages/files/stage-binary";
 import { verifyEtcdCluster, waitForApi, waitForEtcdMemberObject } from "../stages/membership/verify-controller";
-import { waitForNode } from "../stages/node/wait-for-node";
 import { writeConfiguration } from "../stages/files/write-configuration";
 import { uncordonNode } from "../stages/node/drain-node";
 import { backUpAfter, backUpBefore } from "../stages/membership/backup";
@@ -39,6 +38,7 @@ import { permitMixedVersions, verifyVersion } from "../stages/upgrade/progress";
 import { around, pipeline, StepResult, step } from "./pipeline";
 import { recordBeforeJoin } from "../stages/workloads/pre-join";
 import { awaitWorkloadsAfterJoin } from "../stages/workloads/recovery";
+import { waitForNodeAndProcesses } from "./restart";
 
 /** Placeholder for the new member's ID, which a dry run does not know. etcd never assigns 0. */
 const NO_MEMBER_YET = 0n;
@@ -139,7 +139,7 @@ const verifyVoterAndFinish = pipeline((_: HostOperation, memberId: bigint, upgra
 ]);
 
 const bringIntoService = pipeline((_: HostOperation, memberId: bigint, upgrade: UpgradeByJoin | undefined) => [
-    waitForNode,
+    waitForNodeAndProcesses,
     upgrade && step(verifyVersion, upgrade),
     requireLockHeld,
     uncordonNode,

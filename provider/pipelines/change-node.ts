@@ -15,6 +15,7 @@
  * - `isResumed`: an earlier run changed the node, and the node has not passed its health checks since.
  */
 import { RefusedError } from "../basics/errors";
+import { findFailingProcesses } from "../decide/host/processes";
 import { isNodeWorking } from "../decide/plans/repair-plan";
 import { type UpdateStep, causesDisruption, hasChange } from "../decide/plans/change-sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
@@ -25,6 +26,7 @@ import { waitForContainerd } from "../stages/files/containerd-restart";
 import { checkCurrentDropIns } from "../stages/files/drop-ins";
 import { requireReferencedFiles } from "../stages/files/files-in-use";
 import { removeObsoleteFiles, findObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
+import { waitForProcesses } from "../stages/health/processes";
 import { recordCommandsDone } from "../stages/maintenance/progress";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
@@ -39,7 +41,7 @@ import { drainIfUncordoned, patchHost, rebootIfDue, waitForHost } from "./mainta
 import { around, pipeline, StepResult, step, type Steps } from "./pipeline";
 import { repairNode } from "./reconcile-node";
 import { reconfigureNode, RESTART_ONLY_PLAN } from "./reconfigure-node";
-import { waitForK0sAfterRestart } from "./restart";
+import { waitForK0sAfterRestart, waitForNodeAndProcesses } from "./restart";
 import {
     removeObsoleteFilesExcept,
     transferEtcdLeadership,
@@ -177,14 +179,20 @@ const applySettingsAndRepair = pipeline((operation: HostOperation, context: Upda
         return [
             changes.settings && (() => captureAppliedSettings(operation, commandDeadline())),
             step(repairNode, action),
+            requireProcessesRecovered,
         ];
     const isStopped = action === "start";
     return [
         plan.restart && transferEtcdLeadership,
         step(reconfigureNode, plan, { stopped: isStopped }),
-        !plan.restart && !isStopped && step(repairNode, action),
+        !plan.restart && !isStopped && [step(repairNode, action), requireProcessesRecovered],
     ];
 });
+
+/** An update of the settings must not succeed while they keep a process from running, even if it restarts nothing. */
+const requireProcessesRecovered = pipeline(
+    ({ hostFacts }: HostOperation) => findFailingProcesses(hostFacts).length > 0 && waitForProcesses,
+);
 
 /** Verifies the node's health, unless an earlier step has done so and nothing relevant has changed since. */
 const verifyLastChange = pipeline(
@@ -198,12 +206,12 @@ const verifyLastChange = pipeline(
         const versionCheck = upgrade?.restart === false ? step(verifyVersionSwitch, upgrade) : undefined;
         // Maintenance commands and reboots do not verify the node themselves.
         if (maintenance !== undefined && maintenance.nextStep !== "nothing")
-            return [step(waitForHost, onNewNode), versionCheck ?? waitForNode];
+            return [step(waitForHost, onNewNode), versionCheck ?? waitForNodeAndProcesses];
         // `staysInMaintenance`: an unfinished maintenance is postponed, so the node does not return to service yet.
         if (versionCheck !== undefined || staysInMaintenance) return versionCheck;
         // A restart or a repair includes a health check.
         const isAlreadyVerified = causesDisruption(sequence, "restart") || !isNodeWorking(repair);
-        if (!isAlreadyVerified) return [isResumed && waitForKubelet, waitForNode];
+        if (!isAlreadyVerified) return [isResumed && waitForKubelet, waitForNodeAndProcesses];
         // Repeat that check only if files were removed after it.
         return removesFiles && sequence.at(-1)?.kind === "obsolete-files" && waitForNode;
     },

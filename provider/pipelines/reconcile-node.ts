@@ -17,7 +17,6 @@ import { memberIdToHex } from "../model/cluster";
 import { takeBaseline } from "../stages/health/baseline";
 import { markAdopted } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
-import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
 import { releaseRolloutTurn } from "../stages/record-update";
 import { startService } from "../stages/service/install-service";
@@ -27,6 +26,7 @@ import { pipeline, step } from "./pipeline";
 import { runAfterUpgrade } from "../stages/hooks";
 import { completeUpgrade, hasUnfinishedUpgrade } from "../stages/upgrade/progress";
 import { awaitWorkloadsAfterRevert } from "../stages/workloads/recovery";
+import { waitForNodeAndProcesses } from "./restart";
 import { returnToService } from "./return-to-service";
 
 /** Repairs the node, cleans up after an interrupted upgrade or removal, and records this resource as the owner. */
@@ -59,7 +59,7 @@ export const repairNode = pipeline((_: HostOperation, action: RepairAction) => [
     action === "start" && startService,
     action === "restart" && restartToRegisterNode,
     startsK0s(action) && [waitForService, waitForKubelet],
-    (startsK0s(action) || action === "wait-ready") && waitForNode,
+    (startsK0s(action) || action === "wait-ready") && waitForNodeAndProcesses,
 ]);
 
 /**

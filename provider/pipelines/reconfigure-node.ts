@@ -19,6 +19,7 @@ import { HEALTH_CHECK } from "../model/health";
 import { type OperationRecord, RECONFIGURE } from "../model/host";
 import { findNodeByName } from "../model/node-lookup";
 import { TURN_ANNOTATIONS } from "../model/rollout-turn";
+import { waitForProcesses } from "../stages/health/processes";
 import { annotateNodeOrMember } from "../stages/record-update";
 import type { ReconfigurePlan } from "../stages/service/plan-reconfigure";
 import { extendLockLease } from "../stages/hold-lock";
@@ -41,7 +42,7 @@ import { waitForNode } from "../stages/node/wait-for-node";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import type { HostOperation } from "../stages/operation";
 import { commandDeadline } from "../stages/timing";
-import { around, pipeline, StepResult, step } from "./pipeline";
+import { around, pipeline, StepResult, step, concurrently } from "./pipeline";
 import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
 
 /**
@@ -131,13 +132,15 @@ const verifyNodeOrRollBack = pipeline((operation: HostOperation, plan: Reconfigu
 });
 
 /**
- * Waits until the node is back: its kubelet runs, and its Node is Ready if it was Ready before. For a worker,
- * `waitForK0sAfterRestart` has already waited for the kubelet.
+ * Waits until the node is back: its processes and its kubelet run, and its Node is Ready if it was Ready before. For a
+ * worker, `waitForK0sAfterRestart` has already waited for the kubelet.
  */
-const waitForRecovery = pipeline((operation: HostOperation) => [
-    operation.kind === "controller" && waitForKubelet,
-    wasReady(operation) && waitForNode,
-]);
+const waitForRecovery = pipeline((operation: HostOperation) =>
+    concurrently<HostOperation>(waitForProcesses, [
+        operation.kind === "controller" && waitForKubelet,
+        wasReady(operation) && waitForNode,
+    ]),
+);
 
 /**
  * True if the Node was Ready before the change. `baseline` is the health that was recorded before the first attempt,

@@ -11,6 +11,7 @@ import { requireStableCluster } from "../stages/checks/check-cluster";
 import { checkVersions } from "../stages/checks/check-versions";
 import { checkExternalAddress } from "../stages/checks/external-address";
 import { warnOfPinnedAddress } from "../stages/checks/pinned-address";
+import { requireSuccessorProcesses } from "../stages/health/processes";
 import { verifySuccessors } from "../stages/health/successors";
 import type { HostOperation, Operation } from "../stages/operation";
 import { requireResettable } from "../stages/service/reset-scope";
@@ -90,6 +91,13 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
             node && protectsWorkloads(handover) && isDryRun !== true && step(waitForNewLabels, node),
     },
     { name: "its successors", requiredAccess: "write", phases: ["cluster", "erase"], steps: successorCheck },
+    {
+        name: "its successors' processes",
+        requiredAccess: "cluster",
+        phases: ["cluster", "erase"],
+        steps: ({ handover, isDryRun }, { member }) =>
+            member && protectsWorkloads(handover) && isDryRun !== true && requireSuccessorProcesses,
+    },
     {
         name: "the external address",
         requiredAccess: "write",

@@ -4,13 +4,15 @@
  */
 import { haveCommonAddress } from "../model/addresses";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
+import { waitForProcesses } from "../stages/health/processes";
 import { requireLockHeld, shortenLockLease } from "../stages/hold-lock";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
+import { waitForNode } from "../stages/node/wait-for-node";
 import { findNodeMember } from "../stages/service/reconfigure-service";
 import { verifyEtcdCluster, waitForApi } from "../stages/membership/verify-controller";
 import { waitForRestartedService, waitForService } from "../stages/service/wait-for-service";
 import type { HostOperation } from "../stages/operation";
-import { pipeline, step } from "./pipeline";
+import { pipeline, step, concurrently } from "./pipeline";
 
 /** A controller restarts only while the other controllers are healthy. */
 export const checkOtherControllers = pipeline((operation: HostOperation) => {
@@ -53,3 +55,6 @@ export const verifyAfterRestart = pipeline((operation: HostOperation) => {
     // `shortenLockLease` restores the normal duration. `{}` means that no etcd member should have joined or left.
     return [shortenLockLease, member && step(verifyEtcdCluster, member.id), waitForApi, step(verifyMembership, {})];
 });
+
+/** The last check after any start of k0s. A failing process is reported first, because it may be what the Node waits for. */
+export const waitForNodeAndProcesses = concurrently<HostOperation>(waitForProcesses, waitForNode);

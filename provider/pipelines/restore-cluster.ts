@@ -5,14 +5,17 @@
  *
  * A pipeline runs its steps in order and skips entries that are `false`. `step(fn, ...args)` passes extra arguments.
  */
+import { readEnvList } from "../basics/env-list";
 import { Queue } from "../basics/queue";
 import type { ReachableNode } from "../decide/plans/plan-restore";
+import { ACCEPT_DEGRADED_ENV } from "../model/health";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
 import { checkCurrentDropIns, checkDropIns, dropInsOfInstall, listUnmanagedDropIns } from "../stages/files/drop-ins";
 import { checkFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { stageBootstrapBinary } from "../stages/files/stage-binary";
 import { setFileOwners } from "../stages/files/sync-configuration";
 import { writeConfiguration } from "../stages/files/write-configuration";
+import { waitForProcesses } from "../stages/health/processes";
 import { runBeforeAdd } from "../stages/hooks";
 import { type HostContext, runsWorkloads } from "../stages/operation";
 import { deleteStaleObjects, waitForApiAddress, waitForRestoredController } from "../stages/restore/cluster";
@@ -102,6 +105,7 @@ export const restoreController = pipeline((restoration: RestoreContext) => [
     waitForApiAddress,
     runsWorkloads(restoration) && [stopService, step(installRestoredService, { withKubelet: true }), startService],
     waitForRestoredController,
+    runOn({ ...restoration, acceptedDegradedNodes: readEnvList(ACCEPT_DEGRADED_ENV) }, waitForProcesses),
     markRestoreComplete,
     // Lost hosts are those that the user has declared permanently gone.
     step(recordLostHosts, restoration.plan.lostHosts.flat()),

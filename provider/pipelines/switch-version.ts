@@ -11,14 +11,13 @@ import { relabelSelinux } from "../stages/files/label-selinux";
 import { removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { moveEtcdLeadership } from "../stages/membership/leave-etcd";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
-import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
 import { extendLockLease } from "../stages/hold-lock";
 import { findNodeMember, requireRestartable, restartWithNewSettings } from "../stages/service/reconfigure-service";
 import { verifyVersion } from "../stages/upgrade/progress";
 import { rollBackBinary, verifyAndStopForRollback } from "../stages/upgrade/rollback";
 import { runOn, pipeline, step, type Steps } from "./pipeline";
-import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
+import { verifyAfterRestart, waitForK0sAfterRestart, waitForNodeAndProcesses } from "./restart";
 
 interface FileChanges {
     /** True if the `files` input must be written to the host. */
@@ -90,7 +89,7 @@ export const verifyVersionSwitch = pipeline(({ kind }: HostOperation, change: Ve
     kind === "controller" && waitForKubelet,
     step(verifyVersion, change),
     relabelSelinux,
-    waitForNode,
+    waitForNodeAndProcesses,
 ]);
 
 /**

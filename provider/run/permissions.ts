@@ -1,3 +1,4 @@
+import { readEnvList } from "../basics/env-list";
 import { omitUndefined } from "../basics/omit-undefined";
 import { ACCEPT_DEGRADED_ENV } from "../model/health";
 import type { Connection, ControllerAddress, NodeInputs, NodeKind } from "../model/inputs";
@@ -75,10 +76,6 @@ export function unreachableHostsFromEnv(): string[] {
 /** The hosts and Node names that the user accepts in this run although they fail a health check. */
 export function acceptedDegradedFromEnv(): string[] {
     return readEnvList(ACCEPT_DEGRADED_ENV);
-}
-
-function readEnvList(name: string): string[] {
-    return (process.env[name] ?? "").split(/[\s,]+/).filter((host) => host !== "");
 }
 
 /** True if the user permits removing dead nodes in this run. */

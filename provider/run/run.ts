@@ -3,6 +3,7 @@ import type { RemovalContext } from "../model/manifest";
 import type { KnownNode } from "../model/outputs";
 import { isMissing, type RawObject } from "../model/raw-object";
 import type { DrainMemory } from "../model/workloads";
+import { ControllerStates } from "./controller-states";
 import { mergeDrainSettings, withRemainingSettings } from "./drain-settings";
 import { FailureLog } from "./failures";
 import { InFlightOperations } from "./in-flight";
@@ -41,6 +42,7 @@ export class Run {
     readonly waitEndTimes = new Map<string, number>();
     /** The controller addresses and credentials seen in any resource. */
     readonly controllers = new KnownControllers();
+    readonly controllerStates = new ControllerStates();
     /**
      * The ownership tokens that this process has seen or created. Each create generates a random token, and stores it
      * both in the state and on the host. A delete may find a token on its host that is not its own. If that token is in

@@ -78,6 +78,7 @@ export interface Operation {
     readonly departures: () => RemovalContext;
     /** The host of another Node, if this run has its credentials. */
     readonly hostOf?: ((node: NodeObject) => HostView | undefined) | undefined;
+    readonly peers?: Peers | undefined;
     /**
      * The hosts and Node names in the environment variable `PULUMI_MKE_ACCEPT_DEGRADED`, whose health checks need not
      * pass.
@@ -95,6 +96,26 @@ export interface Operation {
      * state. If a stored hook fails, the delete may fall back to the current hook.
      */
     readonly currentHooks?: Partial<HookInputs> | undefined;
+}
+
+/** The program's other nodes in this cluster, as far as Pulumi has shown them to this run. */
+export interface Peers {
+    /** The other controllers that Pulumi has finished with in this run, or that need no update. */
+    listControllers(): PeerController[];
+    /** Whether this run may still update another controller. */
+    hasPendingControllers(): boolean;
+    /** Connects to up to `count` workers that Pulumi processes after this controller. Skips unreachable ones. */
+    openWorkers(count: number): Promise<HostContext[]>;
+}
+
+export interface PeerController {
+    readonly nodeName: string;
+    /** The inputs that the Pulumi state has now. */
+    readonly inputs: NodeInputs;
+    /** The inputs before this run updated the controller. Undefined if it has not. */
+    readonly previousInputs: NodeInputs | undefined;
+    /** Probes the host, and returns an operation on it under this operation's lock. Throws for any other machine. */
+    open(): Promise<HostOperation>;
 }
 
 /** Mutable state that the stages update as the operation runs. */

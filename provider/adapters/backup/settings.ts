@@ -1,4 +1,4 @@
-import { allFlagValues } from "../../model/flags";
+import { usesDynamicConfig } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { RestoredSettings } from "../../model/restore";
 import { apiAccessOf, externalHostOf } from "../k0s/api-address";
@@ -16,7 +16,7 @@ export function restoredSettings(
     // k0s.yaml and merge in the user's `k0sConfig`.
     const config = parseK0sYaml(configForJoiner(archive.config, { address: inputs.host }, inputs.k0sConfig));
     const flags = buildRestoredFlags(inputs, inputs.host, archive.flags);
-    const isDynamic = allFlagValues(flags, "--enable-dynamic-config").at(-1) === "true";
+    const isDynamic = usesDynamicConfig(flags);
     // With dynamic configuration, k0s reads cluster-wide settings, such as node-local load balancing, from the
     // ClusterConfig object (`archive.dynamicConfig`). The external address (`spec.api`) always comes from k0s.yaml.
     const clusterWideConfig = (isDynamic ? archive.dynamicConfig : undefined) ?? config;

@@ -33,6 +33,7 @@ const KEY_CARDINALITY: Readonly<Record<string, Cardinality>> = {
     "status-data-dir": "maybe",
     "status-kubelet-root-dir": "maybe",
     "status-invocation-id": "maybe",
+    process: "many",
     "binary-path": "maybe",
     "binary-version": "maybe",
     "run-lock": "once",

@@ -20,6 +20,7 @@ import {
     type K0sStatus,
     type CreatedOnHost,
     type UnitFacts,
+    type SupervisedProcess,
 } from "../../model/host";
 import { isMaintenanceRecord } from "../../model/maintenance";
 import { isCidr, type PodNetwork } from "../../model/pod-network";
@@ -68,6 +69,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
     const missingSelinuxTools = record.all("selinux-tool-missing");
     const publicAddresses = [...new Set(record.all("public-address"))];
     const dropIns = record.all("drop-in");
+    const processes = record.all("process").map((line) => parseProcess(record, line));
     return deepPrintable({
         address,
         machineId: record.required("machine-id"),
@@ -90,6 +92,7 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
         binary: parseK0sBinary(record, status),
         units,
         status,
+        ...(processes.length > 0 && { processes }),
         isDaemonLockHeld: record.oneOf("run-lock", ["held", "free"]) === "held",
         ca: parseCaFacts(record),
         data: parseDataFacts(record, dataDir, kubeletRootDir),
@@ -102,6 +105,13 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
         ...(dropIns.length > 0 && { dropIns }),
         k0sctlLock: findActiveK0sctlLock(record),
     });
+}
+
+function parseProcess(record: ProbeRecord, line: string): SupervisedProcess {
+    const [, name, state, seconds] = /^(\S+) (running|unhealthy|exited) (-?\d+)$/.exec(line) ?? [];
+    if (name === undefined) throw record.malformedOutputError(`process ${line}`);
+    // The age is negative if the host's clock was set back after the process started.
+    return { name, state: state as SupervisedProcess["state"], ageSeconds: Math.abs(Number(seconds)) };
 }
 
 /**

@@ -1,11 +1,11 @@
-import { allFlagValues } from "../../model/flags";
+import { listDisabledComponents } from "../../model/flags";
 import type { ImageSettings } from "../../model/images";
 import { objectOrEmpty } from "../../model/raw-object";
 
 /** Reads the image settings from a controller's k0s.yaml and service arguments. */
 export function imageSettingsOf(config: unknown, args: readonly string[]): ImageSettings {
     const { images, network } = objectOrEmpty(objectOrEmpty(config)["spec"]);
-    const disabledComponents = allFlagValues(args, "--disable-components").flatMap((list) => list.split(","));
+    const disabledComponents = listDisabledComponents(args);
     return {
         neverPulls: objectOrEmpty(images)["default_pull_policy"] === "Never",
         runsKubeProxy:

@@ -1,4 +1,4 @@
-import { allFlagValues } from "../../model/flags";
+import { listDisabledComponents } from "../../model/flags";
 import type { ControlPlaneAccess } from "../../model/network";
 import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { apiServerOf, splitHostPort } from "./api-address";
@@ -21,7 +21,7 @@ export function controlPlaneAccessOf(
     { node, clusterWide, args }: ControllerConfig,
     controllerAddress: string,
 ): ControlPlaneAccess {
-    const disabledComponents = allFlagValues(args, "--disable-components").flatMap((list) => list.split(","));
+    const disabledComponents = listDisabledComponents(args);
     const { kubeProxy } = readSpecSection(clusterWide, "network");
     const { agentPort, externalAddress } = readSpecSection(clusterWide, "konnectivity");
     const port = typeof agentPort === "number" ? agentPort : KONNECTIVITY_AGENT_PORT;

@@ -23,6 +23,7 @@ import { nodeKindOf, type NodeKind } from "../../model/inputs";
 import { findDriftedFiles } from "../host/file-drift";
 import { findDriftedFlags, hasEnvironmentDrift } from "../host/flag-drift";
 import { podNetworkDrift } from "../host/pod-network";
+import { processDrift } from "../host/processes";
 import { isBrieflyNotReady } from "../state/cluster-health";
 import type { VerdictReport } from "../state/etcd-verdict";
 import { isOtherMachine, ownershipMarkerOf } from "../state/identity";
@@ -108,7 +109,7 @@ function selectRepairFromTable(
 }
 
 /**
- * Finds drift in k0s's flags, environment and files, whether k0s is running or stopped. Also reports an interrupted
+ * Finds drift in k0s's flags, environment, files and processes. Also reports an interrupted
  * settings change, upgrade or maintenance. The action is only `adopt`, because other steps of the update do that work.
  */
 function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Repair {
@@ -126,8 +127,14 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
         ...(isEnvironmentDrifted ? ["the environment of the k0s service differs from the program"] : []),
         ...findDriftedFiles(marker, host.files, files).map((path) => `file ${path} differs from the program`),
     ];
-    const drift = [...unfinishedUpdateDrift(situation, marker?.operation), ...differences.map(otherDrift)];
-    return drift.length === 0 ? noRepair : { ...noRepair, drift, action: "adopt" };
+    const processes = processDrift(host);
+    const drift = [
+        ...unfinishedUpdateDrift(situation, marker?.operation),
+        ...differences.map(otherDrift),
+        ...processes,
+    ];
+    // A process may have only just started.
+    return drift.length === 0 ? noRepair : { ...noRepair, drift, action: "adopt", shouldRecheck: processes.length > 0 };
 }
 
 /** Names the interrupted updates. If there are none, reports a change that has not passed its health checks yet. */

@@ -22,6 +22,7 @@ import type { TurnKind } from "../../model/rollout-turn";
 import { isContainerdDropIn } from "../../model/upgrade";
 import { pathsWithChangedContent, findDriftedFiles } from "../host/file-drift";
 import { findDriftedFlags, hasEnvironmentDrift, missingFlags, withoutMissingFlags } from "../host/flag-drift";
+import { findFailingProcesses } from "../host/processes";
 import { mergeUnitArgs } from "../host/unit-flags";
 import { ownershipMarkerOf } from "../state/identity";
 
@@ -68,7 +69,12 @@ export function computeChanges(inputs: NodeInputs, host: HostFacts, inputChanges
     // gets no files until the `files` input changes.
     const files =
         changed.includes("files") || findDriftedFiles(ownershipMarkerOf(host), host.files, inputs.files).length > 0;
-    const settings = settingsToReplace(inputs, host, inputChanges && previousSettingsIfChanged(inputChanges));
+    // If the update only repairs drift, applying the program's settings is all that it can do for a failing process.
+    const repairsProcess = changed.length === 0 && findFailingProcesses(host).length > 0;
+    const oldSettings = repairsProcess
+        ? settingsWithVariables(previous)
+        : inputChanges && previousSettingsIfChanged(inputChanges);
+    const settings = settingsToReplace(inputs, host, oldSettings);
     return {
         previous,
         files,

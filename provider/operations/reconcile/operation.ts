@@ -23,6 +23,7 @@ import { type HostOperation, newProgress, type Operation } from "../../stages/op
 import { inputsFromOutputs } from "../../state/outputs";
 import { throwIfStopped } from "./cancellation";
 import { withSlot } from "./locks";
+import { peersOf } from "./peers";
 import type { Session } from "./session";
 import { openTarget } from "./target";
 import type { ReconcileRound } from "./task";
@@ -73,7 +74,7 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
     // `origin`: whether the node is adopted, joined or rebuilt.
     const { hasStartedChanges, hostChanged, origin } = node.progress;
     node.progress = { ...newProgress(installedBinary), hasStartedChanges, hostChanged, ...omitUndefined({ origin }) };
-    return {
+    const operation: Operation = {
         id: randomUUID(),
         kind: nodeKindOf(inputs.role),
         inputs,
@@ -105,6 +106,7 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
         acceptedDegradedNodes: acceptedDegradedFromEnv(),
         hasSecretCommands: run.program.hasSecretCommands(inputs),
     };
+    return { ...operation, peers: peersOf(run, operation) };
 }
 
 /** Builds a `HostOperation` from a round whose plan includes the facts of a reachable host. */

@@ -9,9 +9,11 @@
  * A "pool" here is an availability limit (`inputs.pool`): a name that workers share, and how many of them may be
  * unavailable at once. A "component" is the Pulumi component resource that declares a group of workers.
  */
+import { processDrift } from "../../decide/host/processes";
 import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
 import { type Refusal, refuse } from "../../decide/plans/refusal";
 import { causesDisruption, withoutRepairs } from "../../decide/plans/change-sequence";
+import { isNodeWorking } from "../../decide/plans/repair-plan";
 import { describeRolloutStop } from "../../decide/plans/rollout-blockers";
 import { describeAbandonedUpgrade } from "../../decide/state/abandoned-upgrade";
 import { collectAdvice, NOT_READY_GRACE_MS } from "../../decide/state/cluster-health";
@@ -175,7 +177,7 @@ function countsAsCanary(operation: HostOperation): boolean {
     return isVerified === true && !isHealthWaived(operation) && isHealthyBaseline(baseline);
 }
 
-/** Adds an abandoned upgrade or an unfinished maintenance to the resource's `drift` output. */
+/** Adds an abandoned upgrade, a failing process or an unfinished maintenance to the resource's `drift` output. */
 function reportUnfinishedWork(
     { facts, plan }: TurnRound,
     operation: HostOperation,
@@ -190,6 +192,17 @@ function reportUnfinishedWork(
     if (abandonedUpgradeWarning !== undefined) {
         operation.log.warn(abandonedUpgradeWarning);
         outputs = withAddedDrift(outputs, otherDrift(abandonedUpgradeWarning));
+    }
+    // An update that neither restarts k0s nor applies settings, such as that of a label, leaves a failing process as it is.
+    if (
+        plan.changes.settings === undefined &&
+        isNodeWorking(plan.repair) &&
+        !causesDisruption(plan.sequence, "restart")
+    ) {
+        for (const drift of processDrift(plan.host)) {
+            operation.log.warn(drift.message);
+            outputs = withAddedDrift(outputs, drift);
+        }
     }
     if (plan.staysInMaintenance) outputs = withAddedDrift(outputs, driftOf("maintenance-interrupted"));
     return outputs;

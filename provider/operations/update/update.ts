@@ -51,6 +51,7 @@ export async function update(run: Run, id: string, olds: NodeOutputs, newInputs:
         );
     else if (isStateOnlyUpdate(olds, inputs)) result = storeInputs(request);
     else result = await rollout.participate(participant, () => updateOrDefer(rolloutEntry, request, ["upgrade"]));
+    run.controllerStates.recordApplied(result.outs, olds);
     // An update that is deferred to a later run keeps old input values in its outputs. Those values may be secrets.
     return { ...result, outs: markRetainedInputsSecret(reportVersionMismatch(result.outs), newInputs) };
 }

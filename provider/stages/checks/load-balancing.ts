@@ -8,10 +8,10 @@
  */
 import { controlPlaneAccessOf, usesStockEnvoy } from "../../adapters/k0s/network";
 import { Deadline } from "../../basics/deadline";
+import { readClusterWideConfig } from "../../cluster/startup-config";
 import { envoyWarning } from "../../decide/host/architecture";
 import { konnectivityWarning, kubeProxyWarning } from "../../decide/state/load-balancing";
 import { formatHostPort } from "../../model/addresses";
-import { allFlagValues } from "../../model/flags";
 import type { ControlPlaneAccess } from "../../model/network";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
 import { PROBE_TIMEOUT } from "./check-reachability";
@@ -22,7 +22,7 @@ import { PROBE_TIMEOUT } from "./check-reachability";
  */
 export async function checkKonnectivity(operation: HostOperation): Promise<void> {
     const { kind, clusterFacts } = operation;
-    const clusterWide = await readClusterWideConfig(operation);
+    const clusterWide = await readClusterWideConfig(operation.cluster);
     const access = resolveControlPlaneAccess(clusterWide, operation);
     // The node-local load balancer's default Envoy image does not exist for every CPU architecture.
     if (runsWorkloads(operation) && usesStockEnvoy(clusterWide))
@@ -40,7 +40,7 @@ export async function checkKonnectivity(operation: HostOperation): Promise<void>
 
 /** After a controller's removal, warns if kube-proxy may still use that controller's address. */
 export async function warnOfStaleKubeProxy(operation: Operation): Promise<void> {
-    const access = resolveControlPlaneAccess(await readClusterWideConfig(operation), operation);
+    const access = resolveControlPlaneAccess(await readClusterWideConfig(operation.cluster), operation);
     warnIfDefined(operation, kubeProxyWarning(access, operation.clusterFacts));
 }
 
@@ -68,14 +68,6 @@ async function findClosedAgentPaths(operation: HostOperation, { konnectivity }: 
         return isClosed ? [`${from.address} → ${formatHostPort({ host: to, port })} is ${result}`] : [];
     });
     return (await Promise.all(results)).flat();
-}
-
-/** With k0s's dynamic configuration, cluster-wide settings come from the ClusterConfig object instead of k0s.yaml. */
-async function readClusterWideConfig({
-    cluster: { config, helperControllerFacts, kube },
-}: Operation): Promise<unknown> {
-    const isDynamic = allFlagValues(helperControllerFacts.args ?? [], "--enable-dynamic-config").at(-1) === "true";
-    return (isDynamic ? await kube.dynamicConfig() : undefined) ?? config;
 }
 
 /** Determines the addresses at which konnectivity agents and kube-proxy reach the control plane. */

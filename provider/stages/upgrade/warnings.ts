@@ -5,10 +5,10 @@ import { imageSettingsOf } from "../../adapters/k0s/images";
 import { MkeError, reasonOf } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import type { ClusterConnection } from "../../cluster/helper";
+import { readClusterWideConfig } from "../../cluster/startup-config";
 import { expectsKubeProxyImage, missingImagesWarning, pinnedImagesWarning } from "../../decide/host/upgrade-images";
 import { exceedsSupportedSkew } from "../../decide/host/worker-config";
 import type { VersionChange } from "../../decide/plans/plan-upgrade";
-import { allFlagValues } from "../../model/flags";
 import type { ImageSettings } from "../../model/images";
 import { crossesMinor, isOlder, minorsBehind } from "../../model/k0s-version";
 import type { HostOperation, HostContext } from "../operation";
@@ -77,13 +77,8 @@ export async function warnOfCustomContainerdConfig(machine: HostContext, { from,
     );
 }
 
-export async function readImageSettings({
-    config,
-    helperControllerFacts: { args = [] },
-    kube,
-}: ClusterConnection): Promise<ImageSettings> {
-    const isDynamic = allFlagValues(args, "--enable-dynamic-config").at(-1) === "true";
-    return imageSettingsOf((isDynamic ? await kube.dynamicConfig() : undefined) ?? config, args);
+export async function readImageSettings(cluster: ClusterConnection): Promise<ImageSettings> {
+    return imageSettingsOf(await readClusterWideConfig(cluster), cluster.helperControllerFacts.args ?? []);
 }
 
 function warnIfDefined({ log }: HostContext, text: string | undefined): void {

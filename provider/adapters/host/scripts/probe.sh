@@ -453,6 +453,34 @@ public_addresses() {
         while read -r address; do emit public-address "$address"; done
 }
 
+# supervised NAME [HEALTH_URL]: k0s writes the PID file when it starts the process, and deletes it when the process exits.
+# A port that refuses the connection is no fault, because the process may be configured to use another one.
+supervised() {
+    pid=$(first_line "/run/k0s/$1.pid" 2>/dev/null) || pid=''
+    if [ -z "$pid" ] || [ ! -d "/proc/$pid" ] || ! started=$(stat -c %Y "/run/k0s/$1.pid" 2>/dev/null); then
+        emit process "$1 exited 0"
+        return 0
+    fi
+    health=running
+    if [ $# -gt 1 ] && have curl; then
+        # curl exits with 28 after a timeout.
+        response=$(curl --silent --insecure --noproxy '*' --max-time 3 --output /dev/null --write-out '%{http_code}' "$2") ||
+            response="exit $?"
+        case $response in 5?? | 'exit 28') health=unhealthy ;; esac
+    fi
+    emit process "$1 $health $(($(date +%s) - started))"
+}
+
+controller_processes() {
+    [ "$answered" = yes ] && [ -e /run/k0s/kube-apiserver.pid ] || return 0
+    supervised kube-controller-manager https://127.0.0.1:10257/healthz
+    supervised kube-scheduler https://127.0.0.1:10259/healthz
+    supervised konnectivity http://localhost:8092/healthz
+    supervised k0s-control-api
+    # The configuration of an earlier start stays when control plane load balancing is disabled.
+    [ -z "$(find /run/k0s/keepalived.conf -newer /run/k0s/k0s.yaml 2>/dev/null)" ] || supervised keepalived
+}
+
 k0sctl_lock() {
     for file in /run/lock/k0sctl /tmp/k0sctl.lock; do
         [ -f "$file" ] || continue
@@ -473,6 +501,7 @@ machine
 units
 find_program
 status
+controller_processes
 binary
 if run_lock_held; then emit run-lock held; else emit run-lock free; fi
 kubelet

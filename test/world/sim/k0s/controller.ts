@@ -12,8 +12,11 @@ import { joinCluster } from "./join";
 import { Kubelet } from "./kubelet";
 import { configProblem } from "./node-config";
 import * as dataFiles from "./pki-files";
+import { logRejectedFlags } from "./processes";
 import { decodeToken } from "./token";
 
+/** The age of the processes of a controller that a test sets up instantly. */
+const ESTABLISHED_SECONDS = 3600;
 const REMOVAL_ATTEMPTS = 10;
 const REMOVAL_RETRY_SECONDS = 5;
 /** The delay after which k0s restarts an etcd process that has exited. */
@@ -27,6 +30,8 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     member: EtcdMember | undefined;
     /** Whether the controller's API server runs. The server also needs etcd in order to respond. */
     isApiRunning = false;
+    /** When the API server and the other supervised processes started, in simulated seconds. */
+    apiStartedAt = 0;
     isEtcdRunning = false;
     private isJoining = false;
     private isLeaving = false;
@@ -67,6 +72,7 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         const { id } = this.createVoter(cluster, { isFirstMember: existing === undefined });
         this.startEtcd(cluster, id);
         this.startApi();
+        this.apiStartedAt -= ESTABLISHED_SECONDS;
         this.isStatusAvailable = true;
         publishEtcdMember(this);
         publishEtcdMemberStatus(this);
@@ -276,6 +282,8 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     private startApi(): void {
         if (!this.isEtcdRunning) return;
         this.isApiRunning = true;
+        this.apiStartedAt = this.world.clock.now;
+        logRejectedFlags(this);
         this.cluster?.acquireLease(this);
     }
 

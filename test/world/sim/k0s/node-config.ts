@@ -20,6 +20,8 @@ interface RawConfig {
             readonly onlyBindToAddress?: boolean;
             readonly extraArgs?: Readonly<Record<string, string>> | null;
         } | null;
+        readonly controllerManager?: { readonly extraArgs?: object | null } | null;
+        readonly scheduler?: { readonly extraArgs?: object | null } | null;
         readonly storage?: { readonly type?: string; readonly etcd?: { readonly peerAddress?: string } | null } | null;
         readonly network?: {
             readonly podCIDR?: string;

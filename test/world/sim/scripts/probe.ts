@@ -4,6 +4,7 @@ import { ControllerDaemon } from "../k0s/controller";
 import { K0sDaemon } from "../k0s/daemon";
 import { databasePath, etcdWalPath } from "../k0s/pki-files";
 import { KUBE_ROUTER_CNI_FILE } from "../k0s/pod-network";
+import { describeProcesses } from "../k0s/processes";
 import { NLLB_KUBECONFIG } from "../k0s/worker";
 import { sha256Hex } from "../model/checksum";
 import type { SimHost } from "../model/host";
@@ -32,6 +33,7 @@ export const probe: ScriptHandler = (host, args) => {
         ...unitFacts(host, "controller"),
         ...unitFacts(host, "worker"),
         ...statusFacts(host),
+        process: host.units.daemon instanceof ControllerDaemon ? describeProcesses(host.units.daemon) : undefined,
         ...binaryFacts(host, args.get("K0S")),
         "run-lock": host.units.daemon === undefined ? "free" : "held",
         ...dataDirFacts(host, dataDir),
