@@ -3,8 +3,16 @@
  * start, so a bad file could reach every node unnoticed. Messages never quote a file, which may hold passwords.
  */
 import { allFlagValues, lastFlagValue } from "../../model/flags";
+import type { HostFacts } from "../../model/host";
 import { isBeforeMinor } from "../../model/k0s-version";
 import { type DropInSummary, legacyDropInMessage } from "../../model/upgrade";
+import { ownershipMarkerOf } from "../state/identity";
+
+/** The host's drop-ins that pulumi-mke did not create, and therefore neither overwrites nor deletes. */
+export function unmanagedDropInsOf(host: HostFacts): string[] {
+    const createdPaths = ownershipMarkerOf(host)?.put?.files ?? [];
+    return (host.dropIns ?? []).filter((path) => !createdPaths.includes(path));
+}
 
 /** The k0s that will read the drop-in. */
 export interface DropInReader {

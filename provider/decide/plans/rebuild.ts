@@ -1,5 +1,6 @@
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
+import { unmanagedDropInsOf } from "../host/drop-ins";
 import type { DepartingNode } from "../../model/intent";
 import { describeCustomEtcdDir } from "../host/directories";
 import { isOtherMachine } from "../state/identity";
@@ -92,8 +93,7 @@ export function predictHostAfterReset(host: HostFacts): HostFacts {
 
 /** Omits the containerd drop-ins that pulumi-mke created, which a removal deletes. */
 export function withoutManagedDropIns(host: HostFacts): HostFacts {
-    const { dropIns, marker } = host;
-    return dropIns ? { ...host, dropIns: dropIns.filter((path) => marker?.put?.files.includes(path) !== true) } : host;
+    return host.dropIns ? { ...host, dropIns: unmanagedDropInsOf(host) } : host;
 }
 
 /** Predicts the state of the cluster after the planned removal. */

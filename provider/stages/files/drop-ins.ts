@@ -4,7 +4,13 @@ import { CONTAINERD_DROP_IN_DIR, summarizeDropIn } from "../../adapters/k0s/cont
 import { readHostFileText } from "../../adapters/local/check-file";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
-import { blocksOperation, type DropInProblem, type DropInReader, findDropInProblem } from "../../decide/host/drop-ins";
+import {
+    blocksOperation,
+    type DropInProblem,
+    type DropInReader,
+    findDropInProblem,
+    unmanagedDropInsOf,
+} from "../../decide/host/drop-ins";
 import { k0sUnitOf } from "../../decide/state/scenario";
 import type { HostFacts } from "../../model/host";
 import type { HostFile, NodeInputs } from "../../model/inputs";
@@ -43,7 +49,7 @@ export function dropInsOfInstall({ inputs }: Pick<HostContext, "inputs">, versio
  */
 export function listUnmanagedDropIns({ hostFacts, inputs }: Pick<HostContext, "hostFacts" | "inputs">): string[] {
     if (inputs.hooks.beforeAdd.length > 0) return [];
-    return listDropInsExcept(hostFacts, [...Object.keys(inputs.files), ...(hostFacts.marker?.put?.files ?? [])]);
+    return unmanagedDropInsOf(hostFacts).filter((path) => !(path in inputs.files));
 }
 
 /** The host's drop-ins, without those that the operation overwrites or deletes (`replacedPaths`). */

@@ -1,7 +1,7 @@
 import { parseRegistrySettings } from "../../adapters/k0s/containerd-config";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
-import { ownershipMarkerOf } from "../../decide/state/identity";
+import { unmanagedDropInsOf } from "../../decide/host/drop-ins";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
@@ -71,7 +71,7 @@ function listOnHelper(operation: HostOperation): string[] {
     const { cluster, hostFacts, inputs } = operation;
     const { dropIns = [] } = cluster.helperControllerFacts;
     // Both lists date from the probe, so a managed file that the join has deleted since does not count as the host's.
-    const ownPaths = listDropInsExcept(hostFacts, ownershipMarkerOf(hostFacts)?.put?.files ?? []);
+    const ownPaths = unmanagedDropInsOf(hostFacts);
     return dropIns.filter((path) => !(path in inputs.files) && !ownPaths.includes(path));
 }
 
