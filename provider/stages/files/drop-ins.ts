@@ -139,7 +139,7 @@ interface InvalidDropIn extends DropInProblem {
 /** Skips a `source` that cannot be read, which `checkFiles` reports. */
 export function findDesiredDropInProblems(files: NodeInputs["files"], k0s: DropInReader): Promise<InvalidDropIn[]> {
     const read = (path: string): Promise<string> => readHostFileText(files[path] as HostFile).catch(() => "");
-    return findProblems(Object.keys(files), read, k0s);
+    return findDropInProblems(Object.keys(files), read, k0s);
 }
 
 export function findHostDropInProblems(
@@ -148,10 +148,10 @@ export function findHostDropInProblems(
     k0s: DropInReader,
     deadline: Deadline,
 ): Promise<InvalidDropIn[]> {
-    return findProblems(paths, (path) => readText(host, path, deadline), k0s);
+    return findDropInProblems(paths, (path) => readText(host, path, deadline), k0s);
 }
 
-async function findProblems(
+export async function findDropInProblems(
     paths: readonly string[],
     read: (path: string) => Promise<string>,
     k0s: DropInReader,
@@ -164,6 +164,6 @@ async function findProblems(
     return (await Promise.all(problems)).flat();
 }
 
-async function readText(host: Host, path: string, deadline: Deadline): Promise<string> {
+export async function readText(host: Host, path: string, deadline: Deadline): Promise<string> {
     return (await host.readFile(path, deadline))?.toString("utf8") ?? "";
 }

@@ -6,7 +6,7 @@ import { type HostOperation, runsWorkloads } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { isManagedFile } from "./copy-files";
-import { findHostDropInProblems, listDropInsExcept } from "./drop-ins";
+import { findDropInProblems, findHostDropInProblems, listDropInsExcept, readText } from "./drop-ins";
 import { listReplacedPaths } from "./managed-files";
 
 const STAGE = "checking inherited drop-ins";
@@ -28,17 +28,17 @@ export const checkInheritedDropIns = onlyIf(
         const { target, cluster, inputs } = operation;
         const k0s = { version: join.version, flags: inputs.installFlags };
         const onHost = await findHostDropInProblems(target, listOnHost(operation, join), k0s, deadline);
-        const overwrittenPaths = await listOverwrittenDropIns(operation, deadline);
-        const own = onHost.find(({ path, isCertain }) => isCertain && !overwrittenPaths.includes(path));
+        const copies = await readCopiedDropIns(operation, listOnHelper(operation), deadline);
+        const isOverwritten = (path: string): boolean => copies.has(path) && isManagedFile(operation, path);
+        const own = onHost.find(({ path, isCertain }) => isCertain && !isOverwritten(path));
         if (own !== undefined) throw refusalError(operation, join, own.what, "Convert or remove the file on the host.");
-        const onHelper = await findHostDropInProblems(cluster.helperController, listOnHelper(operation), k0s, deadline);
-        for (const { path, content, what, isCertain } of onHelper) {
-            // A join copies only the drop-ins that configure registries.
-            if (!isCertain || !(await parseRegistrySettings(path, content)).hasRegistries) continue;
+        const readCopy = (path: string): Promise<string> => Promise.resolve(copies.get(path) ?? "");
+        const copied = (await findDropInProblems([...copies.keys()], readCopy, k0s)).find(({ isCertain }) => isCertain);
+        if (copied !== undefined) {
             throw refusalError(
                 operation,
                 join,
-                `the join would copy a drop-in from ${cluster.helperController.address}: ${what}`,
+                `the join would copy a drop-in from ${cluster.helperController.address}: ${copied.what}`,
                 "Add the converted file to `files` under the same path.",
             );
         }
@@ -47,13 +47,21 @@ export const checkInheritedDropIns = onlyIf(
 
 /** The drop-ins that an earlier attempt left on the host, and that the join copies from the helper controller again. */
 export async function listOverwrittenDropIns(operation: HostOperation, deadline: Deadline): Promise<string[]> {
-    const paths: string[] = [];
-    for (const path of listOnHelper(operation)) {
-        if (!isManagedFile(operation, path)) continue;
-        const content = (await operation.cluster.helperController.readFile(path, deadline))?.toString("utf8") ?? "";
-        if ((await parseRegistrySettings(path, content)).hasRegistries) paths.push(path);
-    }
-    return paths;
+    const earlierCopies = listOnHelper(operation).filter((path) => isManagedFile(operation, path));
+    return [...(await readCopiedDropIns(operation, earlierCopies, deadline)).keys()];
+}
+
+/** Reads drop-ins from the helper controller, by path. A join copies only those that configure registries. */
+async function readCopiedDropIns(
+    { cluster }: HostOperation,
+    paths: readonly string[],
+    deadline: Deadline,
+): Promise<Map<string, string>> {
+    const entries = paths.map(async (path): Promise<[string, string][]> => {
+        const content = await readText(cluster.helperController, path, deadline);
+        return (await parseRegistrySettings(path, content)).hasRegistries ? [[path, content]] : [];
+    });
+    return new Map((await Promise.all(entries)).flat());
 }
 
 /**
