@@ -8,9 +8,8 @@ import type { HostView } from "../adapters/host";
 import { type UpgradeByJoin, upgradeByJoin } from "../decide/plans/upgrade-by-join";
 import type { EtcdMemberObject, Member } from "../model/cluster";
 import { verifyMembership } from "../stages/checks/check-cluster";
-import { replanIfHostRenamed } from "../stages/checks/new-host";
 import type { CopyPlan } from "../stages/files/copy-files";
-import { runAfterAdd, runAfterStart, runBeforeAdd } from "../stages/hooks";
+import { runAfterAdd, runAfterStart } from "../stages/hooks";
 import { deleteStaleNode } from "../stages/node/delete-node";
 import { writeInitialEnvironment } from "../stages/service/environment";
 import { installService, startService, withJoinToken } from "../stages/service/install-service";
@@ -26,7 +25,7 @@ import { verifyEtcdCluster, waitForApi, waitForEtcdMemberObject } from "../stage
 import { writeConfiguration } from "../stages/files/write-configuration";
 import { uncordonNode } from "../stages/node/drain-node";
 import { backUpAfter, backUpBefore } from "../stages/membership/backup";
-import { checkDropInsAfterHook, runJoinChecks } from "./join-checks";
+import { prepareJoiningHost, runJoinChecks } from "./join-checks";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
 import { setFileOwners, syncConfiguration } from "../stages/files/sync-configuration";
 import { installEtcdMaintenance } from "../stages/membership/etcd-maintenance";
@@ -56,10 +55,7 @@ export const addController = pipeline(
         const upgrade = upgradeByJoin(operation.inputs, operation.clusterFacts);
         return [
             step(runJoinChecks, { controllers, files }),
-            runBeforeAdd,
-            // The user's `beforeAdd` hook may have changed the host name.
-            replanIfHostRenamed,
-            checkDropInsAfterHook,
+            prepareJoiningHost,
             staleEtcdMember && step(deleteStaleEtcdMember, staleEtcdMember),
             step(backUpBefore, upgrade?.isFirstController === true ? "upgrade" : "add"),
             recordJoin,

@@ -1,5 +1,4 @@
-import { replanIfHostRenamed } from "../stages/checks/new-host";
-import { runAfterAdd, runAfterStart, runBeforeAdd } from "../stages/hooks";
+import { runAfterAdd, runAfterStart } from "../stages/hooks";
 import { deleteStaleNode } from "../stages/node/delete-node";
 import { writeInitialEnvironment } from "../stages/service/environment";
 import { installService, startService, withJoinToken } from "../stages/service/install-service";
@@ -11,7 +10,7 @@ import { syncProfileFiles } from "../stages/files/profile-files";
 import { installJoinBinary } from "../stages/files/stage-binary";
 import { waitForJoiningNode, waitForNode } from "../stages/node/wait-for-node";
 import { uncordonNode } from "../stages/node/drain-node";
-import { checkDropInsAfterHook, runJoinChecks } from "./join-checks";
+import { prepareJoiningHost, runJoinChecks } from "./join-checks";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
 import { syncRegistry } from "../stages/mke/sync-registry";
 import { registerWithMke } from "./mke";
@@ -23,9 +22,7 @@ import { awaitWorkloadsAfterJoin } from "../stages/workloads/recovery";
 /** Joins one blank host as a worker (MKE 4 "Add nodes", "Worker node addition"). No controller is changed. */
 export const addWorker = pipeline<HostOperation>(() => [
     step(runJoinChecks, { controllers: [] }),
-    runBeforeAdd,
-    replanIfHostRenamed,
-    checkDropInsAfterHook,
+    prepareJoiningHost,
     recordJoin,
     deleteStaleNode,
     recordBeforeJoin,

@@ -1,12 +1,11 @@
 import { NO_CLUSTER_YET } from "../model/bootstrap";
 import { replanIfHostRenamed } from "../stages/checks/new-host";
-import { checkCurrentDropIns, checkDropIns, dropInsOfInstall, listDropInsExcept } from "../stages/files/drop-ins";
+import { checkDropIns, dropInsOfInstall, listDropInsExcept } from "../stages/files/drop-ins";
 import { labelSelinux } from "../stages/files/label-selinux";
 import { checkFiles, listReplacedPaths, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { stageBootstrapBinary } from "../stages/files/stage-binary";
 import { setFileOwners } from "../stages/files/sync-configuration";
 import { writeConfiguration } from "../stages/files/write-configuration";
-import { runBeforeAdd } from "../stages/hooks";
 import { writeInitialEnvironment } from "../stages/service/environment";
 import {
     type BootstrapNode,
@@ -18,6 +17,7 @@ import {
 } from "../stages/service/first-controller";
 import { startService } from "../stages/service/install-service";
 import { stopService } from "../stages/service/reset-host";
+import { runBeforeAddAndRecheck } from "./before-add";
 import { pipeline, StepResult, step } from "./pipeline";
 
 /** The callbacks are optional because a dry run passes none. */
@@ -52,10 +52,12 @@ export const bootstrapController = pipeline(
             !isAlreadyRunning && [
                 checkFiles,
                 step(checkDropIns, { ...dropInsOfInstall(node, version), ...k0s, existingPaths }),
-                runBeforeAdd,
-                // If the user's `beforeAdd` hook changed the host name, start over with the new name.
-                () => replanIfHostRenamed({ ...node, allowsHostRename: true }),
-                hasHook && (() => checkCurrentDropIns(node, k0s, replacedPaths)),
+                step(runBeforeAddAndRecheck, {
+                    k0s,
+                    // If the user's `beforeAdd` hook changed the host name, start over with the new name.
+                    recheckHost: () => replanIfHostRenamed({ ...node, allowsHostRename: true }),
+                    listReplacedPaths: () => replacedPaths,
+                }),
                 recordBootstrap,
                 hostFacts.units.controller && stopService,
                 writeManagedFiles,

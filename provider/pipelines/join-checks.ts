@@ -11,12 +11,13 @@ import { findJoinBinary, checkFlags } from "../stages/checks/check-flags";
 import { checkReachability } from "../stages/checks/check-reachability";
 import { checkVersionsToInstall } from "../stages/checks/check-versions";
 import { checkKonnectivity } from "../stages/checks/load-balancing";
+import { replanIfHostRenamed } from "../stages/checks/new-host";
 import { type PreflightTarget, preflight } from "../stages/checks/preflight";
 import { usesUntestedSource, testBinaryTransfer, verifySource } from "../stages/checks/verify-source";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { logMissingImageBundle } from "../stages/files/configuration-notes";
 import type { CopyPlan } from "../stages/files/copy-files";
-import { checkCurrentDropIns, checkDropIns, dropInsOfInstall } from "../stages/files/drop-ins";
+import { checkDropIns, dropInsOfInstall } from "../stages/files/drop-ins";
 import { checkFiles } from "../stages/files/managed-files";
 import { planConfiguration } from "../stages/files/sync-configuration";
 import { dryRunMkeRegistration } from "../stages/mke/update-mke-config";
@@ -26,6 +27,7 @@ import { checkCompatibility } from "../stages/upgrade/compatibility";
 import { checkEtcdUpgrade } from "../stages/upgrade/etcd";
 import { checkInheritedDropIns, listOverwrittenDropIns } from "../stages/files/inherited-drop-ins";
 import { checkRunningImages } from "../stages/upgrade/running-images";
+import { runBeforeAddAndRecheck } from "./before-add";
 import { type Check, dryRunChecks } from "./checks";
 import { pipeline, type StepResult, step, type Steps } from "./pipeline";
 
@@ -185,13 +187,17 @@ export const runJoinChecks = pipeline((_: HostOperation, context: JoinContext) =
     ),
 );
 
-/** `hooks.beforeAdd` may have created or corrected containerd drop-ins, so they are checked after it. */
-export async function checkDropInsAfterHook(operation: HostOperation): Promise<void> {
-    const { hooks, files } = operation.inputs;
-    if (hooks.beforeAdd.length === 0) return;
-    const replacedPaths = [...Object.keys(files), ...(await listOverwrittenDropIns(operation, commandDeadline()))];
-    await checkCurrentDropIns(operation, { version: joinVersionOf(operation) }, replacedPaths);
-}
+/** Runs `hooks.beforeAdd`, which may change the host's name and its containerd drop-ins. */
+export const prepareJoiningHost = pipeline((operation: HostOperation) =>
+    step(runBeforeAddAndRecheck, {
+        k0s: { version: joinVersionOf(operation) },
+        recheckHost: () => replanIfHostRenamed(operation),
+        listReplacedPaths: async () => [
+            ...Object.keys(operation.inputs.files),
+            ...(await listOverwrittenDropIns(operation, commandDeadline())),
+        ],
+    }),
+);
 
 /** Runs every check, including the rehearsals. Used before a node is removed to make room for this join. */
 export const rehearseJoin = pipeline((_: HostOperation, context: JoinContext) => stepsOf(JOIN_CHECKS, context));

@@ -10,13 +10,12 @@ import { Queue } from "../basics/queue";
 import type { ReachableNode } from "../decide/plans/plan-restore";
 import { ACCEPT_DEGRADED_ENV } from "../model/health";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
-import { checkCurrentDropIns, checkDropIns, dropInsOfInstall, listUnmanagedDropIns } from "../stages/files/drop-ins";
+import { checkDropIns, dropInsOfInstall, listUnmanagedDropIns } from "../stages/files/drop-ins";
 import { checkFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { stageBootstrapBinary } from "../stages/files/stage-binary";
 import { setFileOwners } from "../stages/files/sync-configuration";
 import { writeConfiguration } from "../stages/files/write-configuration";
 import { waitForProcesses } from "../stages/health/processes";
-import { runBeforeAdd } from "../stages/hooks";
 import { type HostContext, runsWorkloads } from "../stages/operation";
 import { deleteStaleObjects, waitForApiAddress, waitForRestoredController } from "../stages/restore/cluster";
 import {
@@ -39,6 +38,7 @@ import { checkWorkerDropIns, deleteWorkerNode, redirectWorker, stageWorkerDowngr
 import { writeInitialEnvironment } from "../stages/service/environment";
 import { startService } from "../stages/service/install-service";
 import { cleanFolders, resetHost, stopService } from "../stages/service/reset-host";
+import { runBeforeAddAndRecheck } from "./before-add";
 import { around, concurrently, runOn, pipeline, step, type Steps } from "./pipeline";
 
 const PARALLEL_WORKERS = 20;
@@ -63,22 +63,20 @@ export const checkRestoreDropIns = pipeline((context: RestoreContext) =>
  * Copies files and the k0s binary to the target. Unless the target itself must be fenced, this runs before any
  * controller is fenced, so that a missing file fails the restore early.
  */
-export const prepareRestoreTarget = pipeline(({ plan, inputs }: RestoreContext) => [
+export const prepareRestoreTarget = pipeline((context: RestoreContext) => [
     checkRestoreFiles,
     checkRestoreDropIns,
-    runBeforeAdd,
-    // Covers the drop-ins that the hook changed, and those that an earlier installation left.
-    (context: RestoreContext) =>
-        checkCurrentDropIns(
-            context,
-            { version: plan.version, flags: restoredFlagsOf(context) },
-            Object.keys(inputs.files),
-        ),
+    step(runBeforeAddAndRecheck, {
+        k0s: { version: context.plan.version, flags: restoredFlagsOf(context) },
+        listReplacedPaths: () => Object.keys(context.inputs.files),
+        // `checkRestoreDropIns` skips the drop-ins that an earlier installation created.
+        hasUncheckedDropIns: true,
+    }),
     recordRestore,
     writeManagedFiles,
     // Move the k0s binary into place if it is already staged on the host. Otherwise the next step fetches it.
-    step(installRestoreBinary, plan.version),
-    step(stageBootstrapBinary, plan.version),
+    step(installRestoreBinary, context.plan.version),
+    step(stageBootstrapBinary, context.plan.version),
 ]);
 
 /**
