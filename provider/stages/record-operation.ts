@@ -15,7 +15,7 @@ import { omitUndefined } from "../basics/omit-undefined";
 import { memberIdToHex } from "../model/cluster";
 import { managedServiceFlags } from "../decide/host/flag-drift";
 import { ownershipMarkerOf } from "../decide/state/identity";
-import { settingsOf } from "../decide/tasks/changes";
+import { joinRecordOf, settingsOf } from "../decide/tasks/changes";
 import { OtherMachineError } from "../basics/errors";
 import { environmentHash } from "../model/environment";
 import type { HostMarker, OperationRecord, CreatedOnHost } from "../model/host";
@@ -178,17 +178,16 @@ function appliedSettings(operation: InstallContext): Pick<HostMarker, "flags" | 
 }
 
 /** The host's marker, unless it belongs to another resource or to an earlier node on this host. */
-function findOwnedMarker({ hostFacts, token }: InstallContext): HostMarker | undefined {
+function findOwnedMarker({ hostFacts, token, inputs }: InstallContext): HostMarker | undefined {
     const marker = ownershipMarkerOf(hostFacts);
-    return marker?.token === token ? marker : undefined;
+    // The retry of a killed create has a new token.
+    const isRetry = marker?.owner === inputs.owner && joinRecordOf(hostFacts) !== undefined;
+    return marker?.token === token || isRetry ? marker : undefined;
 }
 
 /** The marker's entries for the `files` input, including those that this operation has written. */
 export function recordedFiles(operation: InstallContext): NonNullable<HostMarker["files"]> {
-    const marker = ownershipMarkerOf(operation.hostFacts);
-    // The retry of a killed create has a new token, but the files of that create are its own.
-    const isOwnJoin = marker?.operation?.kind === "add" && marker.owner === operation.inputs.owner;
-    return operation.progress.files ?? (isOwnJoin ? marker : findOwnedMarker(operation))?.files ?? {};
+    return operation.progress.files ?? findOwnedMarker(operation)?.files ?? {};
 }
 
 /**
