@@ -1,5 +1,6 @@
 import type { HostView } from "../adapters/host";
 import type { AddPlan } from "../decide/plans/plan-types";
+import { continuesJoin } from "../decide/tasks/add";
 import { outdatedJoinSettings } from "../decide/tasks/changes";
 import type { StoredNodeSettings } from "../model/host";
 import { checkDropIns, type DropInChange, listDropInsExcept } from "../stages/files/drop-ins";
@@ -10,7 +11,7 @@ import { addController, resumeControllerJoin } from "./add-controller";
 import { addWorker, resumeWorkerJoin } from "./add-worker";
 import { pipeline, step } from "./pipeline";
 import { reconcileNode } from "./reconcile-node";
-import { removeJoinFiles, setPendingSettings, updateJoinSettings } from "./join-settings";
+import { removeJoinFiles, updateJoinSettings } from "./join-settings";
 
 /**
  * Makes a host a node of the cluster. Depending on `plan`, this joins the host, resumes an interrupted join, or adopts
@@ -42,7 +43,7 @@ const joinOrAdopt = pipeline(
         const writeFiles = isResumed && [step(checkDropIns, dropInsOfResumedJoin(operation, steps)), writeManagedFiles];
         const outdatedSettings = outdatedJoinSettings(operation.inputs, operation.hostFacts, previousSettings);
         const updateSteps = outdatedSettings
-            ? [step(setPendingSettings, true), writeFiles, step(updateJoinSettings, outdatedSettings)]
+            ? [writeFiles, step(updateJoinSettings, outdatedSettings)]
             : [writeFiles, isResumed && step(removeJoinFiles, undefined)];
         switch (steps.kind) {
             case "join":
@@ -69,10 +70,9 @@ const joinOrAdopt = pipeline(
 );
 
 /** The drop-ins in `files` and, if the join has to start k0s again, the others that stay on the host. */
-function dropInsOfResumedJoin(operation: HostOperation, { kind }: AddPlan["steps"]): DropInChange {
+function dropInsOfResumedJoin(operation: HostOperation, steps: AddPlan["steps"]): DropInChange {
     const { hostFacts, inputs } = operation;
-    const continuesJoin = kind === "continue-worker" || kind === "continue-controller";
-    const startsK0s = continuesJoin && hostFacts.status.state !== "responding";
+    const startsK0s = continuesJoin({ steps }) && hostFacts.status.state !== "responding";
     const replacedPaths = listReplacedPaths(operation);
     const existingPaths = startsK0s ? listDropInsExcept(hostFacts, replacedPaths) : [];
     return { files: inputs.files, existingPaths, startsK0s, isUpdate: true };

@@ -32,7 +32,6 @@ export const updateJoinSettings = pipeline((operation: HostOperation, previousSe
         step(applyJoinSettings, plan, attempts),
         step(replaceJoinTaints, attempts),
         step(recordJoinSettings, { settings: [settingsOf(operation.inputs)], restart: false }),
-        step(setPendingSettings, false),
     ];
 });
 
@@ -42,8 +41,9 @@ export const removeJoinFiles = pipeline((operation: HostOperation, plan: Reconfi
     step(removeObsoleteFiles, {}),
 ]);
 
-export function setPendingSettings({ progress }: HostOperation, isPending: boolean): void {
-    progress.hasPendingSettings = isPending;
+/** True once this operation has replaced the join's record, which it does before it changes any setting. */
+export function hasUpdatedJoinRecord({ hostFacts, progress: { lastMarkerWrite } }: HostOperation): boolean {
+    return lastMarkerWrite !== undefined && lastMarkerWrite.record !== joinRecordOf(hostFacts);
 }
 
 const applyJoinSettings = pipeline(
@@ -55,7 +55,6 @@ const applyJoinSettings = pipeline(
         return [
             restart && (() => checkCurrentDropIns(operation, { flags: changedArgumentsOf(operation, plan) })),
             step(recordJoinSettings, { settings: [...attempts, settingsOf(inputs)], restart }),
-            step(setPendingSettings, false),
             step(writeSettings, plan),
             // Only an etcd voter gets the safety checks and the rollback.
             restart && (isVoter(operation) ? step(restartOrRollBack, plan, { stopped: false }) : restartService),

@@ -160,8 +160,6 @@ export interface Progress {
     lostClaims?: readonly string[];
     /** A dry run has found a loss that stops the removal, unless it goes away first. */
     hasUndecidedLoss?: boolean;
-    /** A resumed join has yet to replace the settings that the interrupted join used. */
-    hasPendingSettings?: boolean;
     /** The claims that `drain.deleteLocalData: "recreate"` may delete after the drain. */
     claimsToRecreate?: readonly ClaimToRecreate[];
     /** The Node object must outlive this removal, because its deletion could delete volumes that the successor needs. */

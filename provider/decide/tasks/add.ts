@@ -48,6 +48,11 @@ export function isJoin({ steps }: AddPlan): boolean {
     return steps.kind === "join";
 }
 
+/** True if the plan resumes a join after k0s has started. */
+export function continuesJoin({ steps: { kind } }: Pick<AddPlan, "steps">): boolean {
+    return kind === "continue-worker" || kind === "continue-controller";
+}
+
 export function refuseUnreachableHost({ unreachableReason = "unknown reason" }: Situation): Refusal {
     return {
         ...refuse(`the host is unreachable: ${unreachableReason}`, []),

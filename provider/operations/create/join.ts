@@ -26,13 +26,14 @@ import { type Refusal, refuse, toRefusedError } from "../../decide/plans/refusal
 import { livenessOf } from "../../decide/state/dead-nodes";
 import { unappliedInputsWarning } from "../../decide/state/moved-node";
 import { unknownTokenWarning } from "../../decide/state/unknown-token";
-import { type AddPlanWithHost, decideAdd, decideAddReplacingDead, isJoin } from "../../decide/tasks/add";
+import { type AddPlanWithHost, continuesJoin, decideAdd, decideAddReplacingDead, isJoin } from "../../decide/tasks/add";
 import { type Facts, hasPartialChanges } from "../../decide/tasks/facts";
 import type { StoredNodeSettings, Origin } from "../../model/host";
 import type { ObservedOutputs } from "../../model/outputs";
 import { completeYieldedJoin } from "../../pipelines/add-controller";
 import { addNode } from "../../pipelines/add-node";
 import { rehearseJoin } from "../../pipelines/join-checks";
+import { hasUpdatedJoinRecord } from "../../pipelines/join-settings";
 import { undoJoin } from "../../pipelines/undo-join";
 import type { Run } from "../../run/run";
 import { refuseDuringVersionChange } from "../../stages/checks/check-versions";
@@ -256,6 +257,9 @@ async function applyAddPlan(options: JoinOptions, round: ReconcileRound<AddPlanW
             log.warn(`${tokenFileWarning}; see ${documentPath("guides/first-controller.md")}`);
         return { id: resourceIdOf(operation), outputs };
     } catch (error) {
+        // An ordinary error keeps the old outputs, in which the next update finds the settings to replace.
+        if (options.previousSettings !== undefined && continuesJoin(plan) && !hasUpdatedJoinRecord(operation))
+            throw error;
         throw options.wrapError(operation, error);
     }
 }

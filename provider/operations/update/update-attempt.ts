@@ -72,9 +72,7 @@ export async function updateOnHost(
     // `prefetch` copies the k0s binary and images to hosts ahead of a join.
     const reconcileNode = async (prefetch: Prefetch): Promise<AttemptOutcome> => {
         const options = {
-            // An ordinary error keeps the old outputs, in which the next update finds the settings to replace.
-            wrapError: (operation: HostOperation, error: unknown): unknown =>
-                operation.progress.hasPendingSettings === true ? error : toInitFailure(operation, error),
+            wrapError: toInitFailure,
             prefetch,
             previousSettings: previousSettingsIfChanged(inputChangesOf(olds, node.inputs)),
         };
