@@ -115,6 +115,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 const isReplaced = result.replaces.length > 0;
                 recordInRun({ ...migratedOlds });
                 requireUpgradePath(migratedOlds, news, result);
+                await load.dropIns().requireConvertedDropIns(migratedOlds, news);
                 requireInstallableSuccessor(olds, news, result);
                 run.program.recordDiff(kind, migratedOlds, news, result);
                 // A refresh calls `diff` too, without a `check`.
@@ -200,6 +201,7 @@ const load = {
     check: () => require("./inputs/check") as typeof import("./inputs/check"),
     diff: () => require("./state/diff") as typeof import("./state/diff"),
     review: () => require("./preview/review") as typeof import("./preview/review"),
+    dropIns: () => require("./preview/upgrade-drop-ins") as typeof import("./preview/upgrade-drop-ins"),
     migrations: () => require("./state/migrations") as typeof import("./state/migrations"),
     state: () => require("./state/outputs") as typeof import("./state/outputs"),
     create: () => require("./operations/create/create") as typeof import("./operations/create/create"),

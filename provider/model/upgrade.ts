@@ -116,14 +116,3 @@ export interface DropInSummary {
 export function legacyDropInMessage(path: string): string {
     return `${path} is in containerd 1 format, which k0s 1.36 rejects; convert it to version 3`;
 }
-
-/** Recognises containerd 1 format without a TOML parser, which `diff` cannot load. Operations parse the file. */
-export function looksLikeLegacyDropIn(content: string): boolean {
-    const lines = content.split("\n").map((line) => line.replace(/#.*/, "").trim());
-    const firstTable = lines.findIndex((line) => line.startsWith("["));
-    const topLevel = firstTable < 0 ? lines : lines.slice(0, firstTable);
-    return (
-        topLevel.some((line) => /^["']?version["']?\s*=\s*[12]$/.test(line)) ||
-        lines.some((line) => /^[^=]*["']io\.containerd\.grpc\.v1\.cri["']/.test(line))
-    );
-}

@@ -6,15 +6,7 @@ import { RefusedError } from "../basics/errors";
 import { hasDrift, pendingUpgradeDrift, summarizeDrift } from "../model/drift";
 import { type RawObject, objectOrEmpty, stringify, UNKNOWN } from "../model/raw-object";
 import { isOlder } from "../model/k0s-version";
-import {
-    isContainerdDropIn,
-    legacyDropInMessage,
-    looksLikeLegacyDropIn,
-    movesToContainerd2,
-    findUpgradePathProblem,
-    type UpgradePathInputs,
-    upgradeTarget,
-} from "../model/upgrade";
+import { findUpgradePathProblem, type UpgradePathInputs, upgradeTarget } from "../model/upgrade";
 import type { DiffResult } from "./diff";
 import { type NodeOutputs, withAddedDrift } from "./outputs";
 
@@ -51,25 +43,37 @@ export function requireUpgradePath(
     news: RawObject,
     { replaces }: Pick<DiffResult, "replaces">,
 ): void {
-    const from = olds.k0sVersion;
-    const to = readTargetVersion(news);
-    if (typeof from !== "string" || typeof to !== "string" || to === UNKNOWN || to === readTargetVersion({ ...olds }))
-        return;
+    const change = findNewTargetVersion(olds, news);
+    if (change === undefined) return;
+    const { from, to } = change;
     // Allow a downgrade after an interrupted upgrade. Only the update can check on the host whether a rollback is safe.
     const wasInterrupted = hasDrift(olds.drift, "upgrade-interrupted");
     if (replaces.length === 0 && isOlder(to, from) && wasInterrupted) return;
-    const getsContainerd2 = news["role"] !== "controller" && movesToContainerd2(from, to);
     // A replaced worker is installed from scratch, so it may skip versions. A replaced controller may not, because a
     // newer controller upgrades the cluster itself.
     const isFreshInstall = replaces.length > 0 && olds.role === "worker" && isOlder(from, to);
-    const pathProblem = isFreshInstall ? undefined : findUpgradePathProblem(from, to, readUpgradePathInputs(news, to));
-    const problem =
-        pathProblem ?? (getsContainerd2 ? findLegacyDropInProblem(objectOrEmpty(news["files"])) : undefined);
-    if (problem === undefined) return;
+    const problem = isFreshInstall ? undefined : findUpgradePathProblem(from, to, readUpgradePathInputs(news, to));
+    if (problem !== undefined) throw upgradeRefusedError(olds, change, problem);
+}
+
+interface NewTargetVersion {
+    readonly from: string;
+    readonly to: string;
+}
+
+/** The stored k0s version and the target version, if the program has changed the target and its value is known. */
+export function findNewTargetVersion(olds: NodeOutputs, news: RawObject): NewTargetVersion | undefined {
+    const from = olds.k0sVersion;
+    const to = readTargetVersion(news);
+    if (typeof from !== "string" || typeof to !== "string" || to === UNKNOWN) return undefined;
+    return to === readTargetVersion({ ...olds }) ? undefined : { from, to };
+}
+
+export function upgradeRefusedError(olds: NodeOutputs, { from, to }: NewTargetVersion, problem: string): RefusedError {
     const rollForwardAdvice = isOlder(to, from)
         ? ` Set \`k0s.version\` to ${from} again, which also finishes a rollout that has stopped.`
         : "";
-    throw new RefusedError({
+    return new RefusedError({
         stage: "planning the upgrade",
         host: stringify(olds.host),
         what: problem,
@@ -91,11 +95,4 @@ function readUpgradePathInputs({ role, k0s, k0sConfig }: RawObject, to: string):
     const allowUnknownMinor =
         configuredMinor === UNKNOWN ? to.slice(1).split(".", 2).join(".") : stringify(configuredMinor);
     return { role: role === "worker" ? role : "controller", k0s: { allowUnknownMinor }, k0sConfig };
-}
-
-/** Reports the first containerd drop-in in `files` that has containerd 1's format, which k0s 1.36 rejects. */
-function findLegacyDropInProblem(files: RawObject): string | undefined {
-    const dropIns = Object.keys(files).filter(isContainerdDropIn);
-    const legacyPath = dropIns.find((path) => looksLikeLegacyDropIn(stringify(objectOrEmpty(files[path])["content"])));
-    return legacyPath === undefined ? undefined : legacyDropInMessage(legacyPath);
 }

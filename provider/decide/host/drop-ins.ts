@@ -30,21 +30,21 @@ export interface DropInProblem {
  * Before 1.36, k0s parses the drop-ins when it starts its containerd (`handleImports` in its source). From 1.36 on, its
  * pre-flight checks parse them and require version 3 (`ValidateConfigFile`), even if it runs no containerd.
  */
-export function findDropInProblem(
-    path: string,
-    { syntaxErrorLine, version, hasLegacyCriPlugin }: DropInSummary,
-    k0s: DropInReader,
-): DropInProblem | undefined {
+export function findDropInProblem(path: string, summary: DropInSummary, k0s: DropInReader): DropInProblem | undefined {
+    const { syntaxErrorLine, version } = summary;
     const hasContainerd2 = !isBeforeMinor(k0s.version, 36);
     const hasPreflight = hasContainerd2 && allFlagValues(k0s.flags, "--ignore-pre-flight-checks").at(-1) !== "true";
     const runsContainerd = (lastFlagValue(k0s.flags, "--cri-socket") ?? "") === "";
     if (syntaxErrorLine !== undefined && (hasPreflight || runsContainerd))
         return { what: `${path} is not valid TOML (line ${syntaxErrorLine})`, isCertain: hasContainerd2 };
     if (!hasPreflight) return undefined;
-    if (hasLegacyCriPlugin || version === 1n || version === 2n)
-        return { what: legacyDropInMessage(path), isCertain: true };
+    if (isLegacyDropIn(summary)) return { what: legacyDropInMessage(path), isCertain: true };
     if (version === undefined || version === 3n) return undefined;
     return { what: `${path} must have \`version = 3\` for k0s ${k0s.version}`, isCertain: true };
+}
+
+export function isLegacyDropIn({ version, hasLegacyCriPlugin }: DropInSummary): boolean {
+    return hasLegacyCriPlugin || version === 1n || version === 2n;
 }
 
 export interface DropInUse {

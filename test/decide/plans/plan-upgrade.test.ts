@@ -8,11 +8,11 @@ import type { ClusterFacts } from "../../../provider/model/cluster";
 import { versionProblems } from "../../../provider/decide/state/cluster-health";
 import { compareVersions } from "../../../provider/model/k0s-version";
 import {
-    looksLikeLegacyDropIn,
     parseUpgradeRecord,
     CLUSTER_UPGRADE_ANNOTATION,
     NODE_UPGRADING_ANNOTATION,
 } from "../../../provider/model/upgrade";
+import { requireConvertedDropIns } from "../../../provider/preview/upgrade-drop-ins";
 import { check, completeInputs } from "../../../provider/inputs/check";
 import { readNodeOutputs } from "../../../provider/state/outputs";
 import { requireUpgradePath } from "../../../provider/state/pending-upgrade";
@@ -155,23 +155,25 @@ describe("upgrade paths", () => {
         assert.deepEqual(sorted.toReversed().sort(compareVersions), sorted);
     });
 
-    it("recognise containerd 1 drop-ins, but not comments or nested keys", () => {
-        const files = [
-            "version=2 # old",
-            '[plugins."io.containerd.grpc.v1.cri".registry]',
-            "# version = 2\nversion = 3",
-            "[a]\nversion = 2",
-        ];
-        assert.deepEqual(files.map(looksLikeLegacyDropIn), [true, true, false, false]);
+    it("recognise containerd 1 drop-ins, but not comments or nested keys", async () => {
+        const preview = (content: string): Promise<void> =>
+            requireConvertedDropIns(readNodeOutputs({ k0sVersion: "v1.35.2+k0s.0" }), {
+                upgrade: "in-place",
+                k0s: { version: TARGET },
+                files: { "/etc/k0s/containerd.d/a.toml": { content } },
+            });
+        for (const content of ["version=2 # old", '[plugins."io.containerd.grpc.v1.cri".registry]'])
+            await assert.rejects(preview(content), { topic: "upgrade-refused", message: /a\.toml/ });
+        await preview("# version = 2\nversion = 3");
+        await preview("[a]\nversion = 2");
+        await preview('disabled_plugins = [\n"io.containerd.grpc.v1.cri",\n]');
     });
 
     it("fail the preview only if the target changes, so that a refresh still works", () => {
         const news = { upgrade: "in-place", k0s: { version: TARGET } };
-        const files = { "/etc/k0s/containerd.d/a.toml": { content: "version = 2" } };
         const update = (olds: RawObject, inputs: RawObject) => () =>
             requireUpgradePath(readNodeOutputs(olds), inputs, { replaces: [] });
         assert.throws(update({ k0sVersion: "v1.34.3+k0s.0" }, news), { topic: "upgrade-refused" });
-        assert.throws(update({ k0sVersion: "v1.35.2+k0s.0" }, { ...news, files }), /a\.toml/);
         assert.doesNotThrow(update({ ...news, k0sVersion: "v1.34.3+k0s.0" }, news));
     });
 
