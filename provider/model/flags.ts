@@ -80,3 +80,13 @@ export function listDisabledComponents(flags: readonly string[]): string[] {
         name === "disable-components" ? value.split(",") : [],
     );
 }
+
+/** The kubelet refuses to start with most labels in these domains, so they are set through the API after the join. */
+const RESERVED_LABEL = /(^|[./])(kubernetes|k8s)\.io\//;
+
+/** The entries of k0s's `--labels` for the `labels` input. */
+export function kubeletLabels(labels: Readonly<Record<string, string>>): string[] {
+    return Object.entries(labels)
+        .filter(([key]) => !RESERVED_LABEL.test(key))
+        .map(([key, value]) => `${key}=${value}`);
+}

@@ -242,7 +242,7 @@ export interface OperationRecord {
      * root can read.
      */
     readonly settings?: readonly NodeSettings[];
-    /** For a join, and stored only in the marker: the `labels` input with which the service was installed. */
+    /** For a join, and stored only in the marker: the labels that its attempts may have set on the Node. */
     readonly labels?: Readonly<Record<string, string>>;
     /** For a reconfiguration or a resumed join: k0s must restart to pick up the settings. */
     readonly restart?: boolean;
@@ -270,6 +270,10 @@ export interface NodeSettings {
     readonly k0sConfig?: Readonly<Record<string, unknown>>;
     /** SHA-256 of the service's environment file, if any. The variables themselves are never recorded. */
     readonly environment?: string;
+    /** Only for a join: the entries of the service's `--labels`. */
+    readonly labels?: readonly string[];
+    /** Only for a join: SHA-256 of `restartTriggers`, unless that input is empty. */
+    readonly restartTriggers?: string;
 }
 
 /** The settings of a node in the Pulumi state, which also has the values of the environment variables. */
@@ -322,8 +326,8 @@ function isUpgradeOrigin(value: unknown): value is UpgradeOrigin {
 }
 
 function isNodeSettings(value: unknown): value is NodeSettings {
-    const { installFlags, taints } = (value ?? {}) as Partial<NodeSettings>;
-    return [installFlags, taints].every(
+    const { installFlags, taints, labels = [] } = (value ?? {}) as Partial<NodeSettings>;
+    return [installFlags, taints, labels].every(
         (list) => Array.isArray(list) && list.every((entry) => typeof entry === "string"),
     );
 }

@@ -1,7 +1,7 @@
 import type { HostView } from "../adapters/host";
 import type { AddPlan } from "../decide/plans/plan-types";
 import { continuesJoin } from "../decide/tasks/add";
-import { outdatedJoinSettings } from "../decide/tasks/changes";
+import { outdatedJoinSettings } from "../decide/tasks/join-attempts";
 import type { StoredNodeSettings } from "../model/host";
 import { checkDropIns, type DropInChange, listDropInsExcept } from "../stages/files/drop-ins";
 import { listReplacedPaths, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";

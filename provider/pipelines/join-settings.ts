@@ -1,9 +1,10 @@
 /** Applies the current program to a join that an earlier run began with other settings. */
-import { joinRecordOf, settingsOf } from "../decide/tasks/changes";
+import { joinRecordOf } from "../decide/tasks/changes";
+import { joinAttemptsOf, joinSettingsOf } from "../decide/tasks/join-attempts";
 import type { NodeSettings, OperationRecord, StoredNodeSettings } from "../model/host";
 import { findNodeByName } from "../model/node-lookup";
 import { checkCurrentDropIns } from "../stages/files/drop-ins";
-import { requireFilesUnreferenced } from "../stages/files/files-in-use";
+import { requireFilesUnreferenced, requireReferencedFiles } from "../stages/files/files-in-use";
 import { findObsoleteFiles, removeObsoleteFiles } from "../stages/files/managed-files";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import { replaceJoinTaints } from "../stages/node/mark-node";
@@ -25,13 +26,13 @@ export const updateJoinSettings = pipeline((operation: HostOperation, previousSe
     const plan = assumedReconfigurePlan();
     // A join of an older release has recorded no settings. The environment's values must not reach the marker.
     const { variables: _, ...storedSettings } = previousSettings;
-    const attempts = joinRecordOf(operation.hostFacts)?.settings ?? [storedSettings];
+    const attempts = joinAttemptsOf(operation.hostFacts) ?? [storedSettings];
     return [
         plan.captureFrom(dryRunReconfigure, previousSettings),
         step(removeJoinFiles, plan),
         step(applyJoinSettings, plan, attempts),
         step(replaceJoinTaints, attempts),
-        step(recordJoinSettings, { settings: [settingsOf(operation.inputs)], restart: false }),
+        step(recordJoinSettings, { settings: [joinSettingsOf(operation.inputs)], restart: false }),
     ];
 });
 
@@ -50,11 +51,13 @@ const applyJoinSettings = pipeline(
     (operation: HostOperation, plan: ReconfigurePlan | undefined, attempts: readonly NodeSettings[]) => {
         if (plan === undefined) return [];
         const { clusterFacts, inputs, nodeName } = operation;
-        // A kubelet that has yet to register its Node would do so with the old taints.
+        // A kubelet that has yet to register its Node would do so with the old taints and labels.
         const restart = plan.restart || findNodeByName(clusterFacts.nodes, nodeName) === undefined;
         return [
+            // `dryRunReconfigure` has checked the files of a changed k0s.yaml.
+            restart && !plan.config && (() => requireReferencedFiles(operation, undefined, commandDeadline())),
             restart && (() => checkCurrentDropIns(operation, { flags: changedArgumentsOf(operation, plan) })),
-            step(recordJoinSettings, { settings: [...attempts, settingsOf(inputs)], restart }),
+            step(recordJoinSettings, { settings: [...attempts, joinSettingsOf(inputs)], restart }),
             step(writeSettings, plan),
             // Only an etcd voter gets the safety checks and the rollback.
             restart && (isVoter(operation) ? step(restartOrRollBack, plan, { stopped: false }) : restartService),
@@ -70,7 +73,9 @@ async function recordJoinSettings(
     change: Pick<OperationRecord, "settings" | "restart">,
 ): Promise<void> {
     const record = joinRecordOf(operation.hostFacts);
-    if (record !== undefined) await writeHostMarker(operation, { ...record, ...change }, commandDeadline());
+    if (record === undefined) return;
+    const labels = { ...record.labels, ...operation.inputs.labels };
+    await writeHostMarker(operation, { ...record, ...change, labels }, commandDeadline());
 }
 
 /** A voter already counts towards etcd's quorum, so it needs the same care on restart as a fully joined controller. */

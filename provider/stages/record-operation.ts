@@ -15,7 +15,8 @@ import { omitUndefined } from "../basics/omit-undefined";
 import { memberIdToHex } from "../model/cluster";
 import { managedServiceFlags } from "../decide/host/flag-drift";
 import { ownershipMarkerOf } from "../decide/state/identity";
-import { joinRecordOf, settingsOf } from "../decide/tasks/changes";
+import { joinRecordOf } from "../decide/tasks/changes";
+import { joinSettingsOf } from "../decide/tasks/join-attempts";
 import { OtherMachineError } from "../basics/errors";
 import { environmentHash } from "../model/environment";
 import type { HostMarker, OperationRecord, CreatedOnHost } from "../model/host";
@@ -40,7 +41,7 @@ export const recordJoin = stage(STAGE, COMMAND_SECONDS, async (operation: HostOp
 
 /** The inputs that a retry of the join must undo if the program has changed them. */
 export function joinInputsOf({ inputs }: HostContext): Pick<OperationRecord, "settings" | "labels"> {
-    return { settings: [settingsOf(inputs)], labels: inputs.labels };
+    return { settings: [joinSettingsOf(inputs)], labels: inputs.labels };
 }
 
 /**

@@ -1,11 +1,8 @@
-import { nodeIps } from "../../model/flags";
+import { kubeletLabels, nodeIps } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
 import { CONFIG_PATH, TOKEN_PATH } from "./paths";
 
 const KUBELET_EXTRA_ARGS = "--kubelet-extra-args=";
-
-/** The kubelet refuses to start with most labels in these domains, so they are set through the API after the join. */
-const RESERVED_LABEL = /(^|[./])(kubernetes|k8s)\.io\//;
 
 /**
  * The flags of `k0s install controller|worker` for a joining node, in the order in which they appear in the unit.
@@ -29,9 +26,7 @@ export function buildInstallFlags(
 
 function buildKubeletFlags(inputs: NodeInputs, peerAddress: string): string[] {
     if (inputs.role === "controller") return [];
-    const labels = Object.entries(inputs.labels)
-        .filter(([key]) => !RESERVED_LABEL.test(key))
-        .map(([key, value]) => `${key}=${value}`);
+    const labels = kubeletLabels(inputs.labels);
     const taints = [...inputs.taints, ...(inputs.startupTaints ?? [])];
     const kubeletArgs = buildKubeletExtraArgs(inputs, peerAddress);
     const flags: string[] = [];

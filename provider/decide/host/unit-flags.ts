@@ -4,21 +4,26 @@ import type { NodeSettings } from "../../model/host";
 import { flagNames, splitFlag, allFlagValues } from "../../model/flags";
 
 /** The settings that appear in the k0s service's command line. */
-export type UnitSettings = Pick<NodeSettings, "installFlags" | "taints">;
+export type UnitSettings = Pick<NodeSettings, "installFlags" | "taints" | "labels">;
 
 /** The service's new command line. */
 export interface UnitChange {
     readonly args: readonly string[];
-    /** False if only taints changed, which the kubelet reads only when it registers a new Node. */
+    /** False if only taints or labels changed, which the kubelet reads only when it registers a new Node. */
     readonly needsRestart: boolean;
     /** Flags that were removed from the inputs but stay, because the unit has a value that pulumi-mke did not set. */
     readonly retainedFlags: readonly string[];
 }
 
 const TAINTS_FLAG = "--taints";
+const LABELS_FLAG = "--labels";
 export const KUBELET_EXTRA_ARGS = "--kubelet-extra-args";
 /** `k0s install` merges each of these lists into one flag, so only some of its entries may come from the inputs. */
-const LIST_FLAG_SEPARATORS: Readonly<Record<string, string>> = { [TAINTS_FLAG]: ",", [KUBELET_EXTRA_ARGS]: " " };
+const LIST_FLAG_SEPARATORS: Readonly<Record<string, string>> = {
+    [TAINTS_FLAG]: ",",
+    [LABELS_FLAG]: ",",
+    [KUBELET_EXTRA_ARGS]: " ",
+};
 /** `k0s install` turns these flags into environment settings of the unit, not arguments. */
 const ENVIRONMENT_FLAGS = ["--env", "-e"];
 
@@ -56,7 +61,7 @@ export function mergeUnitArgs(
     const changed = changedFlagNames(args, result);
     return {
         args: isDeepStrictEqual(result, args) ? args : result,
-        needsRestart: changed.some((name) => name !== TAINTS_FLAG),
+        needsRestart: changed.some((name) => name !== TAINTS_FLAG && name !== LABELS_FLAG),
         retainedFlags,
     };
 }
@@ -71,8 +76,10 @@ export function unchangeableFlags(before: readonly UnitSettings[], after: UnitSe
     return ENVIRONMENT_FLAGS.filter(hasChanged);
 }
 
-function flagsOf({ installFlags, taints }: UnitSettings): string[] {
-    return [...installFlags, ...(taints.length === 0 ? [] : [`${TAINTS_FLAG}=${taints.join(",")}`])];
+function flagsOf({ installFlags, taints, labels = [] }: UnitSettings): string[] {
+    const listFlag = (name: string, entries: readonly string[]): string[] =>
+        entries.length === 0 ? [] : [`${name}=${entries.join(",")}`];
+    return [...installFlags, ...listFlag(TAINTS_FLAG, taints), ...listFlag(LABELS_FLAG, labels)];
 }
 
 /** `k0s install` joins the values of a repeated flag with commas. */

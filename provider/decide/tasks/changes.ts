@@ -161,20 +161,6 @@ export function joinRecordOf(host: HostFacts): OperationRecord | undefined {
     return record?.kind === "add" ? record : undefined;
 }
 
-/**
- * Settings that an interrupted join may have applied, and that differ from the inputs. `storedSettings`, from the state,
- * count only if the marker lists none, because a failed create also stores settings that it has refused.
- */
-export function outdatedJoinSettings(
-    inputs: NodeInputs,
-    host: HostFacts,
-    storedSettings?: StoredNodeSettings,
-): StoredNodeSettings | undefined {
-    const recordedSettings = joinRecordOf(host)?.settings;
-    if (recordedSettings === undefined) return storedSettings;
-    return recordedSettings.find((settings) => !isDeepStrictEqual(settings, settingsOf(inputs)));
-}
-
 /** Adds the environment's variables, which a rollback needs. `settingsOf` includes only their hash. */
 function settingsWithVariables(inputs: NodeInputs): StoredNodeSettings {
     return { ...settingsOf(inputs), variables: inputs.environment };

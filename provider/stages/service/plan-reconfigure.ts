@@ -17,6 +17,7 @@ import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { planFlagsChange, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
 import { settingsOf } from "../../decide/tasks/changes";
+import { isJoinRestartTriggered, joinSettingsOf } from "../../decide/tasks/join-attempts";
 import { environmentHash } from "../../model/environment";
 import type { Topic } from "../../basics/topics";
 import { unchangeableFlags, mergeUnitArgs } from "../../decide/host/unit-flags";
@@ -78,7 +79,7 @@ export async function planReconfigure(
     // The marker, pulumi-mke's state file on the host, records any unfinished operation.
     const record = ownershipMarkerOf(operation.hostFacts)?.operation;
     const interruptedUpdate = record?.kind === RECONFIGURE ? record : undefined;
-    const desiredSettings = settingsOf(operation.inputs);
+    const desiredSettings = record?.kind === "add" ? joinSettingsOf(operation.inputs) : settingsOf(operation.inputs);
     // `variables` holds the values of the environment variables. `lastGood` has only their hash.
     const { variables = {}, ...lastGood } = previousSettings;
     const settingsHistory = [lastGood, ...(record?.settings ?? [])];
@@ -90,7 +91,7 @@ export async function planReconfigure(
     const hasOtherWork = [unit.change, config.change, interruptedUpdate, mkeHostChange].some(
         (work) => work !== undefined,
     );
-    const isRestartPending = record?.restart === true;
+    const isRestartPending = record?.restart === true || isJoinRestartTriggered(operation.inputs, operation.hostFacts);
     if (!changesEnvironment && !hasOtherWork && !isRestartPending) return undefined;
     const attemptedSettings = [...(record?.settings ?? []), desiredSettings];
     const currentFiles = {

@@ -70,6 +70,19 @@ function casesFor({ name, nodes }: (typeof JOINS)[number]): SceneCase[] {
                 assert.ok(units.daemon !== daemon, "k0s still runs with the dropped flag");
             },
         },
+        {
+            title: `of ${name} restarts k0s once for changed \`restartTriggers\`, and not for removed ones`,
+            start,
+            async play(scene) {
+                const restarts: number[] = [];
+                for (const restartTriggers of [[1], [{ a: 1, b: 2 }], [{ b: 2, a: 1 }], []]) {
+                    scene.once(ran("echo joined"), scene.kill);
+                    await scene.tryUp({ ...nodes, per: { [name]: { restartTriggers, hooks } } });
+                    restarts.push(countRestarts(scene));
+                }
+                assert.deepEqual(restarts, [0, 1, 1, 1]);
+            },
+        },
         ...["failed", "killed"].map((ending): SceneCase => ({
             title: `of ${name} deletes a file that the program has dropped since the ${ending} join`,
             start,
@@ -111,7 +124,7 @@ describeScenes("a retried join", __filename, [
         },
     },
     {
-        title: "replaces the taints and labels of its Node without a restart",
+        title: "replaces the taints and labels of its Node and its service without a restart",
         start,
         async play(scene) {
             await failJoin(scene, { taints: ["example-old:NoSchedule"], labels: { "example-old": "1" } });
@@ -121,6 +134,7 @@ describeScenes("a retried join", __filename, [
             const { spec, metadata } = scene.node("c4") ?? assert.fail();
             const keys = [spec?.["taints"], metadata.labels].map((all) => JSON.stringify(all).match(/example-\w+/g));
             assert.deepEqual([keys, countRestarts(scene)], [[["example-new"], ["example-new"]], 0]);
+            assert.equal(scene.sim.getHost("c4").units.installed?.flag("labels"), "example-new=1");
         },
     },
     {
