@@ -1,11 +1,13 @@
 /** Applies the current program to a join that an earlier run began with other settings. */
+import { CONTAINERD_CONFIG } from "../adapters/k0s/containerd-config";
 import { joinRecordOf } from "../decide/tasks/changes";
 import { joinAttemptsOf, joinSettingsOf } from "../decide/tasks/join-attempts";
 import type { NodeSettings, OperationRecord, StoredNodeSettings } from "../model/host";
 import { findNodeByName } from "../model/node-lookup";
+import { isContainerdDropIn } from "../model/upgrade";
 import { checkCurrentDropIns } from "../stages/files/drop-ins";
 import { requireFilesUnreferenced, requireReferencedFiles } from "../stages/files/files-in-use";
-import { findObsoleteFiles, removeObsoleteFiles } from "../stages/files/managed-files";
+import { findObsoleteFiles, removeManagedFiles, removeObsoleteFiles } from "../stages/files/managed-files";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import { replaceJoinTaints } from "../stages/node/mark-node";
 import type { HostOperation } from "../stages/operation";
@@ -33,14 +35,23 @@ export const updateJoinSettings = pipeline((operation: HostOperation, previousSe
         step(applyJoinSettings, plan, attempts),
         step(replaceJoinTaints, attempts),
         step(recordJoinSettings, { settings: [joinSettingsOf(operation.inputs)], restart: false }),
+        step(removeObsoleteFiles, {}),
     ];
 });
 
-/** Deletes the files of an unfinished join that the program has dropped. Refuses if k0s needs them after `plan`. */
-export const removeJoinFiles = pipeline((operation: HostOperation, plan: ReconfigurePlan | undefined) => [
-    () => requireFilesUnreferenced(operation, plan, findObsoleteFiles(operation, {}), commandDeadline()),
-    step(removeObsoleteFiles, {}),
-]);
+/**
+ * Deletes the files of an unfinished join that the program has dropped. Refuses if k0s needs them after `plan`. If
+ * `plan` may be rolled back, deletes only containerd's configuration, because the old settings may name the other files.
+ */
+export const removeJoinFiles = pipeline((operation: HostOperation, plan: ReconfigurePlan | undefined) => {
+    const paths = findObsoleteFiles(operation, {});
+    const mayRollBack = plan !== undefined && plan.rollbackFiles.length > 0 && isVoter(operation);
+    const containerdPaths = paths.filter((path) => isContainerdDropIn(path) || path === CONTAINERD_CONFIG);
+    return [
+        () => requireFilesUnreferenced(operation, plan, paths, commandDeadline()),
+        step(removeManagedFiles, mayRollBack ? containerdPaths : paths),
+    ];
+});
 
 /** True once this operation has replaced the join's record, which it does before it changes any setting. */
 export function hasUpdatedJoinRecord({ hostFacts, progress: { lastMarkerWrite } }: HostOperation): boolean {

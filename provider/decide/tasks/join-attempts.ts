@@ -1,6 +1,7 @@
 /** Compares the inputs with the settings that the earlier attempts at a join have recorded in the host's marker. */
 import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
+import { environmentHash } from "../../model/environment";
 import { kubeletLabels } from "../../model/flags";
 import type { HostFacts, NodeSettings, StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
@@ -36,7 +37,13 @@ export function outdatedJoinSettings(
     const attempts = joinAttemptsOf(host);
     if (attempts === undefined) return storedSettings;
     const desired = joinSettingsOf(inputs);
-    return attempts.find((attempt) => !isDeepStrictEqual(attempt, desired));
+    const [lastGood] = attempts;
+    if (lastGood === undefined || attempts.every((attempt) => isDeepStrictEqual(attempt, desired))) return undefined;
+    // A rollback needs the environment's values, and the marker has only their hash.
+    const variables = [{}, inputs.environment, storedSettings?.variables ?? {}].find(
+        (candidate) => environmentHash(candidate) === lastGood.environment,
+    );
+    return { ...lastGood, ...omitUndefined({ variables }) };
 }
 
 /** True if `restartTriggers` has changed since an attempt at the unfinished join started k0s. */

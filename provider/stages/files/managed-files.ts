@@ -30,7 +30,7 @@ import type { HostFile, NodeInputs } from "../../model/inputs";
 import { isOlder } from "../../model/k0s-version";
 import type { InstallContext } from "../operation";
 import { recordedFiles, recordManagedFiles, getCreatedItems } from "../record-operation";
-import { loggedStage, nothingToDo, onlyIf, stage, withWarning } from "../stage";
+import { action, loggedStage, nothingToDo, onlyIf, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { parentDirectories, isManagedFile } from "./copy-files";
 import { withExistingOwner, toPathPermissions, refuseUnknownOwners } from "./owners";
@@ -113,14 +113,19 @@ export const writeManagedFiles = onlyIf(
 );
 
 /** Deletes the managed files that the program no longer lists. `previousFiles` is the previous `files` input. */
-export const removeObsoleteFiles = onlyIf(
+export const removeObsoleteFiles = action(
     (operation: InstallContext, previousFiles: NodeInputs["files"]) =>
-        findObsoleteFiles(operation, previousFiles).length > 0,
+        removeManagedFiles(operation, findObsoleteFiles(operation, previousFiles)),
+    (operation, previousFiles) => removeManagedFiles.titles(operation, findObsoleteFiles(operation, previousFiles)),
+);
+
+/** Deletes some or all of the files that `findObsoleteFiles` has listed. */
+export const removeManagedFiles = onlyIf(
+    (_: InstallContext, obsoletePaths: readonly string[]) => obsoletePaths.length > 0,
     stage(
         "removing files",
         COMMAND_SECONDS,
-        async (operation: InstallContext, previousFiles: NodeInputs["files"], deadline: Deadline) => {
-            const obsoletePaths = findObsoleteFiles(operation, previousFiles);
+        async (operation: InstallContext, obsoletePaths: readonly string[], deadline: Deadline) => {
             const pathsInUse = await bundlesInUse(operation, obsoletePaths, deadline);
             const pathsToRemove = obsoletePaths.filter((path) => !pathsInUse.includes(path));
             if (pathsToRemove.length === 0) return nothingToDo("old image bundles stay until the node is upgraded");

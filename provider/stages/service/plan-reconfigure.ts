@@ -81,7 +81,7 @@ export async function planReconfigure(
     const interruptedUpdate = record?.kind === RECONFIGURE ? record : undefined;
     const desiredSettings = record?.kind === "add" ? joinSettingsOf(operation.inputs) : settingsOf(operation.inputs);
     // `variables` holds the values of the environment variables. `lastGood` has only their hash.
-    const { variables = {}, ...lastGood } = previousSettings;
+    const { variables: _, ...lastGood } = previousSettings;
     const settingsHistory = [lastGood, ...(record?.settings ?? [])];
     const unit = await planUnitChange(operation, settingsHistory, desiredSettings, deadline);
     const config = await planConfigChange(operation, settingsHistory, desiredSettings, unit.args, deadline);
@@ -100,16 +100,11 @@ export async function planReconfigure(
         environment: environment.rollbackFiles,
     };
     const restart = isRestartPending || config.change !== undefined || changesEnvironment || unit.needsRestart;
+    const hasInterruptedRetry = record?.kind === "add" && (record.settings ?? []).length > 1;
     const rollbackFiles =
-        interruptedUpdate === undefined
+        interruptedUpdate === undefined && !hasInterruptedRetry
             ? [...currentFiles.config, ...currentFiles.environment, ...currentFiles.unit]
-            : await planSettingsRollback(
-                  operation,
-                  attemptedSettings,
-                  { ...lastGood, variables },
-                  currentFiles,
-                  deadline,
-              );
+            : await planSettingsRollback(operation, attemptedSettings, previousSettings, currentFiles, deadline);
     return {
         unit: unit.change,
         config: config.change,
@@ -147,9 +142,13 @@ async function planSettingsRollback(
         { environment: lastGood.variables ?? {} },
         deadline,
     );
+    // The environment of a killed create is in no state, so it cannot be restored.
+    const isEnvironmentLost = lastGood.environment !== undefined && lastGood.variables === undefined;
     return [
         ...(config.change === undefined ? currentFiles.config : [config.change]),
-        ...(environment.changedFiles.length === 0 ? currentFiles.environment : environment.changedFiles),
+        ...(isEnvironmentLost || environment.changedFiles.length === 0
+            ? currentFiles.environment
+            : environment.changedFiles),
         ...(unit.change === undefined ? currentFiles.unit : [unit.change]),
     ];
 }

@@ -112,6 +112,14 @@ async function failJoin(scene: Scene, inputs: SharedInputs, script = "run-comman
     failingScripts.clear();
 }
 
+function crashWithDebugFlag(scene: Scene): void {
+    const unit = scene.sim.getHost("c4").units.installed ?? assert.fail();
+    scene.on(({ detail, host }) => {
+        if (host === "c4" && detail === "k0scontroller runs" && unit.flag("debug") === "true")
+            scene.sim.world.clock.after(0, () => unit.crash("Error: cannot start"));
+    });
+}
+
 describeScenes("a retried join", __filename, [
     ...JOINS.flatMap(casesFor),
     {
@@ -198,14 +206,33 @@ describeScenes("a retried join", __filename, [
         start,
         async play(scene) {
             await failJoin(scene, {});
-            const unit = scene.sim.getHost("c4").units.installed ?? assert.fail();
-            scene.on(({ detail }) => {
-                if (detail === "k0scontroller runs" && unit.flag("debug") === "true")
-                    scene.sim.world.clock.after(0, () => unit.crash("Error: cannot start"));
-            });
+            crashWithDebugFlag(scene);
             assert.match(await scene.tryUp(withC4({ installFlags: ["--debug"] })), /k0s runs with them/);
             await scene.up(withC4());
             assert.equal(countRestarts(scene), 2);
+        },
+    },
+    {
+        title: "rolls a voter back to its flags, environment and files after a retry was killed at the restart",
+        start,
+        async play(scene) {
+            const { files, units } = scene.sim.getHost("c4");
+            await failJoin(scene, {
+                installFlags: [`--kubelet-extra-args=--resolv-conf=${FILE}`],
+                files: { [FILE]: { content: "old" } },
+                environment: { EXAMPLE: "old" },
+            });
+            crashWithDebugFlag(scene);
+            const bad = withC4({ installFlags: ["--debug"], environment: { EXAMPLE: "new" } });
+            scene.once(isRestart, scene.kill);
+            await scene.tryUp(bad);
+            await scene.wait();
+            assert.equal(units.installed?.flag("debug"), "true");
+            assert.match(await scene.tryUp(bad), /k0s runs with them/);
+            assert.match(String(units.installed.args), /resolv-conf/);
+            assert.deepEqual([files.text(FILE), files.text(ENVIRONMENT_PATH)], ["old", 'EXAMPLE="old"\n']);
+            await scene.up(withC4());
+            assert.deepEqual([files.exists(FILE), files.exists(ENVIRONMENT_PATH)], [false, false]);
         },
     },
 ]);
