@@ -18,6 +18,7 @@ import { markJoined } from "../stages/node/mark-node";
 import { requireJoinable } from "../stages/checks/recheck-membership";
 import { requireLockHeld, shortenLockLease, extendLockLease } from "../stages/hold-lock";
 import { recordJoin } from "../stages/record-operation";
+import { warnOfMissingFlagFiles } from "../stages/files/files-in-use";
 import { writeManagedFiles } from "../stages/files/managed-files";
 import { syncProfileFiles } from "../stages/files/profile-files";
 import { installJoinBinary } from "../stages/files/stage-binary";
@@ -65,6 +66,7 @@ export const addController = pipeline(
             step(syncConfiguration, files),
             syncProfileFiles,
             syncRegistry,
+            warnOfMissingFlagFiles,
             installJoinBinary,
             labelSelinux,
             writeConfiguration,

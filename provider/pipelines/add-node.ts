@@ -4,6 +4,7 @@ import { continuesJoin } from "../decide/tasks/add";
 import { outdatedJoinSettings } from "../decide/tasks/join-attempts";
 import type { StoredNodeSettings } from "../model/host";
 import { checkDropIns, type DropInChange, listDropInsExcept } from "../stages/files/drop-ins";
+import { requireFlagFilesKept } from "../stages/files/files-in-use";
 import { listReplacedPaths, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import type { HostOperation } from "../stages/operation";
 import { requireRestoredKeys } from "../stages/restore/keys";
@@ -48,6 +49,7 @@ const joinOrAdopt = pipeline(
         switch (steps.kind) {
             case "join":
                 return [
+                    requireFlagFilesKept,
                     // An earlier attempt may have written files that the program has dropped since. They go first,
                     // because the join's checks decide from the host's files what to copy from the helper controller.
                     step(removeObsoleteFiles, {}),

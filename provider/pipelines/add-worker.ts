@@ -5,6 +5,7 @@ import { installService, startService, withJoinToken } from "../stages/service/i
 import { markJoined } from "../stages/node/mark-node";
 import { requireLockHeld } from "../stages/hold-lock";
 import { recordJoin } from "../stages/record-operation";
+import { warnOfMissingFlagFiles } from "../stages/files/files-in-use";
 import { writeManagedFiles } from "../stages/files/managed-files";
 import { syncProfileFiles } from "../stages/files/profile-files";
 import { installJoinBinary } from "../stages/files/stage-binary";
@@ -29,6 +30,7 @@ export const addWorker = pipeline<HostOperation>(() => [
     writeManagedFiles,
     syncProfileFiles,
     syncRegistry,
+    warnOfMissingFlagFiles,
     installJoinBinary,
     labelSelinux,
     writeInitialEnvironment,

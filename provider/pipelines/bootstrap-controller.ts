@@ -1,6 +1,7 @@
 import { NO_CLUSTER_YET } from "../model/bootstrap";
 import { replanIfHostRenamed } from "../stages/checks/new-host";
 import { checkDropIns, dropInsOfInstall, listDropInsExcept } from "../stages/files/drop-ins";
+import { requireFlagFilesKept, warnOfMissingFlagFiles } from "../stages/files/files-in-use";
 import { labelSelinux } from "../stages/files/label-selinux";
 import { checkFiles, listReplacedPaths, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { stageBootstrapBinary } from "../stages/files/stage-binary";
@@ -51,6 +52,7 @@ export const bootstrapController = pipeline(
             // `isAlreadyRunning`: an interrupted bootstrap already started k0s, and other controllers may have joined.
             !isAlreadyRunning && [
                 checkFiles,
+                requireFlagFilesKept,
                 step(checkDropIns, { ...dropInsOfInstall(node, version), ...k0s, existingPaths }),
                 step(runBeforeAddAndRecheck, {
                     k0s,
@@ -63,6 +65,7 @@ export const bootstrapController = pipeline(
                 writeManagedFiles,
                 // `{}`: a new node has no previous `files` input.
                 step(removeObsoleteFiles, {}),
+                warnOfMissingFlagFiles,
                 step(stageBootstrapBinary, version),
                 labelSelinux,
                 writeConfiguration,

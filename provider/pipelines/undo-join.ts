@@ -1,4 +1,5 @@
 import type { PartialJoinCleanup } from "../decide/plans/plan";
+import { requireFlagFilesKept } from "../stages/files/files-in-use";
 import { removeUnstartedMember } from "../stages/membership/leave-etcd";
 import { requireLockHeld } from "../stages/hold-lock";
 import { replaceJoinMetadata } from "../stages/node/mark-node";
@@ -17,7 +18,7 @@ import { pipeline, step } from "./pipeline";
  */
 export const undoJoin = pipeline(({ heldLock, kind, inputs }: HostOperation, undo: PartialJoinCleanup) => [
     // Before changing anything, check that the reset can save the files that must survive it.
-    undo.resetHost && [requireResettable, stopService],
+    undo.resetHost && [requireFlagFilesKept, requireResettable, stopService],
     undo.member && step(removeUnstartedMember, undo.member),
     undo.resetHost && replaceJoinMetadata,
     // `resetHost` runs `k0s reset`, and `cleanFolders` deletes what that command leaves behind. Both erase data, so

@@ -6,7 +6,7 @@
 import { posix } from "node:path";
 
 /** A path that a node's configuration refers to. */
-interface PathReference {
+export interface PathReference {
     readonly path: string;
     /** The name of the setting or flag that contains the path. */
     readonly from: string;
@@ -58,7 +58,7 @@ export function classifyFiles({ args, references, created, isLastController }: N
 const FLAG_WITH_PATH = /(-[\w-]+)[=\n]["']?(\/[^\n"']*)/g;
 
 /** Finds the flags whose value is an absolute path, including nested flags: `--kubelet-extra-args=--config=/a`. */
-function referencesInFlags(args: readonly string[]): PathReference[] {
+export function referencesInFlags(args: readonly string[]): PathReference[] {
     const tokenLines = args.flatMap(splitArgument).join("\n");
     return [...tokenLines.matchAll(FLAG_WITH_PATH)].map(([, from = "", path = ""]) => ({
         path: posix.normalize(path),

@@ -13,13 +13,16 @@ import {
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
+import { referencesInFlags } from "../../decide/host/reset-files";
 import { workerProfileOf } from "../../decide/host/worker-config";
 import { k0sUnitOf } from "../../decide/state/scenario";
 import { lastFlagValue } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { type HostOperation, runsWorkloads } from "../operation";
+import { type HostOperation, type InstallContext, runsWorkloads } from "../operation";
 import { readPlannedArguments, type PlannedContent, type ReconfigurePlan } from "../service/plan-reconfigure";
+import { commandDeadline } from "../timing";
+import { findObsoleteFiles } from "./managed-files";
 import { findFileReferences } from "./referenced-files";
 
 type Files = NodeInputs["files"];
@@ -67,14 +70,11 @@ export async function requireFilesUnreferenced(
     const args = plan?.unit
         ? await readPlannedArguments(operation, plan, deadline)
         : (hostFacts.units[kind]?.args ?? []);
-    const flagReferences = args
-        .flatMap((arg) => arg.split(/[\s=,"']/))
-        .map((path) => ({ path, from: "a flag of k0s" }));
     const config = await readConfig(operation, plan?.config, deadline);
     const configReferences = await findFileReferences(target, config, inputs.dataDir, deadline, inputs.files);
     // A worker has no k0s.yaml. Its profile comes from the controllers.
     const profileReferences = profileReferencesOf(operation, config ?? operation.cluster.config, args);
-    const brokenReferences = [...configReferences, ...profileReferences, ...flagReferences].filter(({ path }) =>
+    const brokenReferences = [...configReferences, ...profileReferences, ...possiblePathsIn(args)].filter(({ path }) =>
         pathsToDelete.includes(path),
     );
     if (brokenReferences.length === 0) return;
@@ -84,6 +84,48 @@ export async function requireFilesUnreferenced(
         operation,
         `the update would delete files that k0s still needs: ${describeReferences(brokenReferences)}`,
         `Keep them in \`files\`, or change these settings in the same run.${kind === "controller" ? inheritedFieldAdvice : ""}`,
+    );
+}
+
+/** Every word of the arguments, to be compared with known paths. */
+function possiblePathsIn(args: readonly string[]): Reference[] {
+    return args.flatMap((arg) => arg.split(/[\s=,"']/)).map((path) => ({ path, from: "a flag of k0s" }));
+}
+
+/**
+ * Refuses to start a join or a bootstrap over if that would delete a file which `installFlags` names, and which neither
+ * `hooks.beforeAdd` nor a copy from the helper controller can replace.
+ */
+export function requireFlagFilesKept(operation: InstallContext): void {
+    const { inputs, cluster, kind } = operation;
+    if (inputs.hooks.beforeAdd.length > 0) return;
+    const copied = [
+        ...profileReferencesOf(operation, cluster.config, inputs.installFlags),
+        ...(kind === "controller" ? controllerReferencesIn(cluster.config) : []),
+    ];
+    const lostPaths = findObsoleteFiles(operation, {}).filter((path) => !copied.some((file) => file.path === path));
+    const brokenReferences = possiblePathsIn(inputs.installFlags).filter(({ path }) => lostPaths.includes(path));
+    if (brokenReferences.length === 0) return;
+    throw settingsRefusedError(
+        operation,
+        `the retry would delete files that k0s still needs: ${describeReferences(brokenReferences)}`,
+        "Keep them in `files`, or change `installFlags` in the same run.",
+    );
+}
+
+/** The kubelet's flags that name an input file. */
+const KUBELET_FILE_FLAG =
+    /^--(config|resolv-conf|image-credential-provider-config|(client-ca|tls-cert|tls-private-key)-file)$/;
+
+/** Call before k0s first starts. Only warns, because a later hook or a DaemonSet may still create the files. */
+export async function warnOfMissingFlagFiles({ inputs, target, log }: InstallContext): Promise<void> {
+    const references = referencesInFlags(inputs.installFlags).filter(
+        ({ from, path }) => KUBELET_FILE_FLAG.test(from) && !isCreatedByK0s(path, inputs.dataDir),
+    );
+    const missing = await selectAbsent(target, references, commandDeadline());
+    if (missing.length === 0) return;
+    log.warn(
+        `\`installFlags\` refers to missing files, which the kubelet needs: ${describeReferences(missing)}. Add them to \`files\`, or create them on this host`,
     );
 }
 
@@ -181,7 +223,7 @@ function describeReferences(references: readonly Reference[]): string {
 }
 
 function settingsRefusedError(
-    { target, wasAlreadyChanged }: HostOperation,
+    { target, wasAlreadyChanged }: InstallContext,
     what: string,
     advice: string,
 ): RefusedError {

@@ -102,6 +102,7 @@ function casesFor({ name, nodes }: (typeof JOINS)[number]): SceneCase[] {
 }
 
 const withC4 = (inputs: SharedInputs = {}) => ({ cp: "c1 c2 c3 c4", per: { c4: { hooks, ...inputs } } });
+const withW2 = (inputs: SharedInputs = {}) => ({ pools: { pool: "w1 w2" }, per: { w2: inputs } });
 const countRestarts = ({ sim }: Scene): number => sim.events.filter(isRestart).length;
 
 /** By default, the join fails in its last hook. */
@@ -235,4 +236,21 @@ describeScenes("a retried join", __filename, [
             assert.deepEqual([files.exists(FILE), files.exists(ENVIRONMENT_PATH)], [false, false]);
         },
     },
+    ...["install-service", "service"].map((script): SceneCase => ({
+        title: `that starts over after the script ${script} failed keeps a file that a flag names`,
+        start,
+        async play(scene) {
+            const { files, failingScripts } = scene.sim.getHost("w2");
+            const installFlags = [`--kubelet-extra-args=--resolv-conf=${FILE}`];
+            failingScripts.set(script, "the disk is full");
+            await scene.tryUp(withW2({ installFlags, files: { [FILE]: { content: "old" } } }));
+            failingScripts.clear();
+            for (let run = 0; run < 2; run += 1)
+                assert.match(await scene.tryUp(withW2({ installFlags })), /files that k0s still needs/);
+            assert.deepEqual([files.text(FILE), scene.erased], ["old", []]);
+            // The hook could create the file.
+            await scene.up(withW2({ installFlags, hooks: { beforeAdd: ["echo prepare"] } }));
+            assert.match(scene.warnings, /missing files.*dropped.conf \(--resolv-conf\)/);
+        },
+    })),
 ]);
