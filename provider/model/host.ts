@@ -191,6 +191,8 @@ export interface HostMarker {
     readonly flags?: readonly string[];
     /** SHA-256 of the service's environment file, if any, at the time when `flags` was recorded. */
     readonly environment?: string;
+    /** The inputs at the time when `flags` was recorded. Absent in markers of release 0.9.0 and older. */
+    readonly applied?: AppliedInputs;
     /**
      * The files written for the `files` input, by path, as `<sha256> <size> <mtime>`. This saves a probe from hashing
      * unchanged files. An entry is recorded before its file is written, with an mtime of 0.
@@ -202,6 +204,18 @@ export interface HostMarker {
     readonly maintenance?: MaintenanceRecord;
     /** The node's health before a change. Kept until the node passes the same checks again (safety.md 36). */
     readonly baseline?: NodeHealth;
+}
+
+/** The inputs of the last join or reconfiguration. The state lacks them if the run was killed before Pulumi saved it. */
+export interface AppliedInputs extends Pick<NodeSettings, "installFlags" | "taints" | "environment"> {
+    /** SHA-256 of `restartTriggers`, unless that input was empty. */
+    readonly restartTriggers?: string;
+    /** The keys of `files`. */
+    readonly paths: readonly string[];
+}
+
+export function isAppliedInputs(value: unknown): value is AppliedInputs {
+    return isNodeSettings(value) && Array.isArray(objectOrEmpty(value)["paths"]);
 }
 
 /** Items that pulumi-mke created on a host, and deletes when it removes the node (safety.md 15). */

@@ -139,7 +139,7 @@ export interface Progress {
     /**
      * The flags and environment that pulumi-mke has set on the k0s service. Saved with the next write of the marker.
      */
-    appliedSettings?: Pick<HostMarker, "flags" | "environment">;
+    appliedSettings?: Pick<HostMarker, "flags" | "environment" | "applied">;
     /** The marker's entries for the `files` input, once this operation has written or removed a file. */
     files?: NonNullable<HostMarker["files"]>;
     /** The marker's entry for the `maintenance` input, once this operation has changed that entry. */

@@ -13,6 +13,7 @@ import { beginChange, markNodeChanged } from "../basics/cancel-scope";
 import type { Deadline } from "../basics/deadline";
 import { omitUndefined } from "../basics/omit-undefined";
 import { memberIdToHex } from "../model/cluster";
+import { appliedInputsOf } from "../decide/host/applied-inputs";
 import { managedServiceFlags } from "../decide/host/flag-drift";
 import { ownershipMarkerOf } from "../decide/state/identity";
 import { joinRecordOf } from "../decide/tasks/changes";
@@ -151,7 +152,7 @@ function buildMarker(
     createdItems: CreatedOnHost | undefined,
 ): HostMarker {
     const { inputs, cluster, hostFacts } = operation;
-    const { flags = [], environment } = appliedSettings(operation);
+    const { flags = [], environment, applied } = appliedSettings(operation);
     const files = recordedFiles(operation);
     const maintenance = operation.progress.maintenance ?? findOwnedMarker(operation)?.maintenance;
     // The marker's `baseline` is the node's health before the change. It is kept until the node has passed its health
@@ -167,22 +168,23 @@ function buildMarker(
         clusterId: cluster.helperControllerFacts.clusterId,
         machineId: hostFacts.machineId,
         // The stored field "put" lists the items that pulumi-mke has created on the host.
-        ...omitUndefined({ operation: record, put: createdItems, environment, maintenance }),
+        ...omitUndefined({ operation: record, put: createdItems, environment, applied, maintenance }),
         ...(keepsBaseline && omitUndefined({ baseline })),
         ...(Object.keys(files).length === 0 ? {} : { files }),
         ...(flags.length === 0 ? {} : { flags }),
     };
 }
 
-function appliedSettings(operation: InstallContext): Pick<HostMarker, "flags" | "environment"> {
+function appliedSettings(operation: InstallContext): Pick<HostMarker, "flags" | "environment" | "applied"> {
     return operation.progress.appliedSettings ?? findOwnedMarker(operation) ?? {};
 }
 
 /** The host's marker, unless it belongs to another resource or to an earlier node on this host. */
-function findOwnedMarker({ hostFacts, token, inputs }: InstallContext): HostMarker | undefined {
+function findOwnedMarker({ hostFacts, token, inputs, progress }: InstallContext): HostMarker | undefined {
     const marker = ownershipMarkerOf(hostFacts);
-    // The retry of a killed create has a new token.
-    const isRetry = marker?.owner === inputs.owner && joinRecordOf(hostFacts) !== undefined;
+    // The retry of a killed create has a new token. It resumes the join, or adopts the node if the join had finished.
+    const isRetry =
+        marker?.owner === inputs.owner && (joinRecordOf(hostFacts) !== undefined || progress.origin === "adopted");
     return marker?.token === token || isRetry ? marker : undefined;
 }
 
@@ -201,12 +203,14 @@ export async function captureAppliedSettings(
 ): Promise<void> {
     const { dataDir, k0s, installFlags } = inputs;
     const environment = environmentHash(inputs.environment);
+    const applied = appliedInputsOf(inputs);
     if (installFlags.length === 0 && environment === undefined) {
-        progress.appliedSettings = {};
+        progress.appliedSettings = { applied };
         return;
     }
     const currentFacts = await target.probe({ dataDir, k0sPath: k0s.installPath }, deadline);
     progress.appliedSettings = {
+        applied,
         flags: managedServiceFlags(currentFacts.units[kind]?.args ?? [], installFlags),
         // An adopted node may not have the program's environment yet.
         ...omitUndefined({ environment: currentFacts.environment === environment ? environment : undefined }),

@@ -15,6 +15,7 @@ import {
     type DataFacts,
     type HostFacts,
     type HostMarker,
+    isAppliedInputs,
     isOperationRecord,
     type K0sBinary,
     type K0sStatus,
@@ -146,6 +147,7 @@ function parseMarker(text: string): HostMarker {
     if (marker.put !== undefined) validateCreatedItems(marker.put);
     if (marker.flags !== undefined) requireStringList("flags", marker.flags);
     if (marker.environment !== undefined) requireStringList("environment", [marker.environment]);
+    if (marker.applied !== undefined && !isAppliedInputs(marker.applied)) throw new Error("applied is malformed");
     if (marker.files !== undefined) requireStringList("files", Object.values(marker.files));
     if (marker.maintenance !== undefined && !isMaintenanceRecord(marker.maintenance))
         throw new Error("maintenance is malformed");

@@ -20,6 +20,7 @@ import { tryParseMemberId } from "../../model/cluster";
 import { type Drift, driftOf, type FixedDriftKind, otherDrift } from "../../model/drift";
 import { type HostFacts, type OperationRecord, RECONFIGURE } from "../../model/host";
 import { nodeKindOf, type NodeKind } from "../../model/inputs";
+import { findUnappliedSettings, unappliedInputDrift } from "../host/applied-inputs";
 import { findDriftedFiles } from "../host/file-drift";
 import { findDriftedFlags, hasEnvironmentDrift } from "../host/flag-drift";
 import { podNetworkDrift } from "../host/pod-network";
@@ -127,10 +128,13 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
         ...(isEnvironmentDrifted ? ["the environment of the k0s service differs from the program"] : []),
         ...findDriftedFiles(marker, host.files, files).map((path) => `file ${path} differs from the program`),
     ];
+    const isSettled = marker?.operation === undefined && marker?.token === situation.state.token;
+    const unapplied = isSettled ? findUnappliedSettings(host, situation).map(unappliedInputDrift) : [];
     const processes = processDrift(host);
     const drift = [
         ...unfinishedUpdateDrift(situation, marker?.operation),
         ...differences.map(otherDrift),
+        ...unapplied,
         ...processes,
     ];
     // A process may have only just started.

@@ -20,6 +20,7 @@ import {
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import type { TurnKind } from "../../model/rollout-turn";
 import { isContainerdDropIn } from "../../model/upgrade";
+import { findUnappliedSettings, withAppliedSettings } from "../host/applied-inputs";
 import { pathsWithChangedContent, findDriftedFiles } from "../host/file-drift";
 import { findDriftedFlags, hasEnvironmentDrift, missingFlags, withoutMissingFlags } from "../host/flag-drift";
 import { findFailingProcesses } from "../host/processes";
@@ -69,12 +70,13 @@ export function computeChanges(inputs: NodeInputs, host: HostFacts, inputChanges
     // gets no files until the `files` input changes.
     const files =
         changed.includes("files") || findDriftedFiles(ownershipMarkerOf(host), host.files, inputs.files).length > 0;
+    const unapplied = inputChanges === undefined ? [] : findUnappliedSettings(host, inputs);
     // If the update only repairs drift, applying the program's settings is all that it can do for a failing process.
     const repairsProcess = changed.length === 0 && findFailingProcesses(host).length > 0;
-    const oldSettings = repairsProcess
+    const stored = repairsProcess
         ? settingsWithVariables(previous)
-        : inputChanges && previousSettingsIfChanged(inputChanges);
-    const settings = settingsToReplace(inputs, host, oldSettings);
+        : inputChanges && previousSettingsIfChanged({ ...inputChanges, changed: [...changed, ...unapplied] });
+    const settings = settingsToReplace(inputs, host, stored && withAppliedSettings(stored, host, inputs.owner));
     return {
         previous,
         files,
@@ -83,7 +85,7 @@ export function computeChanges(inputs: NodeInputs, host: HostFacts, inputChanges
         settingsRestart: settings !== undefined && requiresRestart(inputs, host, settings),
         restart: requestsRestart || isRestartOnlyOperation(interrupted),
         labels: hasNode && !isDeepStrictEqual(previous.labels, inputs.labels),
-        taints: hasNode && !isDeepStrictEqual(previous.taints, inputs.taints),
+        taints: hasNode && (!isDeepStrictEqual(previous.taints, inputs.taints) || unapplied.includes("taints")),
     };
 }
 

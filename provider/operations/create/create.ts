@@ -13,11 +13,13 @@ import { InitFailure, type NodeOutputs, buildNodeOutputs } from "../../state/out
 import { bootstrapIfTicketMatches } from "../bootstrap/first-controller";
 import { outputsOfPartialJoin } from "../observed-outputs";
 import { newNode, type ManagedNode } from "../reconcile/session";
+import { logOf } from "../reconcile/target";
 import { reportVersionMismatch } from "../update/rolling-update";
 import { retireOldControllers } from "../upgrade/retire-controllers";
 import { resourceIdOf, type JoinResult } from "./join";
 import { joinWithOverlap } from "./overlapping-join";
 import { Prefetch } from "./prefetch";
+import { deferUnappliedInputs } from "./unapplied-inputs";
 
 const ALREADY_REMOVED_ADVICE =
     "This run has already removed the resource's previous node, so it stays out of the cluster until it has joined.";
@@ -35,7 +37,7 @@ export async function create(run: Run, checkedInputs: StoredInputs): Promise<{ i
     const node: NewNode = { ...newNode(run, inputs, {}), isNew: true };
     // `track` makes this operation visible to the run's other operations. `Prefetch` saves time by copying the k0s
     // binary and image bundles to hosts before their joins take the lock.
-    const { id, outputs } = await run.inFlight
+    const { id, outputs, unapplied } = await run.inFlight
         .track(node, "add", () =>
             Prefetch.runWithCleanup(node, (prefetch) => bootstrapOrJoin(node, checkedInputs, prefetch)),
         )
@@ -45,7 +47,8 @@ export async function create(run: Run, checkedInputs: StoredInputs): Promise<{ i
                 ? error.withAddedAdvice(ALREADY_REMOVED_ADVICE)
                 : error;
         });
-    return { id, outs: reportVersionMismatch(buildNodeOutputs(checkedInputs, outputs)) };
+    const outs = reportVersionMismatch(buildNodeOutputs(checkedInputs, outputs));
+    return { id, outs: unapplied ? deferUnappliedInputs(outs, unapplied, logOf(inputs)) : outs };
 }
 
 type NewNode = ManagedNode & { state: KnownNode };

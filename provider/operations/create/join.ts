@@ -14,6 +14,7 @@
 import { documentPath } from "../../basics/docs-path";
 import { HostChangedError, RefusedError } from "../../basics/errors";
 import { parseRemovedControllers } from "../../cluster/removed-controllers";
+import { findUnappliedInputs, type UnappliedInputs } from "../../decide/host/applied-inputs";
 import { resourceId } from "../../decide/host/names";
 import { missingTokenFileWarning } from "../../decide/plans/bootstrap";
 import type { AddPlan, SkipDeletePlan } from "../../decide/plans/plan";
@@ -74,6 +75,8 @@ export interface JoinResult {
     /** The Pulumi resource ID. */
     readonly id: string;
     readonly outputs: ObservedOutputs;
+    /** Set if the node was adopted from an earlier run of this resource that had other inputs. */
+    readonly unapplied?: UnappliedInputs | undefined;
 }
 
 /** The callbacks with which the reconcile loop adds a node. */
@@ -255,7 +258,8 @@ async function applyAddPlan(options: JoinOptions, round: ReconcileRound<AddPlanW
         const tokenFileWarning = missingTokenFileWarning(operation.hostFacts);
         if (tokenFileWarning !== undefined)
             log.warn(`${tokenFileWarning}; see ${documentPath("guides/first-controller.md")}`);
-        return { id: resourceIdOf(operation), outputs };
+        const unapplied = originOf(plan) === "adopted" ? findUnappliedInputs(plan.host, facts.inputs) : undefined;
+        return { id: resourceIdOf(operation), outputs, unapplied };
     } catch (error) {
         // An ordinary error keeps the old outputs, in which the next update finds the settings to replace.
         if (options.previousSettings !== undefined && continuesJoin(plan) && !hasUpdatedJoinRecord(operation))

@@ -19,6 +19,7 @@ import { withDriftInPartialState } from "../../state/failed-update";
 import { InitFailure, type NodeOutputs, buildNodeOutputs } from "../../state/outputs";
 import { type JoinOptions, type JoinResult, joinTask } from "../create/join";
 import { Prefetch } from "../create/prefetch";
+import { deferUnappliedInputs } from "../create/unapplied-inputs";
 import { outputsOfPartialJoin, pickObservedOutputs, hostKeyToPin } from "../observed-outputs";
 import { reconcile } from "../reconcile/loop";
 import { newNode, type StoredNode } from "../reconcile/session";
@@ -93,11 +94,12 @@ export async function updateOnHost(
     if (outcome.kind !== "applied") return outcome;
     const { origin } = outcome.outputs;
     const outs = buildNodeOutputs(newInputs, { ...outcome.outputs, origin: origin ?? olds.origin });
-    return { kind: "finished", outs, origin };
+    const { unapplied } = outcome;
+    return { kind: "finished", outs: unapplied ? deferUnappliedInputs(outs, unapplied, logOf(news)) : outs, origin };
 }
 
 /** Undefined if the update was skipped, so that only its inputs remain to be stored. */
-type AttemptOutcome = Exclude<RepairResult, { kind: "renamed" }> | undefined;
+type AttemptOutcome = (Exclude<RepairResult, { kind: "renamed" }> & Pick<JoinResult, "unapplied">) | undefined;
 
 /**
  * Handles an update that cannot run, for one of two causes:
@@ -133,7 +135,7 @@ async function resumeJoin(
 ): Promise<AttemptOutcome> {
     const task = { ...joinTask(node.run, options), abandon: skipUpdateOrThrow };
     const result = await reconcile<AddPlanWithHost, JoinResult | undefined>(node, task);
-    return result && { kind: "applied", outputs: result.outputs };
+    return result && { kind: "applied", outputs: result.outputs, unapplied: result.unapplied };
 }
 
 async function updateJoinedNode(

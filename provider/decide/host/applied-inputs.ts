@@ -1,0 +1,83 @@
+/**
+ * A run can be killed after an operation has finished on the host, and before Pulumi saves the state. Only the host's
+ * marker (`applied`) then shows which inputs the node has.
+ */
+import { isDeepStrictEqual } from "node:util";
+import { omitUndefined } from "../../basics/omit-undefined";
+import { type Drift, otherDrift } from "../../model/drift";
+import { environmentHash } from "../../model/environment";
+import { areFlagsEquivalent } from "../../model/flags";
+import type { AppliedInputs, HostFacts, NodeSettings, StoredNodeSettings } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
+import { hasNewRestartTriggers, restartTriggersHash } from "../../model/restart-triggers";
+import { ownershipMarkerOf } from "../state/identity";
+import { findDriftedFiles } from "./file-drift";
+
+type ComparedInputs = Pick<NodeInputs, "owner" | "installFlags" | "taints" | "environment">;
+
+export function appliedInputsOf(inputs: NodeInputs): AppliedInputs {
+    const { installFlags, taints, environment, files } = inputs;
+    const hashes = { environment: environmentHash(environment), restartTriggers: restartTriggersHash(inputs) };
+    return { installFlags, taints, paths: Object.keys(files), ...omitUndefined(hashes) };
+}
+
+/** Ignores the inputs of an unfinished operation, whose retry must start from the settings before that operation. */
+function findAppliedInputs(host: HostFacts, owner: string): AppliedInputs | undefined {
+    const marker = ownershipMarkerOf(host);
+    if (marker?.applied === undefined || marker.owner !== owner) return undefined;
+    const { applied, operation } = marker;
+    const isUnfinished = (operation?.settings ?? []).some((attempt) => differingNames(applied, attempt).length === 0);
+    return isUnfinished ? undefined : applied;
+}
+
+function differingNames(applied: NodeSettings, { installFlags, taints, environment }: NodeSettings): string[] {
+    return [
+        ...(areFlagsEquivalent(applied.installFlags, installFlags) ? [] : ["installFlags"]),
+        ...(isDeepStrictEqual([...applied.taints].sort(), [...taints].sort()) ? [] : ["taints"]),
+        ...(applied.environment === environment ? [] : ["environment"]),
+    ];
+}
+
+/** The names of the settings that were last applied to the host with other values. */
+export function findUnappliedSettings(
+    host: HostFacts,
+    { owner, installFlags, taints, environment }: ComparedInputs,
+): string[] {
+    const applied = findAppliedInputs(host, owner);
+    const desired = { installFlags, taints, ...omitUndefined({ environment: environmentHash(environment) }) };
+    return applied === undefined ? [] : differingNames(applied, desired);
+}
+
+export function unappliedInputDrift(name: string): Drift {
+    return otherDrift(`\`${name}\` was last applied to the host with another value`);
+}
+
+/** Corrects the state's settings with those that were last applied to the host. */
+export function withAppliedSettings(stored: StoredNodeSettings, host: HostFacts, owner: string): StoredNodeSettings {
+    const applied = findAppliedInputs(host, owner);
+    if (applied === undefined) return stored;
+    const { installFlags, taints, environment } = applied;
+    const { environment: _, ...otherSettings } = stored;
+    return { ...otherSettings, installFlags, taints, ...omitUndefined({ environment }) };
+}
+
+/** What the program has changed since a create whose result is not in the state. */
+export interface UnappliedInputs {
+    readonly names: readonly string[];
+    /** The new keys of `files`. */
+    readonly addedPaths: readonly string[];
+}
+
+export function findUnappliedInputs(host: HostFacts, inputs: NodeInputs): UnappliedInputs | undefined {
+    const applied = findAppliedInputs(host, inputs.owner);
+    if (applied === undefined) return undefined;
+    const marker = ownershipMarkerOf(host);
+    const knownPaths = [...applied.paths, ...Object.keys(marker?.files ?? {})];
+    const addedPaths = Object.keys(inputs.files).filter((path) => !knownPaths.includes(path));
+    const names = [
+        ...findUnappliedSettings(host, inputs),
+        ...(addedPaths.length + findDriftedFiles(marker, host.files, inputs.files).length > 0 ? ["files"] : []),
+        ...(hasNewRestartTriggers(inputs, applied.restartTriggers) ? ["restartTriggers"] : []),
+    ];
+    return names.length === 0 ? undefined : { names, addedPaths };
+}
