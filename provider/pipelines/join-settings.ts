@@ -71,7 +71,10 @@ const applyJoinSettings = pipeline(
             step(recordJoinSettings, { settings: [...attempts, joinSettingsOf(inputs)], restart }),
             step(writeSettings, plan),
             // Only an etcd voter gets the safety checks and the rollback.
-            restart && (isVoter(operation) ? step(restartOrRollBack, plan, { stopped: false }) : restartService),
+            restart &&
+                (isVoter(operation)
+                    ? step(restartOrRollBack, plan, { stopped: false, awaitsNode: false })
+                    : restartService),
             // The interrupted join may already have written the host's MkeConfig entry with the old settings.
             plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
         ];

@@ -41,8 +41,9 @@ import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import type { HostOperation } from "../stages/operation";
+import { action } from "../stages/stage";
 import { commandDeadline } from "../stages/timing";
-import { around, pipeline, StepResult, step, concurrently } from "./pipeline";
+import { pipeline, StepResult, step, concurrently, titlesOf } from "./pipeline";
 import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
 
 /**
@@ -61,7 +62,11 @@ export const reconfigureNode = pipeline(
         return [
             step(recordReconfigure, record),
             step(writeSettings, plan),
-            restart && [step(restartOrRollBack, plan, { stopped }), step(verifyNodeOrRollBack, plan)],
+            restart && [
+                step(restartOrRollBack, plan, { stopped, awaitsNode: true }),
+                // If the Node was NotReady before, the new settings are not to blame, so this causes no rollback.
+                !wasReady(operation) && waitForNode,
+            ],
             () => captureAppliedSettings(operation, commandDeadline()),
             // k0s runs with its new settings, so a resumed run must not restart it again.
             restart && (() => writeHostMarker(operation, { ...record, restart: false }, commandDeadline())),
@@ -97,39 +102,43 @@ export const writeSettings = pipeline(({ log }: HostOperation, plan: Reconfigure
     step(rewriteService, plan),
 ]);
 
-export const restartOrRollBack = pipeline(
-    ({ kind }: HostOperation, plan: ReconfigurePlan, service: { stopped: boolean }) => {
-        // `restartWithNewSettings` first checks that a restart is safe. A failure of that check causes no rollback.
-        const restartState = { hasBegun: false };
-        const rollBackOnFailure = (operation: HostOperation, run: () => Promise<void>): Promise<void> =>
-            run().catch(async (error: unknown) => {
-                throw restartState.hasBegun ? await rollBack(operation, plan, error, ROLLBACK_DURING_START) : error;
-            });
-        return [
-            // The operation's lock is a Kubernetes Lease. Restarting a controller may interrupt the API, and the Lease
-            // could then expire for lack of renewals. So raise its duration to 15 minutes. `verifyAfterRestart` restores
-            // the normal duration.
-            kind === "controller" && extendLockLease,
-            around(rollBackOnFailure, [
-                step(restartWithNewSettings, service, () => void (restartState.hasBegun = true)),
-                waitForK0sAfterRestart,
-            ]),
-            verifyAfterRestart,
-        ];
-    },
-);
+interface RestartOptions {
+    readonly stopped: boolean;
+    /** False for an unfinished join, which waits for the node later. */
+    readonly awaitsNode: boolean;
+}
 
 /**
- * Restores the old settings if the node does not recover. If the Node was already NotReady before the restart, the new
- * settings are not to blame. The wait for that Node therefore runs outside the rollback handler.
+ * - `checking`: the restart has not begun.
+ * - `starting`: k0s has yet to respond with the new settings.
+ * - `confirming`: k0s responds, and the lock and the etcd cluster are verified.
+ * - `recovering`: the node's processes and pods have yet to work again.
  */
-const verifyNodeOrRollBack = pipeline((operation: HostOperation, plan: ReconfigurePlan) => {
-    const rollBackOnFailure = (_: HostOperation, run: () => Promise<void>): Promise<void> =>
-        run().catch(async (error: unknown) => {
-            throw await rollBack(operation, plan, error, ROLLBACK_AFTER_START);
-        });
-    return [around(rollBackOnFailure, waitForRecovery), !wasReady(operation) && waitForNode];
-});
+type RestartPhase = "checking" | "starting" | "confirming" | "recovering";
+
+export const restartOrRollBack = action(
+    async (operation: HostOperation, plan: ReconfigurePlan, options: RestartOptions) => {
+        let phase: RestartPhase = "checking";
+        try {
+            // The operation's lock is a Kubernetes Lease. Restarting a controller may interrupt the API, and the Lease
+            // could then expire for lack of renewals. `verifyAfterRestart` restores the normal duration.
+            if (operation.kind === "controller") await extendLockLease(operation);
+            await restartWithNewSettings(operation, options, () => (phase = "starting"));
+            await waitForK0sAfterRestart(operation);
+            phase = "confirming";
+            await verifyAfterRestart(operation);
+            phase = "recovering";
+            if (options.awaitsNode) await waitForRecovery(operation);
+        } catch (error) {
+            throw await rollBack(operation, plan, error, phase);
+        }
+    },
+    (operation, _, options) =>
+        titlesOf(operation, [
+            step(restartWithNewSettings, options, () => undefined),
+            [waitForK0sAfterRestart, verifyAfterRestart, options.awaitsNode && waitForRecovery],
+        ]),
+);
 
 /**
  * Waits until the node is back: its processes and its kubelet run, and its Node is Ready if it was Ready before. For a
@@ -153,21 +162,6 @@ function wasReady({ clusterFacts, nodeName, progress }: HostOperation): boolean 
     );
 }
 
-/** `prepare` runs before the restart with the old settings, and `verify` checks the node afterwards. */
-type RollbackSteps = Readonly<Record<"prepare" | "verify", (operation: HostOperation) => Promise<void>>>;
-
-/** For a k0s that did not start with the new settings. */
-const ROLLBACK_DURING_START: RollbackSteps = { prepare: pipeline(() => []), verify: waitForK0sAfterRestart };
-
-/**
- * For a node that did not recover although k0s started. `verifyAfterRestart` has already shortened the lock's Lease, so
- * a controller must extend the Lease again to keep the lock during the second restart.
- */
-const ROLLBACK_AFTER_START: RollbackSteps = {
-    prepare: pipeline(({ kind }: HostOperation) => kind === "controller" && extendLockLease),
-    verify: pipeline((_: HostOperation) => [waitForK0sAfterRestart, waitForRecovery]),
-};
-
 /**
  * Restores the old settings if the new ones may have caused the failure. Returns `cause`, with advice on which settings
  * the node has now.
@@ -176,12 +170,13 @@ async function rollBack(
     operation: HostOperation,
     plan: ReconfigurePlan,
     cause: unknown,
-    steps: RollbackSteps,
+    phase: RestartPhase,
 ): Promise<unknown> {
+    if (phase === "checking" || phase === "confirming") return cause;
     const mayBeCausedBySettings = cause instanceof TimeoutError || cause instanceof CommandError;
     if (plan.rollbackFiles.length === 0 || !mayBeCausedBySettings) return cause;
     try {
-        return withAdvice(cause, await restoreSettings(operation, plan, steps));
+        return withAdvice(cause, await restoreSettings(operation, plan, phase));
     } catch (error) {
         const reason = messageOf(error);
         operation.log.warn(`the old settings could not be restored: ${reason}`);
@@ -190,16 +185,18 @@ async function rollBack(
 }
 
 /** Restarts k0s with the old settings if that is safe. Returns a description of the outcome, for the error message. */
-async function restoreSettings(operation: HostOperation, plan: ReconfigurePlan, steps: RollbackSteps): Promise<string> {
+async function restoreSettings(operation: HostOperation, plan: ReconfigurePlan, phase: RestartPhase): Promise<string> {
     const { log } = operation;
     if (!(await isRollbackQuorumSafe(operation, commandDeadline()))) {
         log.line("k0s is responding and other etcd members are unhealthy, so it is not restarted again", "quiet");
         return "It keeps its new settings: k0s is responding, and another restart is unsafe while other etcd members are unhealthy.";
     }
-    await steps.prepare(operation);
+    // `verifyAfterRestart` has shortened the lock's Lease, which must outlast the second restart too.
+    if (phase === "recovering" && operation.kind === "controller") await extendLockLease(operation);
     await restorePreviousFiles(operation, plan);
     try {
-        await steps.verify(operation);
+        await waitForK0sAfterRestart(operation);
+        if (phase === "recovering") await waitForRecovery(operation);
     } catch (error) {
         return `Its old settings were restored, but k0s does not come up with them either: ${reasonOf(error)}.`;
     }
