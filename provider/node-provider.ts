@@ -111,7 +111,10 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                     run.permissions.remember(kind, expandControllers({ ...news, owner }));
                 }
                 const review = load.review().reviewOf(run);
-                const result = load.diff().diff(olds, news, undefined, review.createExplainer(migratedOlds, news));
+                const revision = run.controllerStates.revisionOf(migratedOlds.clusterId);
+                const result = load
+                    .diff()
+                    .diff(olds, news, undefined, review.createExplainer(migratedOlds, news), revision);
                 const isReplaced = result.replaces.length > 0;
                 recordInRun({ ...migratedOlds });
                 requireUpgradePath(migratedOlds, news, result);
@@ -152,8 +155,9 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                         load.create().create(run, checkedInputs),
                     ),
             );
-            run.controllerStates.recordApplied(outs);
-            return { id, outs: recordAndEncodeOutputs(outs) };
+            const created = { ...outs, workerSettings: run.controllerStates.revisionOf(outs.clusterId) };
+            run.controllerStates.recordApplied(created);
+            return { id, outs: recordAndEncodeOutputs(created) };
         },
 
         async read(id, outs) {

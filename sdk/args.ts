@@ -108,6 +108,11 @@ export interface NodeArgs {
      * `pulumi up` is certain to refuse it. `PULUMI_MKE_PREVIEW` takes precedence. Default `offline`.
      */
     preview?: Input<"offline" | "live">;
+    /**
+     * Selects the recommended behaviour. With `v1`, the node restarts to load a worker setting that the controllers'
+     * `k0sConfig` changes, such as its worker profile. Default: that of the control plane whose `cluster` the node takes.
+     */
+    defaults?: Input<"v1">;
     /** How the node is drained before a removal, an upgrade or maintenance. A change applies to later operations. */
     drain?: Input<DrainArgs>;
     /**
@@ -162,7 +167,7 @@ export interface MkeControllerNodeArgs extends NodeArgs {
     role?: Input<"controller+worker" | "controller">;
     /**
      * k0s `ClusterConfig`, merged over an existing controller's configuration at installation. A change restarts k0s,
-     * one controller at a time. Only the changed fields are applied. Default: none.
+     * one controller at a time. Dropping a field restores its earlier value, and `null` removes it. Default: none.
      */
     k0sConfig?: Input<K0sConfig | object>;
     /**

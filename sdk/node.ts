@@ -25,6 +25,7 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
     declare readonly labels: NodeResult["labels"];
     declare readonly taints: NodeResult["taints"];
     declare readonly startupTaints: NodeResult["startupTaints"];
+    declare readonly defaults: NodeResult["defaults"];
     declare readonly waitFor: NodeResult["waitFor"];
     declare readonly preview: NodeResult["preview"];
     declare readonly upgrade: NodeResult["upgrade"];

@@ -5,6 +5,7 @@ import type { NodeArgs } from "./args";
 import type { ClusterArgs, ConnectionArgs, ControllerAddressArgs, ProxyConnectionArgs } from "./connection-args";
 import { filesWithChecksums } from "./files";
 import { claimHost } from "./host-claims";
+import { inheritedDefaults } from "./inherited-defaults";
 import { transformIfObject, mapObjectInput, mapInput } from "./map-input";
 import { buildOwnerId } from "./owner";
 import { sdk } from "./program-sdk";
@@ -26,6 +27,7 @@ const OUTPUT_PLACEHOLDERS: Readonly<Record<keyof NodeResult, undefined>> = {
     labels: undefined,
     taints: undefined,
     startupTaints: undefined,
+    defaults: undefined,
     waitFor: undefined,
     preview: undefined,
     upgrade: undefined,
@@ -76,6 +78,7 @@ export function inputsWithSecrets(name: string, args: NodeArgs, parent?: pulumi.
     return {
         ...args,
         ...unrecognisedArgsAsSecrets(args),
+        ...inheritedDefaults(args),
         connection,
         cluster: clusterWithSecrets(args.cluster, connection),
         ...(args.environment !== undefined && { environment: mapObjectInput(args.environment, markValuesSecret) }),

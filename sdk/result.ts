@@ -62,6 +62,8 @@ export interface NodeResult {
     readonly waitFor: Output<"ready" | "registered" | undefined>;
     /** The `preview` input; undefined means `offline`. */
     readonly preview: Output<"offline" | "live" | undefined>;
+    /** The `defaults` input. */
+    readonly defaults: Output<"v1" | undefined>;
     /** The `upgrade` input; undefined means `never`. */
     readonly upgrade: Output<"never" | "in-place" | undefined>;
     /** The `drain` input, with defaults applied. */

@@ -110,7 +110,7 @@ async function fetchMemberCertificate(
 }
 
 /** Makes one round of concurrent TLS handshakes. Returns a certificate fingerprint for each that succeeded. */
-async function sampleCertificates(source: HostView, address: HostPort): Promise<string[]> {
+export async function sampleCertificates(source: HostView, address: HostPort): Promise<string[]> {
     const results = await Promise.all(
         Array.from({ length: HANDSHAKES_PER_ROUND }, () => fetchCertificate(source, address)),
     );

@@ -237,6 +237,7 @@ const commonInputs: InputDefinitions = {
     labels: { effect: "update", shape: map(text(validateLabelValue), validateLabelKey), fallback: {} },
     taints: { effect: "update", shape: list(text(validateTaint)), fallback: [] },
     startupTaints: { effect: "store", shape: list(text(validateTaint)) },
+    defaults: { effect: "store", shape: oneOf("v1") },
     waitFor: { effect: "store", shape: oneOf("ready", "registered") },
     preview: { effect: "store", shape: oneOf("offline", "live") },
     drain: { effect: "store", shape: drain, fallback: {} },

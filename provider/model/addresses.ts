@@ -120,3 +120,19 @@ export interface AddressSample {
     /** For each completed TLS handshake, the ID of the member whose certificate was served. */
     readonly responses: readonly (bigint | "unknown")[];
 }
+
+export interface HostPort {
+    readonly host: string;
+    readonly port: number;
+}
+
+export function isSameServer({ host, port }: HostPort, other: HostPort | undefined): boolean {
+    return port === other?.port && haveCommonAddress([host], [other.host]);
+}
+
+/** Parses the `server` of a kubeconfig. */
+export function serverOfUrl(url = ""): HostPort | undefined {
+    if (!URL.canParse(url)) return undefined;
+    const { hostname, port } = new URL(url);
+    return { host: normalizeAddress(hostname), port: Number(port || 443) };
+}

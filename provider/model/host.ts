@@ -210,6 +210,8 @@ export interface HostMarker {
 export interface AppliedInputs extends Pick<NodeSettings, "installFlags" | "taints" | "environment"> {
     /** SHA-256 of `restartTriggers`, unless that input was empty. */
     readonly restartTriggers?: string;
+    /** SHA-256 of `k0sConfig`. */
+    readonly configHash: string;
     /** The keys of `files`. */
     readonly paths: readonly string[];
 }
@@ -260,6 +262,11 @@ export interface OperationRecord {
     readonly labels?: Readonly<Record<string, string>>;
     /** For a reconfiguration or a resumed join: k0s must restart to pick up the settings. */
     readonly restart?: boolean;
+    /**
+     * For a reconfiguration: the settings harmed the cluster and were undone, possibly after Pulumi had stored them. The
+     * first of `settings` are then the last that worked, whatever the state has.
+     */
+    readonly isReverted?: true;
     /** For an upgrade, and stored only in the marker. Absent in records of older releases. */
     readonly origin?: UpgradeOrigin;
 }

@@ -255,6 +255,7 @@ export interface NodeInputs {
     readonly taints: readonly string[];
     /** Set by the kubelet at registration, and never reconciled. */
     readonly startupTaints?: readonly string[];
+    readonly defaults?: "v1";
     /** Default `ready`. */
     readonly waitFor?: "ready" | "registered";
     /** Default `offline`. */

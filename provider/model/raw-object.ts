@@ -33,3 +33,12 @@ export function containsMatch(value: unknown, predicate: (nestedValue: unknown) 
     if (typeof value !== "object" || value === null) return false;
     return Object.values(value).some((nestedValue) => containsMatch(nestedValue, predicate));
 }
+
+/** Parses a stored JSON object. Anything else, such as an annotation that was edited by hand, counts as empty. */
+export function parseJsonObject(text: string | undefined): RawObject {
+    try {
+        return objectOrEmpty(JSON.parse(text ?? "{}"));
+    } catch {
+        return {};
+    }
+}

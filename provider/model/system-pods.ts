@@ -1,4 +1,4 @@
-import { objectOrEmpty } from "./raw-object";
+import { parseJsonObject } from "./raw-object";
 import type { NodeTaint } from "./cluster";
 import type { SelectorRequirement } from "./selector";
 
@@ -29,12 +29,8 @@ export type FailingByNode = Readonly<Record<string, readonly string[]>>;
 
 /** The Node's components that were failing before the upgrade. Empty if the annotation is malformed. */
 export function failingBeforeUpgrade(annotations: Readonly<Record<string, string>>, nodeName: string): unknown[] {
-    try {
-        const components = objectOrEmpty(JSON.parse(annotations[FAILING_PODS_ANNOTATION] ?? "{}"))[nodeName];
-        return Array.isArray(components) ? components : [];
-    } catch {
-        return [];
-    }
+    const components = parseJsonObject(annotations[FAILING_PODS_ANNOTATION])[nodeName];
+    return Array.isArray(components) ? components : [];
 }
 
 /**
@@ -101,4 +97,19 @@ export function tolerates(tolerations: readonly Toleration[], taint: NodeTaint):
             ["", taint.effect].includes(effect) &&
             [undefined, taint.value ?? ""].includes(value),
     );
+}
+
+/** A Deployment, DaemonSet or Helm chart that k0s applies. */
+export interface SystemRollout {
+    /** For example `Deployment/coredns`. */
+    readonly name: string;
+    /** What the rollout still waits for, or undefined if it is complete. Not redacted. */
+    readonly waitsFor: string | undefined;
+}
+
+export interface ClusterDns {
+    /** The cluster IP of the Service `kube-dns`. */
+    readonly address: string;
+    /** The resourceVersion of CoreDNS's ConfigMap. */
+    readonly configVersion: string | undefined;
 }

@@ -46,7 +46,8 @@ import type { Operation } from "../stages/operation";
 import type { NodeOutputs } from "../state/outputs";
 import { dryRunFutureJoin, predictRebuildJoin, predictPlannedJoin } from "./create/simulate-join";
 import { recordJoiningMachine } from "./create/join";
-import { checkExternalApiAddress, withResolvedServers } from "./reconcile/api-servers";
+import { withResolvedServers } from "./reconcile/api-servers";
+import { probeClusterWarnings } from "./reconcile/cluster-warnings";
 import { buildFacts, gatherSharedFacts } from "./reconcile/facts";
 import { observe } from "./reconcile/loop";
 import { hostOperationOf, withHostAccess, operationOf } from "./reconcile/operation";
@@ -117,7 +118,7 @@ async function withCheckResults({ runChecks, ...result }: ConnectedDryRun, sessi
         return { ...plan, notes: [...plan.notes, `not checked: ${unchecked.join(", ")}`] };
     };
     const { create, existingNodePlans } = result;
-    const warnings = await checkExternalApiAddress(session, result.facts);
+    const warnings = await probeClusterWarnings(session, result.facts);
     const checkedResult = { ...result, warnings, create: await checkPlan(create), existingNodePlans };
     if (existingNodePlans === undefined) return checkedResult;
     const update = await checkPlan<CreateOrUpdatePlan>(existingNodePlans.update);

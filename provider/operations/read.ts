@@ -17,7 +17,7 @@ import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
 import { commandDeadline } from "../stages/timing";
 import { keepDeferredDrift } from "../state/deferred-update";
 import { inputsFromOutputs, type NodeOutputs } from "../state/outputs";
-import { checkExternalApiAddress } from "./reconcile/api-servers";
+import { probeClusterWarnings } from "./reconcile/cluster-warnings";
 import { gatherSharedFacts } from "./reconcile/facts";
 import { observe } from "./reconcile/loop";
 import { newNode, type Session } from "./reconcile/session";
@@ -63,7 +63,7 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
     const nodeWarnings = refreshWarnings(facts, plan);
     const memberWarnings = await checkOrphanedMembers(session, outs, cluster);
     for (const warning of [...nodeWarnings, ...memberWarnings]) session.log.warn(warning);
-    for (const warning of await checkExternalApiAddress(session, facts)) session.log.warn(warning);
+    for (const warning of await probeClusterWarnings(session, facts)) session.log.warn(warning);
     if (host !== undefined) {
         const node = { ...session, hostFacts: host, clusterFacts: cluster, nodeName };
         await warnOfMissingDefaults(node);

@@ -13,6 +13,7 @@ import { checkVersionsToInstall } from "../stages/checks/check-versions";
 import { checkKonnectivity } from "../stages/checks/load-balancing";
 import { replanIfHostRenamed } from "../stages/checks/new-host";
 import { type PreflightTarget, preflight } from "../stages/checks/preflight";
+import { checkJoinerSettings } from "../stages/checks/setting-effects";
 import { usesUntestedSource, testBinaryTransfer, verifySource } from "../stages/checks/verify-source";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { logMissingImageBundle } from "../stages/files/configuration-notes";
@@ -114,6 +115,12 @@ const JOIN_CHECKS: readonly JoinCheck[] = [
         requiredAccess: "cluster",
         requiredInputs: ["files"],
         steps: compatibilityChecks,
+    },
+    {
+        name: "the k0s settings",
+        requiredAccess: "cluster",
+        requiredInputs: ["k0sConfig"],
+        steps: ({ kind }) => kind === "controller" && checkJoinerSettings,
     },
     {
         name: "files that k0s.yaml refers to",

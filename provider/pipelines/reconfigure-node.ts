@@ -15,6 +15,8 @@
  */
 import { CommandError, messageOf, reasonOf, TimeoutError, withAdvice } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
+import { omitUndefined } from "../basics/omit-undefined";
+import { ownershipMarkerOf } from "../decide/state/identity";
 import { HEALTH_CHECK } from "../model/health";
 import { type OperationRecord, RECONFIGURE } from "../model/host";
 import { findNodeByName } from "../model/node-lookup";
@@ -35,6 +37,7 @@ import {
     restartWithNewSettings,
     rewriteService,
     rewriteConfig,
+    rewriteDynamicConfig,
 } from "../stages/service/reconfigure-service";
 import { writeEnvironment } from "../stages/service/environment";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
@@ -58,6 +61,7 @@ export const reconfigureNode = pipeline(
             ...buildOperationRecord(operation, RECONFIGURE),
             restart,
             settings: plan.settings,
+            ...omitUndefined({ isReverted: ownershipMarkerOf(operation.hostFacts)?.operation?.isReverted }),
         };
         return [
             step(recordReconfigure, record),
@@ -67,6 +71,7 @@ export const reconfigureNode = pipeline(
                 // If the Node was NotReady before, the new settings are not to blame, so this causes no rollback.
                 !wasReady(operation) && waitForNode,
             ],
+            plan.dynamicConfig && step(rewriteDynamicConfig, plan.dynamicConfig),
             () => captureAppliedSettings(operation, commandDeadline()),
             // k0s runs with its new settings, so a resumed run must not restart it again.
             restart && (() => writeHostMarker(operation, { ...record, restart: false }, commandDeadline())),
@@ -82,8 +87,10 @@ export const RESTART_ONLY_PLAN: ReconfigurePlan = {
     mkeHostChange: undefined,
     restart: true,
     rollbackFiles: [],
+    changes: [],
     settings: [],
     notes: [],
+    warnings: [],
 };
 
 /**
@@ -173,8 +180,7 @@ async function rollBack(
     phase: RestartPhase,
 ): Promise<unknown> {
     if (phase === "checking" || phase === "confirming") return cause;
-    const mayBeCausedBySettings = cause instanceof TimeoutError || cause instanceof CommandError;
-    if (plan.rollbackFiles.length === 0 || !mayBeCausedBySettings) return cause;
+    if (plan.rollbackFiles.length === 0 || !mayBeCausedBySettings(cause)) return cause;
     try {
         return withAdvice(cause, await restoreSettings(operation, plan, phase));
     } catch (error) {
@@ -182,6 +188,10 @@ async function rollBack(
         operation.log.warn(`the old settings could not be restored: ${reason}`);
         return withAdvice(cause, `Its old settings could not be restored: ${reason.split("\n", 1).join()}.`);
     }
+}
+
+export function mayBeCausedBySettings(error: unknown): error is TimeoutError | CommandError {
+    return error instanceof TimeoutError || error instanceof CommandError;
 }
 
 /** Restarts k0s with the old settings if that is safe. Returns a description of the outcome, for the error message. */

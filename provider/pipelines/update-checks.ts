@@ -14,18 +14,23 @@
  * value of `fn` in `result.value`.
  */
 import type { HostView } from "../adapters/host";
+import { parseK0sYaml } from "../adapters/k0s/yaml";
 import type { Findings } from "../decide/plans/findings";
 import { isNodeWorking } from "../decide/plans/repair-plan";
 import type { Upgrade } from "../decide/plans/plan-upgrade";
 import { causesDisruption, hasChange, planChangeSequence, withoutRepairs } from "../decide/plans/change-sequence";
+import { EXTERNAL_ADDRESS } from "../decide/settings/table";
 import type { Changes } from "../decide/tasks/changes";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { findEtcdUpgradeStep } from "../model/etcd-upgrade";
 import { checkFlags } from "../stages/checks/check-flags";
+import { checkNewExternalAddress, checkSettingEffects, requireNoRevertedPeer } from "../stages/checks/setting-effects";
+import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { checkDropIns, type DropInChange, type NextK0s, listDropInsExcept } from "../stages/files/drop-ins";
 import { requireReferencedFiles, requireFilesUnreferenced } from "../stages/files/files-in-use";
 import { checkFiles, findObsoleteFiles } from "../stages/files/managed-files";
 import { type BinarySource, helperBinary } from "../stages/files/stage-binary";
+import { type ClusterTrial, readOpenTrial } from "../stages/health/cluster-trial";
 import { checkRebootTool } from "../stages/maintenance/reboot";
 import type { HostOperation } from "../stages/operation";
 import { compareSettings } from "../stages/service/dry-run-reconfigure";
@@ -79,11 +84,14 @@ export const UPGRADE_CHECKS: Readonly<Record<"compatibility" | "binary", Check<H
 export interface UpdateContext extends NodeUpdate {
     /** How the k0s service must be reconfigured. Set by the check named "the k0s settings". */
     readonly reconfigure: StepResult<ReconfigurePlan | undefined>;
+    /** The cluster's health before a controller's settings change. Set before the first change. */
+    readonly trial: StepResult<ClusterTrial | undefined>;
 }
 
 export function updateContextOf(plan: NodeUpdate): UpdateContext {
     return {
         ...plan,
+        trial: new StepResult(undefined),
         // Assume that changed settings need a restart, until they have been compared with the settings on the host.
         reconfigure: plan.changes.settings === undefined ? new StepResult(undefined) : assumedReconfigurePlan(),
     };
@@ -101,8 +109,31 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         name: "the k0s settings",
         requiredAccess: "cluster",
         requiredInputs: ["k0sConfig", "environment", "taints"],
-        steps: (_, { changes: { settings }, reconfigure }) =>
-            settings && reconfigure.captureFrom(compareSettings, settings),
+        steps: (operation, { changes: { settings, previous }, reconfigure }) =>
+            settings && [
+                reconfigure.captureFrom(compareSettings, settings),
+                () => reconfigure.value && checkSettingEffects(operation, reconfigure.value, previous),
+                // The retry of an interrupted rollback is refused later, so that it finishes that rollback first.
+                operation.kind === "controller" &&
+                    (async () =>
+                        (await readOpenTrial(operation))?.isRetry === true || requireNoRevertedPeer(operation)),
+            ],
+    },
+    {
+        name: "the new external address",
+        requiredAccess: "cluster",
+        dependsOnInfrastructure: true,
+        steps: (_, { reconfigure: { value: plan } }) =>
+            plan?.config &&
+            plan.changes.some(({ name }) => name === EXTERNAL_ADDRESS) &&
+            step(checkNewExternalAddress, parseK0sYaml(plan.config.content)),
+    },
+    {
+        name: "the worker profile",
+        requiredAccess: "cluster",
+        dependsOnInfrastructure: true,
+        steps: ({ kind }, { repair, upgrade }) =>
+            kind === "worker" && repair.loadsSettings && !upgrade && checkWorkerProfile,
     },
     {
         name: "files that k0s.yaml refers to",

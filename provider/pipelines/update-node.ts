@@ -1,7 +1,7 @@
 /**
  * Updates an existing node in place (safety.md 36):
  *
- * check → prepare → record → drain → change → return to service → verify → finish
+ * check → prepare → record → drain → change → return to service → verify the node → check the cluster → finish
  *
  * update-phases.ts has the steps of each phase. The phase in which a failure occurs determines what is undone.
  */
@@ -17,6 +17,7 @@ import { completeMaintenance, recordRemovedMaintenanceId } from "../stages/maint
 import { cordonNode } from "../stages/node/drain-node";
 import type { HostOperation } from "../stages/operation";
 import { action } from "../stages/stage";
+import { revertHarmfulSettings, revertIfClusterIsHarmed } from "./cluster-settings";
 import { runUpdateChecks, updateContextOf } from "./update-checks";
 import { holdPoolSlot } from "./drain";
 import { around, pipeline, step, runSteps, titlesOf } from "./pipeline";
@@ -53,7 +54,7 @@ const applyUpdate = pipeline((operation: HostOperation, update: CheckedUpdate) =
 });
 
 async function runPhases(unchanged: HostOperation, update: CheckedUpdate): Promise<void> {
-    const steps = phasesOf(update);
+    const steps = phasesOf(unchanged, update);
     await runSteps(unchanged, steps.preparing);
     // From here on, errors must not say "nothing was changed".
     const wasAlreadyChanged = unchanged.wasAlreadyChanged || update.needsTurn || update.changes.files;
@@ -67,10 +68,18 @@ async function runPhases(unchanged: HostOperation, update: CheckedUpdate): Promi
     }
 }
 
-const CHANGE_PHASES = ["recording", "draining", "changing", "returning", "verifying", "finishing"] as const;
+const CHANGE_PHASES = [
+    "recording",
+    "draining",
+    "changing",
+    "returning",
+    "verifying",
+    "checkingCluster",
+    "finishing",
+] as const;
 
 function listTitles(operation: HostOperation, update: CheckedUpdate): string[] {
-    const steps = phasesOf(update);
+    const steps = phasesOf(operation, update);
     return titlesOf(operation, [steps.preparing, CHANGE_PHASES.map((phase) => steps[phase])]);
 }
 
@@ -87,14 +96,16 @@ async function rollBackUpdate(
         case "changing":
             // The node may still be serving, for example with its old settings, so undo `hooks.beforeStop`.
             if (update.stopsK0s) await bestEffort(runAfterStart(operation));
-            return error;
+            return revertIfClusterIsHarmed(operation, update, error);
         case "verifying": {
             // Cordon the Node again if its system pods fail, so that no further pods are scheduled on it.
             const wasUncordoned = update.drain || update.repair.uncordon;
             if (wasUncordoned && error instanceof MkeError && error.topic === "system-pods")
                 await bestEffort(operation.heldLock.assertHeld().then(() => cordonNode(operation)));
-            return error;
+            return revertIfClusterIsHarmed(operation, update, error);
         }
+        case "checkingCluster":
+            return revertHarmfulSettings(operation, update, error);
         default:
             return error;
     }
@@ -117,7 +128,8 @@ function withResumeAdvice(
         error = cause.withAddedAdvice(`${resumeAdvice} ${revertUpgradeAdvice(operation)}`, "upgrade-failed");
     else if (work.includes("maintenance"))
         error = cause.withAddedAdvice(`${resumeAdvice} ${UNDO_MAINTENANCE_ADVICE}`, "maintenance-failed");
-    else if (work.includes("restart")) error = cause.withAddedAdvice(resumeAdvice);
+    // A failure of new settings has advice of its own, and replacing the node would not help.
+    else if (work.includes("restart") && cause.topic !== "k0s-settings") error = cause.withAddedAdvice(resumeAdvice);
     if (cause.topic === "workloads") return cause.withAddedAdvice(resumeAdvice);
     return cause.topic === "system-pods" ? error.withAddedAdvice(acceptDegradedAdvice(nodeName)) : error;
 }

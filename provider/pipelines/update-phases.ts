@@ -9,22 +9,27 @@ import { CORDON_ANNOTATION } from "../decide/host/names";
 import { hasDrainTaint } from "../decide/host/taints";
 import { podNetworkDrift } from "../decide/host/pod-network";
 import { causesDisruption, blockingWorkOf, withoutRepairs } from "../decide/plans/change-sequence";
+import { listExemptChecks } from "../decide/settings/cluster-checks";
 import { ownershipMarkerOf } from "../decide/state/identity";
 import { findNodeByName } from "../model/node-lookup";
 import type { TurnKind } from "../model/rollout-turn";
 import { waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";
-import { takeBaseline } from "../stages/health/baseline";
+import { requireNoRevertedPeer } from "../stages/checks/setting-effects";
+import { takeBaseline, tolerateSystemPods } from "../stages/health/baseline";
+import { beginClusterTrial, waitForWorkingCluster } from "../stages/health/cluster-trial";
 import { hasUpgradeHooks } from "../stages/health/node-pods";
 import { hasHook, runAfterUpgrade, runBeforeUpgrade, runBeforeStop } from "../stages/hooks";
 import { runVerification, waitForCommands } from "../stages/maintenance/commands";
 import { completeMaintenance, recordMaintenance } from "../stages/maintenance/progress";
 import { backUpBefore, backUpBeforeUpgrade } from "../stages/membership/backup";
 import { cordonNode } from "../stages/node/drain-node";
-import { reconcileLabels, reconcileTaints } from "../stages/node/mark-node";
+import { reconcileLabels, reconcileTaints, reconcileControlPlaneTaint } from "../stages/node/mark-node";
+import { clearPendingSettings } from "../stages/node/pending-settings";
 import { waitForPendingChecks } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
 import { recordRolloutTurn, releaseRolloutTurn } from "../stages/record-update";
 import { completeUpgrade, hasUnfinishedUpgrade, recordUpgrade } from "../stages/upgrade/progress";
+import { changesControllerSettings, spreadToKubelets } from "./cluster-settings";
 import { type UpdateContext, withComparedSettings } from "./update-checks";
 import { changeNode } from "./change-node";
 import { drainInSlot } from "./drain";
@@ -47,6 +52,8 @@ export interface UpdatePhases {
     readonly returning: Steps<HostOperation>;
     /** Repeats the health checks that could not pass on a cordoned Node. */
     readonly verifying: Steps<HostOperation>;
+    /** Checks that the cluster works with a controller's new settings. */
+    readonly checkingCluster: Steps<HostOperation>;
     /** Waits for the workloads to recover, and clears the record of the turn. */
     readonly finishing: Steps<HostOperation>;
 }
@@ -77,8 +84,9 @@ export function checkedUpdateOf(operation: HostOperation, checkedContext: Update
     return { ...context, blockingWork, becomesUnavailable, needsTurn, stopsK0s: causesDisruption(sequence, "restart") };
 }
 
-export function phasesOf(update: CheckedUpdate): UpdatePhases {
-    const { needsTurn, blockingWork, drain } = update;
+export function phasesOf(operation: HostOperation, update: CheckedUpdate): UpdatePhases {
+    const { needsTurn, blockingWork, drain, trial, reconfigure } = update;
+    const isOnTrial = changesControllerSettings(operation, update) && !update.staysInMaintenance;
     // If an unfinished maintenance is postponed, the node stays cordoned and its turn stays open.
     const endsTurn = needsTurn && !update.staysInMaintenance;
     // If defined, this makes `changeNode` check the node's health. `onNewNode` restores the annotations and the cordon
@@ -88,17 +96,31 @@ export function phasesOf(update: CheckedUpdate): UpdatePhases {
         : undefined;
     return {
         preparing: needsTurn && step(prepareTurn, update),
-        recording: needsTurn && step(beginTurn, update, blockingWork),
+        recording: [
+            needsTurn && step(beginTurn, update, blockingWork),
+            isOnTrial && trial.captureFrom(beginClusterTrial, reconfigure.value?.changes ?? []),
+        ],
         draining: needsTurn && drain && step(drainInSlot, { isUpdate: true }),
         changing: [update.stopsK0s && runBeforeStop, step(changeNode, update, verification)],
         returning: step(relabelAndUncordon, update),
         verifying: endsTurn && step(verifyInService, update),
+        checkingCluster: isOnTrial && [
+            () => trial.value?.isRetry === true && requireNoRevertedPeer(operation),
+            step(waitForWorkingCluster, trial, { isRecovery: false }),
+        ],
         finishing: [
+            restartsK0s(update) && clearPendingSettings,
             endsTurn && step(finishTurn, update),
+            operation.kind === "controller" && update.changes.settings && step(spreadToKubelets, update),
             // An interrupted removal had left the Node cordoned.
             !needsTurn && update.repair.uncordon && awaitWorkloadsAfterRevert,
         ],
     };
+}
+
+/** Maintenance commands count as a restart in `stopsK0s`, but may leave k0s running. */
+function restartsK0s({ sequence }: UpdateContext): boolean {
+    return sequence.some(({ kind, disruption }) => kind !== "commands" && disruption === "restart");
 }
 
 const prepareTurn = pipeline((operation: HostOperation, update: UpdateContext) => {
@@ -108,6 +130,7 @@ const prepareTurn = pipeline((operation: HostOperation, update: UpdateContext) =
     const isOnlyController = kind === "controller" && clusterFacts.members.length === 1;
     return [
         step(takeBaseline, { isUpgrade: endsUpgrade(operation, update) }),
+        step(tolerateSystemPods, listExemptChecks(update.reconfigure.value?.changes ?? [])),
         // Save the baseline first, because the hook may break the node and then fail. `[]` sets no annotations yet.
         // The hook may take a long time, so check for Ctrl-C again afterwards.
         runsHook && [
@@ -154,6 +177,7 @@ const relabelAndUncordon = pipeline((operation: HostOperation, context: UpdateCo
     return [
         labels && step(reconcileLabels, previous.labels),
         taints && step(reconcileTaints, previous.taints),
+        context.changes.settings && step(reconcileControlPlaneTaint, context.changes.settings),
         step(returnToService, {
             stoppedHost: causesDisruption(context.sequence, "restart") || wasInterrupted ? operation : undefined,
             isDrained: !context.staysInMaintenance && (context.drain || context.repair.uncordon || isTainted),

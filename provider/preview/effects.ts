@@ -17,6 +17,7 @@ import { isContainerdDropIn } from "../model/upgrade";
 import { parseControllers } from "../run/known-controllers";
 import { isStateOnlyChange, requestsRestart } from "../state/diff";
 import type { NodeOutputs } from "../state/outputs";
+import { declaredChangesOf, describeSettingEffects, isDynamicChange } from "./settings";
 
 const RESTART_EFFECT = "k0s restarts without a drain";
 export const LOST_HOST_EFFECT = "dropped from the state (declared gone in a restore)";
@@ -24,19 +25,26 @@ export const RETAINED_EFFECT = "dropped from the state and left running (retainO
 const RESTART_INPUTS = ["installFlags", "k0sConfig", "environment"];
 
 /** Describes an in-place update. `changed` holds the names of the inputs that differ. */
-export function effectOfUpdate(old: NodeOutputs, news: RawObject, changed: readonly string[]): string {
+export function effectOfUpdate(
+    old: NodeOutputs,
+    news: RawObject,
+    changed: readonly string[],
+    followsControllers = false,
+): string {
+    const settings = declaredChangesOf(old, news);
     const hasChanged = (...inputs: readonly string[]): boolean => inputs.some((input) => changed.includes(input));
     const upgrade = upgradeEffect(old, news);
     const restartText = requestsMaintenance(old, news) ? "k0s restarts" : RESTART_EFFECT;
-    const settingsEffect = hasChanged(...RESTART_INPUTS)
-        ? `${restartText}, unless it already has these settings`
-        : undefined;
+    const settingsEffect =
+        (hasChanged(...RESTART_INPUTS) && !isDynamicChange(old, settings)) || followsControllers
+            ? `${restartText}, unless it already has these settings`
+            : undefined;
     const restart = requestsRestart(old, news) ? restartText : settingsEffect;
     const redirect = hasChanged("cluster") ? redirectEffect(old, news) : undefined;
     const interruptions = [repairEffect(old), redirect, upgrade ?? restart, maintenanceEffect(old, news)].filter(
         (effect) => effect !== undefined,
     );
-    const otherEffects: string[] = [];
+    const otherEffects = describeSettingEffects(settings);
     if (hasChanged("files")) otherEffects.push("files are written");
     if (hasChanged("files") && changesDropIns(old, news)) otherEffects.push("containerd restarts");
     if (hasChanged("labels", "taints")) otherEffects.push("the Node is patched");
@@ -78,7 +86,8 @@ export function outageWarning(
 /** The worst disruption that the changed inputs can cause. Restarts that only repair drift are not counted. */
 export function expectedDisruption(old: NodeOutputs, news: RawObject, changed: readonly string[]): Disruption {
     if (requestsMaintenance(old, news) && objectOrEmpty(news["maintenance"])["reboot"] !== "never") return "reboot";
-    const hasSettings = changed.some((input) => RESTART_INPUTS.includes(input));
+    const hasSettings =
+        changed.some((input) => RESTART_INPUTS.includes(input)) && !isDynamicChange(old, declaredChangesOf(old, news));
     return hasSettings || requestsRestart(old, news) || upgradeEffect(old, news) !== undefined ? "restart" : "none";
 }
 

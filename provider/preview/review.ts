@@ -28,6 +28,7 @@ import type { Run } from "../run/run";
 import { changedInputs, type DiffResult, type ExplainChange, isStateOnlyChange } from "../state/diff";
 import { hasNewerSchema } from "../state/migrations";
 import { type NodeOutputs, diagnosticRowOf } from "../state/outputs";
+import { isBehind } from "../state/worker-settings";
 import {
     effectOfCascade,
     effectOfReplacement,
@@ -47,6 +48,7 @@ import {
     refuseClusterChange,
 } from "./refusals";
 import { listedControllerHosts, HostListReview } from "./review-host-lists";
+import { directoryWarnings, reviewSettings } from "./settings";
 
 const PREVIEW_MODE_ENV_VAR = "PULUMI_MKE_PREVIEW";
 
@@ -96,6 +98,7 @@ class ChangeReview {
             await this.reviewReplacement(kind, old, inputs, result, CASCADE_ORDER);
         } else if (cascade === undefined && !("owner" in olds)) {
             // Stored inputs always include `owner`, so this resource is new.
+            for (const warning of directoryWarnings(inputs)) logOf(inputs).warn(warning);
             await this.runLivePreview({ action: "create", kind, inputs }, inputs);
         }
     }
@@ -144,7 +147,12 @@ class ChangeReview {
             if (result.replaces.length === 0) {
                 // If the cascade does not replace this node, log nothing: Pulumi calls `diff` again after `check`.
                 if (isCascade) return undefined;
-                return `${line}. Effect: ${effectOfUpdate(old, news, changedInputs({ ...old }, news))}`;
+                const followsControllers = isBehind(
+                    old,
+                    this.run.controllerStates.revisionOf(old.clusterId),
+                    news["defaults"],
+                );
+                return `${line}. Effect: ${effectOfUpdate(old, news, changedInputs({ ...old }, news), followsControllers)}`;
             }
             if (isCascade) {
                 const effect = effectOfCascade(old, this.describeUnerasedHost(old, news, CASCADE_ORDER));
@@ -209,6 +217,8 @@ class ChangeReview {
             ? refuseClusterChange(old, news, listedControllerHosts(news), () => program.nodes())
             : undefined;
         if (refusal !== undefined) throw refusal;
+        for (const warning of reviewSettings(this.run, old, news, this.intentOf(news)?.phase === "preview"))
+            logOf(news).warn(warning);
         const versionWarning = ignoredVersionWarning(old, news);
         if (versionWarning !== undefined) logOf(news).warn(versionWarning);
         const votersBefore =

@@ -4,18 +4,24 @@
  * c1 (safety.md 39).
  */
 import type { DiffResult } from "../state/diff";
-import type { NodeOutputs } from "../state/outputs";
+import type { NodeOutputs, WorkerSettingsRevision } from "../state/outputs";
+import { latestRevision } from "../state/worker-settings";
 
 export interface ControllerState {
     readonly outs: NodeOutputs;
     /** The outputs before this run's update, once that update has succeeded. */
     readonly previousOuts?: NodeOutputs | undefined;
+    /** The update has deferred a setting that cuts workers off. */
+    readonly defersCutOff?: boolean;
     /** What Pulumi still has to do with the resource. */
     readonly pendingStep?: "update" | "replace" | undefined;
 }
 
 export class ControllerStates {
     private readonly byOwner = new Map<unknown, ControllerState>();
+
+    /** By cluster ID. A preview runs no update, so it records what the updates would store. */
+    private readonly predictions = new Map<string | undefined, WorkerSettingsRevision | undefined>();
 
     recordDiff(owner: unknown, outs: NodeOutputs, { changes, replaces }: DiffResult): void {
         // A second `diff` describes an old node that has been replaced.
@@ -24,8 +30,20 @@ export class ControllerStates {
         this.byOwner.set(owner, { outs, pendingStep: changes ? step : undefined });
     }
 
-    recordApplied(outs: NodeOutputs, previousOuts?: NodeOutputs): void {
-        if (outs.role !== "worker") this.byOwner.set(outs.owner, { outs, previousOuts });
+    recordApplied(outs: NodeOutputs, previousOuts?: NodeOutputs, { defersCutOff = false } = {}): void {
+        if (outs.role !== "worker") this.byOwner.set(outs.owner, { outs, previousOuts, defersCutOff });
+    }
+
+    predictRevision(clusterId: string | undefined, revision: WorkerSettingsRevision | undefined): void {
+        this.predictions.set(clusterId, revision);
+    }
+
+    /** The revision of the worker settings that the cluster's workers must have. */
+    revisionOf(clusterId: string | undefined): WorkerSettingsRevision | undefined {
+        return latestRevision([
+            ...this.listInCluster(clusterId).map(({ outs }) => outs),
+            { workerSettings: this.predictions.get(clusterId) },
+        ]);
     }
 
     find(owner: string): ControllerState | undefined {

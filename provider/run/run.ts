@@ -62,6 +62,8 @@ export class Run {
     readonly prefetchedBinaries = new Map<string, PrefetchedBinary>();
     /** Callbacks that remove the image bundles copied ahead of a join, keyed by the resource that will install them. */
     readonly prefetchedBundles = new Map<string, () => Promise<unknown>>();
+    /** The checks of a whole cluster that one node has already run for all others. */
+    readonly clusterChecks = new Set<string>();
     readonly unresponsiveHosts = new UnresponsiveHosts();
     readonly inFlight = new InFlightOperations();
     /** IDs of the clusters whose last controller this process has removed. */

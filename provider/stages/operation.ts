@@ -78,6 +78,10 @@ export interface Operation {
     readonly departures: () => RemovalContext;
     /** The host of another Node, if this run has its credentials. */
     readonly hostOf?: ((node: NodeObject) => HostView | undefined) | undefined;
+    /** The control plane or worker pool that declares the node. See `Lifecycle.component`. */
+    readonly component?: string | undefined;
+    /** The fixed settings that the user permits this run to change. */
+    readonly permittedSettings?: readonly string[];
     readonly peers?: Peers | undefined;
     /**
      * The hosts and Node names in the environment variable `PULUMI_MKE_ACCEPT_DEGRADED`, whose health checks need not
@@ -110,6 +114,7 @@ export interface Peers {
 
 export interface PeerController {
     readonly nodeName: string;
+    readonly component: string | undefined;
     /** The inputs that the Pulumi state has now. */
     readonly inputs: NodeInputs;
     /** The inputs before this run updated the controller. Undefined if it has not. */
@@ -225,6 +230,11 @@ export interface InstallContext
     extends HostContext, Pick<Operation, "token" | "nodeName" | "peerAddress" | "wasAlreadyChanged"> {
     readonly heldLock: Pick<HeldLock, "assertHeld" | "record" | "unfinishedOperation">;
     readonly cluster: { readonly config: unknown; readonly helperControllerFacts: { readonly clusterId: string } };
+}
+
+/** Identifies the `k0sConfig` input that the node shares with others. See `ReplacedValues`. */
+export function declarerOf({ component, inputs }: Pick<Operation, "component" | "inputs">): string {
+    return component ?? inputs.owner;
 }
 
 export function hasMke({ clusterFacts }: Pick<Operation, "clusterFacts">): boolean {

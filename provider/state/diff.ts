@@ -19,7 +19,14 @@ import { type ChangeEffect, NODE_FIELDS } from "../inputs/schema";
 import { withCurrentDefaults, migrateOwner } from "./changed-defaults";
 import { hasNewerSchema, applyMigrations, migrateOutputs, schemaVersionOf } from "./migrations";
 import { type RawObject, objectOrEmpty, containsUnknown, isObject, stringify, UNKNOWN } from "../model/raw-object";
-import { inputsFromOutputs, diagnosticRowOf, type NodeOutputs, readNodeOutputs } from "./outputs";
+import {
+    inputsFromOutputs,
+    diagnosticRowOf,
+    type NodeOutputs,
+    readNodeOutputs,
+    type WorkerSettingsRevision,
+} from "./outputs";
+import { BEHIND_REASON, isBehind } from "./worker-settings";
 
 export interface DiffResult {
     readonly changes: boolean;
@@ -43,11 +50,17 @@ const MAX_NAMES_SHOWN = 8;
 
 /**
  * Compares the stored outputs with the validated inputs, without contacting any host. It never throws, because an error
- * here would also fail `pulumi refresh`.
+ * here would also fail `pulumi refresh`. `revision` is that of the controllers; see worker-settings.ts.
  */
-export function diff(olds: RawObject, news: RawObject, log?: Log, explain: ExplainChange = (line) => line): DiffResult {
+export function diff(
+    olds: RawObject,
+    news: RawObject,
+    log?: Log,
+    explain: ExplainChange = (line) => line,
+    revision?: WorkerSettingsRevision,
+): DiffResult {
     try {
-        const { reason, ...result } = computeDiff(olds, news);
+        const { reason, ...result } = computeDiff(olds, news, revision);
         const verb = result.replaces.length > 0 ? "replaced" : "updated";
         const line = reason === undefined ? undefined : explain(`will be ${verb}: ${reason}`, result, reason);
         if (line !== undefined) (log ?? createResourceLog(news)).line(line);
@@ -59,7 +72,7 @@ export function diff(olds: RawObject, news: RawObject, log?: Log, explain: Expla
 }
 
 /** Decides between no change, an update and a replacement. Unlike `diff`, it logs nothing and may throw. */
-export function computeDiff(olds: RawObject, news: RawObject): DiffWithReason {
+export function computeDiff(olds: RawObject, news: RawObject, revision?: WorkerSettingsRevision): DiffWithReason {
     if (hasNewerSchema(olds)) return { ...UPDATE, reason: "its state was written by a later version of pulumi-mke" };
     const comparison = buildComparison(olds, news);
     const changed = findChangedProperties(comparison);
@@ -68,7 +81,9 @@ export function computeDiff(olds: RawObject, news: RawObject): DiffWithReason {
         const deleteBeforeReplace = collidesWithOldNode(comparison.olds, comparison.news);
         return { changes: true, replaces, deleteBeforeReplace, reason: describeChanges(replaces, comparison) };
     }
-    const reasons = updateReasonsFromState(readNodeOutputs(olds));
+    const outs = readNodeOutputs(olds);
+    const reasons = updateReasonsFromState(outs);
+    if (isBehind(outs, revision, news["defaults"])) reasons.push(BEHIND_REASON);
     if (changed.length > 0) reasons.push(describeChanges(changed, comparison));
     return reasons.length > 0 ? { ...UPDATE, reason: reasons.join("; ") } : { ...NO_CHANGES, reason: undefined };
 }

@@ -16,7 +16,15 @@ export interface NodeOutputs extends Omit<StoredInputs, "nodeName">, ObservedOut
     /** The `nodeName` input. It is renamed because the `nodeName` output is the Node's actual name. */
     readonly requestedNodeName?: string | undefined;
     readonly lifecycle?: Lifecycle | undefined;
+    readonly workerSettings?: WorkerSettingsRevision | undefined;
     readonly schemaVersion: number;
+}
+
+/** When the controllers last changed a setting that workers load, in milliseconds since 1970. See worker-settings.ts. */
+export interface WorkerSettingsRevision {
+    readonly any: number;
+    /** Counts only the settings that cut a worker off until it has restarted. */
+    readonly urgent: number;
 }
 
 /**

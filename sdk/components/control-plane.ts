@@ -6,6 +6,7 @@ import type { ClusterArgs } from "../connection-args";
 import { MkeControllerNode } from "../controller-node";
 import { Dependents } from "../dependents";
 import { type GetKubeconfigArgs, getKubeconfigOutput } from "../functions";
+import { offerDefaults } from "../inherited-defaults";
 import { declareIntent, declareBootstrapTicket } from "../intent";
 import { registerClusterLinks, buildControlPlaneLinks } from "../cluster-links";
 import { refuseSkippedRemoval } from "../options";
@@ -147,8 +148,8 @@ export class MkeControlPlane extends sdk.ComponentResource {
         const minControllers =
             onDestroy === "reset" ? dropInvalidMinControllers(name, configuredMinimum) : configuredMinimum;
         // Pulumi starts the other nodes only after the first controller. `dependents` lists those nodes, so that the
-        // first controller can check and prepare their hosts early.
-        const needsAllWorkers = bootstrap || args.upgrade !== undefined;
+        // first controller can check and prepare their hosts early, and test a changed `k0sConfig` from them.
+        const needsAllWorkers = bootstrap || args.upgrade !== undefined || args.k0sConfig !== undefined;
         const dependents = new Dependents(needsAllWorkers);
         for (const hostSpec of hostSpecs.slice(1))
             dependents.add(
@@ -217,6 +218,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
         this.cluster = clusterAfterJoins(cluster, [...nodes.values()]);
         // A worker that receives `this.cluster` as its input gets the same links, and can be listed in `dependents`.
         registerClusterLinks(this.cluster, links);
+        offerDefaults(this.cluster, args.defaults);
         dependents.includeWorkersOf(this, this.cluster);
         this.members = sdk.output(Object.fromEntries([...nodes].map(([key, { memberId }]) => [key, memberId])));
         this.drift = combineNodeDrift(this.nodes);

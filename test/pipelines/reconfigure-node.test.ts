@@ -22,6 +22,8 @@ const plan: ReconfigurePlan = {
     rollbackFiles: [{ path: UNIT, content: "old" }],
     settings: [],
     notes: [],
+    changes: [],
+    warnings: [],
 };
 
 describe("a restart of a controller with other settings", () => {

@@ -1,11 +1,9 @@
 import { isIP } from "node:net";
 import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { PORTS } from "./paths";
+import type { HostPort } from "../../model/addresses";
 
-export interface HostPort {
-    readonly host: string;
-    readonly port: number;
-}
+export type { HostPort };
 
 /**
  * The server address that k0s puts in a worker's join token. This is the external address, which may include a port

@@ -9,10 +9,21 @@
  * An annotation in k0s.yaml lists the host SANs (see host-sans.ts). A `RawObject` is a parsed YAML map.
  */
 import { isDeepStrictEqual } from "node:util";
+import type { HostPort } from "../../model/addresses";
+import {
+    type ConfigEdit,
+    type EditedConfig,
+    applyEdit,
+    readReplacedValues,
+    restoreValues,
+    withReplacedValues,
+} from "../../model/config-edit";
+import { listFields, readField, withField } from "../../model/config-fields";
 import { isObject, type RawObject, objectOrEmpty } from "../../model/raw-object";
+import { listFormerAddresses, readFormerAddresses, withFormerAddresses } from "./former-addresses";
 import { lacksUnicastPeer, stripHostSettings } from "./host-specific-config";
 import { readNodeLocalBalancer } from "./network";
-import { stringifyK0sYaml, parseK0sYaml } from "./yaml";
+import { stringifyK0sYaml, parseK0sYaml, rewriteK0sYaml } from "./yaml";
 import type { NodeLocalBalancerType } from "../../model/network";
 import { externalHostOf } from "./api-address";
 import { readHostSans, withHostSans } from "./host-sans";
@@ -26,18 +37,43 @@ export interface JoinerAddresses {
 
 /**
  * Builds the joiner's k0s.yaml. The helper's host-specific settings are not inherited (safety.md 17). `userConfig` is
- * the `k0sConfig` input. A list in `userConfig` replaces the inherited list.
+ * the `k0sConfig` input. `declarer` (see `ReplacedValues`) is undefined for a cluster's first controller, whose values
+ * replace none.
  */
 export function configForJoiner(
     helperConfig: unknown,
     joiner: JoinerAddresses,
-    userConfig: Readonly<Record<string, unknown>> | undefined,
+    userConfig: RawObject | undefined,
+    declarer?: string,
 ): string {
-    // The empty list removes the helper's host SANs. The cluster-wide SANs stay.
-    const config = withHostSans(structuredClone(objectOrEmpty(helperConfig)), []);
-    stripHostSettings(config, joiner.address);
-    const merged = deepMerge(withAddresses(config, joiner.address), disableConflictingBalancer(userConfig, config));
-    return stringifyK0sYaml(withHostSans(merged, joiner.sans ?? []));
+    const helper = withoutAddedSans(objectOrEmpty(helperConfig));
+    const record = readReplacedValues(helper);
+    const inherited = moveToAddress(helper, joiner.address);
+    const original = moveToAddress(restoreValues(helper, record.values), joiner.address);
+    const desired = disableConflictingBalancer(userConfig, inherited);
+    // A field that the joiner does not declare has been dropped only if the joiner's own control plane had set it.
+    const values = record.values
+        .filter(({ path }) => record.declarer === declarer || readField(desired, path) !== undefined)
+        .map(({ path }) => ({ path, before: readField(original, path), applied: readField(inherited, path) }));
+    // A value that the helper has without a record may date from the bootstrap, so it gets no record here either.
+    const unrecorded = listFields(desired)
+        .filter(({ path, value }) => declarer === undefined || isDeepStrictEqual(readField(inherited, path), value))
+        .reduce<RawObject>((config, { path }) => withField(config, path, readField(desired, path)), {});
+    const edit = { desired, previous: [unrecorded], declarer: declarer ?? record.declarer };
+    const { config } = applyEdit(withReplacedValues(inherited, { ...record, values }), edit, inherited);
+    const formerAddresses = listFormerAddresses(objectOrEmpty(helperConfig), config, [undefined]);
+    return stringifyK0sYaml(withFormerAddresses(withHostSans(config, joiner.sans ?? []), formerAddresses));
+}
+
+function moveToAddress(helperConfig: RawObject, address: string): RawObject {
+    const config = structuredClone(helperConfig);
+    stripHostSettings(config, address);
+    return withAddresses(config, address);
+}
+
+/** Sets aside the names that pulumi-mke has added, so that a `sans` list in `k0sConfig` cannot overwrite them. */
+function withoutAddedSans(config: RawObject): RawObject {
+    return withHostSans(withFormerAddresses(config, []), []);
 }
 
 /**
@@ -86,114 +122,43 @@ export function notesForJoiner(helperConfig: unknown, joiner: JoinerAddresses): 
     return notes;
 }
 
-/** The inputs for computing the configuration that a controller joining at `address` would inherit. */
-interface JoinContext {
+/** What an edit of a controller's k0s.yaml needs to know about the cluster. */
+interface EditContext {
     readonly helperConfig: unknown;
     readonly address: string;
+    /** The API server of each worker, or undefined if that is not known. */
+    readonly workerServers: readonly (HostPort | undefined)[];
 }
 
 /**
- * Applies a change of `k0sConfig` to a running controller's k0s.yaml, and keeps the file's other settings. Returns the
- * original text if nothing changes.
- *
- * If the user removes a setting from `k0sConfig`, the setting reverts to the value that the controller would inherit if
- * it joined now. Removed settings are found by comparing `desiredConfig` with `previousConfigs`, the earlier values of
- * `k0sConfig`. After an interrupted update there are several earlier values, because the file may hold any of them.
+ * Applies a change of `k0sConfig` to a running controller's k0s.yaml, and keeps the file's other settings. `content` is
+ * the original text if nothing changes. A dropped field without a record gets the value that the controller would
+ * inherit if it joined now.
  */
 export function applyConfigChange(
     currentYaml: string | undefined,
-    joiner: JoinContext,
-    previousConfigs: readonly (Readonly<Record<string, unknown>> | undefined)[],
-    desiredConfig: Readonly<Record<string, unknown>> | undefined,
-): string {
-    const current = parseK0sYaml(currentYaml ?? "");
-    const inherited = inheritedConfig(joiner);
-    const initialConfig = isObject(current)
-        ? current
-        : { apiVersion: inherited["apiVersion"], kind: inherited["kind"] };
-    // Set the host SANs aside and add them back below, so that a `sans` list in `k0sConfig` cannot overwrite them.
-    const hostSans = readHostSans(initialConfig);
-    const configWithoutHostSans = withHostSans(initialConfig, []);
-    const overrides = disableConflictingBalancer(desiredConfig, configWithoutHostSans);
-    let revertedConfig = configWithoutHostSans;
-    for (const previousConfig of previousConfigs) {
-        const previousOverrides = disableConflictingBalancer(previousConfig, configWithoutHostSans);
-        revertedConfig = revertRemoved(revertedConfig, inherited, previousOverrides, overrides);
-    }
-    const result = withHostSans(deepMerge(revertedConfig, overrides), hostSans);
-    const isSame = isObject(current) && isDeepStrictEqual(result, withHostSans(current, hostSans));
-    return currentYaml !== undefined && isSame ? currentYaml : stringifyK0sYaml(result);
+    { helperConfig, address, workerServers }: EditContext,
+    edit: ConfigEdit,
+): Pick<EditedConfig, "kept"> & { readonly content: string } {
+    const parsed = parseK0sYaml(currentYaml ?? "");
+    const inherited = moveToAddress(withoutAddedSans(objectOrEmpty(helperConfig)), address);
+    const current = isObject(parsed) ? parsed : { apiVersion: inherited["apiVersion"], kind: inherited["kind"] };
+    const base = withoutAddedSans(current);
+    const { config, kept } = applyEdit(base, withoutConflictingBalancer(edit, base), inherited);
+    if (currentYaml !== undefined && isObject(parsed) && isDeepStrictEqual(config, base))
+        return { content: currentYaml, kept };
+    const result = withHostSans(config, readHostSans(current));
+    // A former address that is no longer needed goes only when k0s restarts anyway.
+    const formerAddresses = isDeepStrictEqual(config["spec"], base["spec"])
+        ? readFormerAddresses(current)
+        : listFormerAddresses(current, result, workerServers);
+    return { content: rewriteK0sYaml(currentYaml ?? "", withFormerAddresses(result, formerAddresses)), kept };
 }
 
-/**
- * The paths of settings that were removed from `k0sConfig` but stay in effect. A removed setting reverts to the helper
- * controller's value, so the removal changes nothing if the helper has the same value.
- */
-export function findIneffectiveRemovals(
-    joiner: JoinContext,
-    previousConfigs: readonly (Readonly<Record<string, unknown>> | undefined)[],
-    desiredConfig: Readonly<Record<string, unknown>> | undefined,
-): string[] {
-    const inherited = inheritedConfig(joiner);
-    const paths = previousConfigs.flatMap((previousConfig) =>
-        findRemovedInheritedPaths(inherited, previousConfig ?? {}, desiredConfig ?? {}),
-    );
-    return [...new Set(paths)];
-}
-
-function findRemovedInheritedPaths(
-    inherited: RawObject,
-    previousConfig: RawObject,
-    desiredConfig: RawObject,
-    prefix = "",
-): string[] {
-    return Object.entries(previousConfig).flatMap(([key, value]) => {
-        const path = `${prefix}${key}`;
-        const desiredValue = desiredConfig[key];
-        if (isObject(value) && (desiredValue === undefined || isObject(desiredValue))) {
-            return findRemovedInheritedPaths(
-                objectOrEmpty(inherited[key]),
-                value,
-                objectOrEmpty(desiredValue),
-                `${path}.`,
-            );
-        }
-        return desiredValue === undefined && isDeepStrictEqual(inherited[key], value) ? [path] : [];
-    });
-}
-
-function inheritedConfig({ helperConfig, address }: JoinContext): RawObject {
-    return objectOrEmpty(parseK0sYaml(configForJoiner(helperConfig, { address }, undefined)));
-}
-
-/**
- * Reverts the settings that are in `previousConfig` but not in `desiredConfig`. Each setting gets its inherited value,
- * or is deleted if there is none. A value that no longer matches `previousConfig`, such as a manual edit, is kept.
- */
-function revertRemoved(
-    config: RawObject,
-    inherited: RawObject,
-    previousConfig: RawObject,
-    desiredConfig: RawObject,
-): RawObject {
-    const result: Record<string, unknown> = { ...config };
-    for (const [key, previousValue] of Object.entries(previousConfig)) {
-        const currentValue = result[key];
-        const desiredValue = desiredConfig[key];
-        const isRemoved = desiredValue === undefined;
-        if (isObject(previousValue) && isObject(currentValue) && (isRemoved || isObject(desiredValue))) {
-            const remaining = revertRemoved(
-                currentValue,
-                objectOrEmpty(inherited[key]),
-                previousValue,
-                objectOrEmpty(desiredValue),
-            );
-            result[key] = Object.keys(remaining).length === 0 ? inherited[key] : remaining;
-        } else if (isRemoved && isDeepStrictEqual(currentValue, previousValue)) {
-            result[key] = inherited[key];
-        }
-    }
-    return withoutUndefined(result);
+/** Applies `disableConflictingBalancer` to each version of `k0sConfig`. */
+export function withoutConflictingBalancer(edit: ConfigEdit, config: RawObject): ConfigEdit {
+    const previous = edit.previous.map((userConfig) => disableConflictingBalancer(userConfig, config));
+    return { ...edit, previous, desired: disableConflictingBalancer(edit.desired, config) };
 }
 
 /**

@@ -5,6 +5,7 @@
  */
 import { isIP } from "node:net";
 import { DNS_NAME, normalizeAddress, haveCommonAddress } from "../../model/addresses";
+import { annotationPath, withField } from "../../model/config-fields";
 import { type RawObject, objectOrEmpty, stringify } from "../../model/raw-object";
 
 const ANNOTATION = "pulumi-mke/host-sans";
@@ -38,20 +39,10 @@ export function withHostSans(config: RawObject, names: readonly string[]): RawOb
     const clusterSans = readSans(config).filter((san) => !oldHostSans.includes(san));
     const newHostSans = names.filter((name) => !haveCommonAddress([name], clusterSans));
     if (oldHostSans.length + newHostSans.length === 0) return config;
-    const sans = [...clusterSans, ...newHostSans];
-    const configWithSans = withValueAtPath(config, ["spec", "api", "sans"], sans.length === 0 ? undefined : sans);
-    return withValueAtPath(configWithSans, ["metadata", "annotations", ANNOTATION], newHostSans.join(",") || undefined);
+    const configWithSans = withSans(config, [...clusterSans, ...newHostSans]);
+    return withField(configWithSans, annotationPath(ANNOTATION), newHostSans.join(",") || undefined);
 }
 
-/** Sets the value at a key path. An undefined value deletes the key, and any parent map that becomes empty. */
-function withValueAtPath(tree: RawObject, [key = "", ...rest]: readonly string[], value: unknown): RawObject {
-    if (rest.length === 0) return withValueAtKey(tree, key, value);
-    const subtree = withValueAtPath(objectOrEmpty(tree[key]), rest, value);
-    const isEmpty = Object.keys(subtree).length === 0;
-    return withValueAtKey(tree, key, isEmpty ? undefined : subtree);
-}
-
-function withValueAtKey(tree: RawObject, key: string, value: unknown): RawObject {
-    const { [key]: _, ...siblings } = tree;
-    return value === undefined ? siblings : { ...tree, [key]: value };
+export function withSans(config: RawObject, sans: readonly string[]): RawObject {
+    return withField(config, ["spec", "api", "sans"], sans.length === 0 ? undefined : sans);
 }

@@ -1,4 +1,6 @@
-import { stringify, type Tags } from "yaml";
+import { isDeepStrictEqual } from "node:util";
+import { isMap, stringify, type Tags, type YAMLMap } from "yaml";
+import { type RawObject, isObject, objectOrEmpty } from "../../model/raw-object";
 import { parseYamlDocuments } from "../yaml-documents";
 
 const TIMESTAMP_TAG = "tag:yaml.org,2002:timestamp";
@@ -23,4 +25,31 @@ export function parseK0sYaml(text: string): unknown {
 /** Serialises a configuration so that k0s reads back the same values. */
 export function stringifyK0sYaml(config: unknown): string {
     return stringify(config, K0S_YAML_OPTIONS);
+}
+
+/**
+ * Like `stringifyK0sYaml`, but keeps the comments and the layout of `text` around the fields that do not change. Starts
+ * over if that would give other values, as an edit inside an anchor can.
+ */
+export function rewriteK0sYaml(text: string, config: RawObject): string {
+    const [document] = parseYamlDocuments(text, K0S_YAML_OPTIONS);
+    if (document === undefined || !isMap(document.contents) || document.contents.flow === true)
+        return stringifyK0sYaml(config);
+    const patch = (map: YAMLMap, before: RawObject, after: RawObject): void => {
+        for (const key of Object.keys({ ...before, ...after })) {
+            const [node, value] = [map.get(key, true), after[key]];
+            if (isDeepStrictEqual(before[key], value)) continue;
+            if (value === undefined) map.delete(key);
+            else if (isMap(node) && isObject(value)) patch(node, objectOrEmpty(before[key]), value);
+            else map.set(key, document.createNode(value));
+        }
+    };
+    patch(document.contents, objectOrEmpty(document.toJS()), config);
+    try {
+        const patched = document.toString();
+        if (isDeepStrictEqual(parseK0sYaml(patched), config)) return patched;
+    } catch {
+        // The edit has removed an anchor that an alias refers to.
+    }
+    return stringifyK0sYaml(config);
 }

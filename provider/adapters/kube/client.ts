@@ -2,6 +2,7 @@ import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { ApiError } from "../../basics/errors";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject, NodeTaint } from "../../model/cluster";
+import type { RawObject } from "../../model/raw-object";
 import type { HostView } from "../host";
 import { KubeRequester, type CustomKind, withPreconditions, parseListPage, ignoringStatuses } from "./requester";
 import { CertificateClient } from "./certificates";
@@ -222,6 +223,17 @@ class KubeClient implements Kube {
 
     async dynamicConfig(): Promise<unknown> {
         return this.requester.find<unknown>(async ({ get }) => JSON.parse(await get(DYNAMIC_CONFIG_PATH)) as unknown);
+    }
+
+    async replaceDynamicConfig(body: RawObject): Promise<void> {
+        const object = {
+            group: "k0s.k0sproject.io",
+            version: "v1beta1",
+            plural: "clusterconfigs",
+            namespace: "kube-system",
+            name: "k0s",
+        };
+        await this.requester.request(({ custom }) => custom.replaceNamespacedCustomObject({ ...object, body }));
     }
 
     /** Returns an empty list if the CRD is not installed. */

@@ -8,8 +8,9 @@ import type {
     AutopilotPlanObject,
     WorkloadObject,
 } from "../../model/mke";
+import type { RawObject } from "../../model/raw-object";
 import type { SelectorRequirement } from "../../model/selector";
-import type { DaemonSet, SystemPod, Toleration } from "../../model/system-pods";
+import type { DaemonSet, SystemPod, Toleration, ClusterDns, SystemRollout } from "../../model/system-pods";
 import type { WorkerConfig } from "../../model/worker-config";
 import type {
     Claim,
@@ -72,6 +73,8 @@ export interface Kube {
 
     /** The `ClusterConfig` object of k0s's dynamic configuration, unparsed; undefined if it does not exist. */
     dynamicConfig(): Promise<unknown>;
+    /** Fails with code 409 if the object's resourceVersion has changed. */
+    replaceDynamicConfig(object: RawObject): Promise<void>;
 
     etcdMembers(): Promise<readonly EtcdMemberObject[]>;
     /** Sets `spec.leave` and the annotations in one patch. Fails if the UID has changed. */
@@ -109,6 +112,10 @@ export interface KubeSystem {
     /** Succeeds if the pod is missing. `gracePeriodSeconds` defaults to the pod's own grace period. */
     deletePod(name: string, gracePeriodSeconds?: number): Promise<void>;
     daemonSets(): Promise<readonly DaemonSet[]>;
+    /** The Deployments, DaemonSets and Helm charts that k0s applies. */
+    rollouts(): Promise<readonly SystemRollout[]>;
+    /** Undefined if the cluster has no Service `kube-dns`. */
+    dns(): Promise<ClusterDns | undefined>;
 }
 
 /** pulumi-mke never detaches a volume. */

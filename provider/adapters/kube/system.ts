@@ -9,8 +9,11 @@ import {
     type PodFault,
     PROBE_POD_NAME,
     type SystemPod,
+    type ClusterDns,
+    type SystemRollout,
 } from "../../model/system-pods";
 import { parseSelectorRequirements } from "./budgets";
+import { STACK_LABEL, listSystemRollouts, readClusterDns } from "./k0s-components";
 import { type KubeRequester, ignoringStatuses } from "./requester";
 import { JsonReader } from "./json-reader";
 import type { Annotations, KubeSystem } from "./index";
@@ -21,8 +24,6 @@ const NAMESPACE = "kube-system";
 const CONFLICT = 409;
 const SYSTEM_PODS_PATH = "/api/v1/namespaces/kube-system/pods";
 const DAEMON_SETS_PATH = "/apis/apps/v1/daemonsets";
-/** k0s sets this label on the objects that it applies from its manifests. It is unrelated to Pulumi stacks. */
-const STACK_LABEL = "k0s.k0sproject.io/stack";
 const STARTING_REASONS = ["ContainerCreating", "PodInitializing"];
 
 export class SystemClient implements KubeSystem {
@@ -66,6 +67,14 @@ export class SystemClient implements KubeSystem {
 
     daemonSets(): Promise<readonly DaemonSet[]> {
         return this.requester.listRaw(DAEMON_SETS_PATH, parseDaemonSet);
+    }
+
+    rollouts(): Promise<readonly SystemRollout[]> {
+        return listSystemRollouts(this.requester);
+    }
+
+    dns(): Promise<ClusterDns | undefined> {
+        return readClusterDns(this.requester);
     }
 }
 

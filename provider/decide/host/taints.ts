@@ -1,4 +1,7 @@
 import type { NodeObject, NodeTaint } from "../../model/cluster";
+import { isFlagEnabled } from "../../model/flags";
+import type { NodeSettings } from "../../model/host";
+import { minorsBehind } from "../../model/k0s-version";
 import { EVICT_TAINT_ANNOTATION, TAINTS_ANNOTATION } from "./names";
 
 /** A patch for the Node. An undefined field needs no change. */
@@ -69,6 +72,26 @@ export function parseTaint(text: string): NodeTaint {
 
 export function taintId({ key, effect }: NodeTaint): string {
     return `${key}:${effect}`;
+}
+
+export function hasNoTaints({ installFlags }: Pick<NodeSettings, "installFlags">): boolean {
+    return isFlagEnabled(installFlags, "--no-taints");
+}
+
+/** Adds or removes k0s's own taint, as a registration with these flags would. Before 1.33, k0s uses the `master` key. */
+export function planControlPlaneTaint(
+    node: Pick<NodeObject, "taints" | "kubeletVersion">,
+    settings: Pick<NodeSettings, "installFlags" | "taints">,
+): TaintsChange {
+    const isOwn = (taint: NodeTaint): boolean =>
+        /^node-role\.kubernetes\.io\/(control-plane|master):NoSchedule$/.test(taintId(taint));
+    const declared = settings.taints.map(parseTaint);
+    const role = minorsBehind(node.kubeletVersion ?? "", "v1.33.0") > 0 ? "master" : "control-plane";
+    const added = node.taints.some(isOwn) ? [] : [parseTaint(`node-role.kubernetes.io/${role}:NoSchedule`)];
+    const taints = hasNoTaints(settings)
+        ? node.taints.filter((taint) => !isOwn(taint) || includesTaint(declared, taint))
+        : [...node.taints, ...added];
+    return { taints: taints.length === node.taints.length ? undefined : taints, annotation: undefined };
 }
 
 function includesTaint(taints: readonly NodeTaint[], taint: NodeTaint): boolean {

@@ -1,3 +1,6 @@
+import type { HostPort } from "../../model/addresses";
+import type { RawObject } from "../../model/raw-object";
+import type { ApiAddresses } from "../settings/workers";
 import type { RepairAction } from "../tables/repair-actions";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { ClusterFacts } from "../../model/cluster";
@@ -28,7 +31,9 @@ export interface Repair {
      * Set if a worker's kubelet uses an API server that is unavailable or about to be removed. Holds that server's
      * address. The kubelet is pointed at another API server before `action` runs.
      */
-    readonly staleApiServer?: { readonly host: string; readonly port: number };
+    readonly staleApiServer?: StaleApiServer;
+    /** The node must restart to load settings that the controllers have changed. */
+    readonly loadsSettings?: true;
     /**
      * Set if the worker has a `staleApiServer` but is still healthy. Redirecting its kubelet interrupts a working node.
      */
@@ -41,6 +46,11 @@ export interface Repair {
     readonly recheckSeconds?: number;
     /** What the user should do next, if that needs no runbook section. */
     readonly advice?: string;
+}
+
+export interface StaleApiServer extends HostPort {
+    /** The controllers' settings have replaced this address, so the kubelet must leave it even if it still responds. */
+    readonly isRetired?: true;
 }
 
 /**
@@ -67,12 +77,15 @@ export interface RepairSituation {
     readonly taints: readonly string[];
     readonly waitFor?: "ready" | "registered" | undefined;
     readonly installFlags: readonly string[];
+    readonly k0sConfig?: RawObject;
     readonly environment: NodeInputs["environment"];
     readonly files: NodeInputs["files"];
     /** The result of querying the etcd on this node's host. Undefined if etcd does not run there. */
     readonly targetEtcd?: TargetEtcd | UnresponsiveEtcd | undefined;
     /** How the cluster's workers reach the API. */
     readonly apiAccess: NonNullable<ApiAccess["apiAccess"]>;
+    readonly apiAddresses?: ApiAddresses | undefined;
+    readonly defaults?: "v1";
     /** Peer addresses of the controllers that this run is going to remove. */
     readonly departingAddresses?: readonly string[];
     /**
@@ -119,6 +132,7 @@ export function mergeRepairs(firstRepair: Repair, secondRepair: Repair): Repair 
     return {
         ...primary,
         drift: [...firstRepair.drift, ...secondRepair.drift],
+        ...(secondary.loadsSettings && { loadsSettings: true }),
         uncordon: firstRepair.uncordon || secondRepair.uncordon,
         shouldRecheck: primary.shouldRecheck || secondary.shouldRecheck,
     };

@@ -15,7 +15,8 @@
  * - `rebuild`: remove the node from the cluster, and join it again.
  * - `fail`: the user must repair the node. `topic` names the runbook section that explains how.
  */
-import { findMemberByAddress, normalizeAddress, haveCommonAddress } from "../../model/addresses";
+import { shortList } from "../../basics/text";
+import { findMemberByAddress, haveCommonAddress, serverOfUrl } from "../../model/addresses";
 import { tryParseMemberId } from "../../model/cluster";
 import { type Drift, driftOf, type FixedDriftKind, otherDrift } from "../../model/drift";
 import { type HostFacts, type OperationRecord, RECONFIGURE } from "../../model/host";
@@ -25,6 +26,7 @@ import { findDriftedFiles } from "../host/file-drift";
 import { findDriftedFlags, hasEnvironmentDrift } from "../host/flag-drift";
 import { podNetworkDrift } from "../host/pod-network";
 import { processDrift } from "../host/processes";
+import { explainRetiredServer, listSettingsToLoad } from "../settings/workers";
 import { isBrieflyNotReady } from "../state/cluster-health";
 import type { VerdictReport } from "../state/etcd-verdict";
 import { isOtherMachine, ownershipMarkerOf } from "../state/identity";
@@ -55,6 +57,7 @@ import {
     REPAIR_DEFAULTS,
     type Repair,
     type RepairSituation,
+    type StaleApiServer,
 } from "./repair-plan";
 import { usesRemovedController } from "./stranded-workers";
 
@@ -76,7 +79,7 @@ export function planNodeRepair(situation: RepairSituation): Repair {
     const repairWithRedirect = withApiServerRedirect(situation, scenario.scenario, { ...baseRepair, shouldRecheck });
     const settingsRepair = planSettingsRepair(situation, scenario.scenario);
     return mergeRepairs(
-        mergeRepairs(repairWithRedirect, settingsRepair),
+        mergeRepairs(mergeRepairs(repairWithRedirect, settingsRepair), planPendingSettings(situation)),
         planMetadataRepair(situation, scenario.scenario),
     );
 }
@@ -139,6 +142,15 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
     ];
     // A process may have only just started.
     return drift.length === 0 ? noRepair : { ...noRepair, drift, action: "adopt", shouldRecheck: processes.length > 0 };
+}
+
+/** Finds the controllers' settings that this node has yet to load. */
+function planPendingSettings(situation: RepairSituation): Repair {
+    const { host, cluster, nodeName } = situation;
+    const names = listSettingsToLoad(findNodeOfHost(host, cluster, nodeName), situation, k0sUnitOf(host)?.args ?? []);
+    if (names.length === 0) return { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
+    const drift = [otherDrift(`k0s must restart to load ${shortList(names)}`)];
+    return { ...REPAIR_DEFAULTS, drift, action: "adopt", loadsSettings: true };
 }
 
 /** Names the interrupted updates. If there are none, reports a change that has not passed its health checks yet. */
@@ -250,19 +262,21 @@ function notReadyDrift({ host, cluster, nodeName, waitFor }: RepairSituation): s
  * - w1 is down, and c1 is unhealthy or gone. Neither waiting nor restarting w1 would help.
  * - This run will remove c1 (safety.md 20). If w1 still works, the repair is marked `isPreventive`.
  *
- * In both cases, `staleApiServer` in the result is the address of c1.
+ * In both cases, `staleApiServer` in the result is the address of c1. A kubelet is also redirected if the controllers'
+ * settings have replaced its address.
  */
 function withApiServerRedirect(situation: RepairSituation, scenario: Scenario, repair: Repair): Repair {
     const { role, host } = situation;
     const { apiServer = "" } = host;
+    const server = serverOfUrl(apiServer);
     const action = repair.action === "nothing" ? "wait-ready" : repair.action;
-    if (role !== "worker" || !isRepairKind(action) || !URL.canParse(apiServer)) return repair;
+    if (role !== "worker" || !isRepairKind(action) || server === undefined) return repair;
 
-    const { hostname, port } = new URL(apiServer);
-    const staleApiServer = { host: normalizeAddress(hostname), port: Number(port || 443) };
-    const isServerUnavailable = isCutOffFromApi(situation, scenario, staleApiServer.host);
-    if (!isServerUnavailable && !needsRedirectBeforeRemoval(situation, staleApiServer.host)) return repair;
-    const reason = isServerUnavailable ? "is not a healthy controller" : "this run removes";
+    let reason = explainRetiredServer(situation, server, isNodeDownScenario(scenario));
+    const staleApiServer: StaleApiServer = reason === undefined ? server : { ...server, isRetired: true };
+    if (isCutOffFromApi(situation, scenario, server.host)) reason ??= "is not a healthy controller";
+    if (needsRedirectBeforeRemoval(situation, server.host)) reason ??= "this run removes";
+    if (reason === undefined) return repair;
     const drift = [otherDrift(`its kubelet uses the API server ${apiServer}, which ${reason}`), ...repair.drift];
     return { ...repair, action, staleApiServer, drift, ...(!isNodeDownScenario(scenario) && { isPreventive: true }) };
 }

@@ -171,7 +171,7 @@ export function apiServerNamesToResolve(urls: readonly (string | undefined)[]): 
 }
 
 /** A loopback server is the node-local load balancer. */
-function isLoopback(server: string): boolean {
+export function isLoopback(server: string): boolean {
     return server === "localhost" || server === "::1" || /^127\.\d+\.\d+\.\d+$/.test(server);
 }
 
@@ -180,7 +180,7 @@ function serverHost(url: string | undefined): string | undefined {
     return normalizeAddress(new URL(url).hostname);
 }
 
-function isWorker({ name, addresses }: NodeObject, { controlNodes, members }: ClusterFacts): boolean {
+export function isWorker({ name, addresses }: NodeObject, { controlNodes, members }: ClusterFacts): boolean {
     const peers = members.flatMap((member) => member.peerHosts);
     const hasControlNode = controlNodes.some((object) => object.name === name);
     return !hasControlNode && !haveCommonAddress(addresses, peers);

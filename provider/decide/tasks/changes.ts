@@ -39,7 +39,7 @@ export interface Changes {
     readonly settings: StoredNodeSettings | undefined;
     /** The new settings need a restart. This is an estimate until the update has compared the files on the host. */
     readonly settingsRestart: boolean;
-    /** k0s must restart whatever the settings: `restartTriggers` requests it, or such a restart was interrupted. */
+    /** k0s must restart whatever the settings: for `restartTriggers`, to load the controllers' settings, or to resume either. */
     readonly restart: boolean;
     /** The Node's labels must be updated. */
     readonly labels: boolean;
@@ -157,6 +157,16 @@ export function previousSettingsIfChanged({ previous, changed }: InputChanges): 
     return changed.some((input) => K0S_SETTINGS.includes(input)) ? settingsWithVariables(previous) : undefined;
 }
 
+/** The settings to which a failed change returns: the stored ones, unless they harmed the cluster and were undone. */
+export function lastGoodSettingsOf(host: HostFacts, stored: StoredNodeSettings): StoredNodeSettings {
+    const { isReverted, settings: [revertedTo] = [] } = ownershipMarkerOf(host)?.operation ?? {};
+    if (isReverted !== true || revertedTo === undefined) return stored;
+    return {
+        ...revertedTo,
+        ...(revertedTo.environment === stored.environment && omitUndefined({ variables: stored.variables })),
+    };
+}
+
 /** The marker's record of an unfinished join. */
 export function joinRecordOf(host: HostFacts): OperationRecord | undefined {
     const record = ownershipMarkerOf(host)?.operation;
@@ -164,7 +174,7 @@ export function joinRecordOf(host: HostFacts): OperationRecord | undefined {
 }
 
 /** Adds the environment's variables, which a rollback needs. `settingsOf` includes only their hash. */
-function settingsWithVariables(inputs: NodeInputs): StoredNodeSettings {
+export function settingsWithVariables(inputs: NodeInputs): StoredNodeSettings {
     return { ...settingsOf(inputs), variables: inputs.environment };
 }
 

@@ -60,7 +60,7 @@ export interface Facts extends Situation {
     /** The host is the only controller, so the cluster is accessed through the host itself. */
     readonly isOnlyController: boolean;
     /** How workers reach the API server: through an external address, a node-local load balancer, or directly. */
-    readonly api: Pick<RepairSituation, "apiAccess"> & ApiAccess;
+    readonly api: Pick<RepairSituation, "apiAccess" | "apiAddresses"> & ApiAccess;
     /** This node's interrupted operation, if any. Operations are recorded on the Lease that serves as their lock. */
     readonly record: OperationRecord | undefined;
     /** The interrupted operations of all nodes that are recorded on that Lease. */

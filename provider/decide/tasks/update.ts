@@ -77,6 +77,7 @@ export function decideRepair(facts: Facts): Repair | undefined {
         ...inputs,
         ...facts,
         apiAccess: api.apiAccess,
+        apiAddresses: api.apiAddresses,
         host,
         mayReclaim: mayReclaim(facts),
         departingAddresses,
@@ -155,7 +156,8 @@ function planUpdateByRebuild(facts: Facts, repair: Repair): UpdatePlan | Refusal
 
 function planUpdateInPlace(facts: Facts, host: HostFacts, repair: Repair, edit?: InputChanges): UpdatePlan | Refusal {
     const { inputs, requested, run } = facts;
-    const changes = computeChanges(inputs, host, edit);
+    const edited = computeChanges(inputs, host, edit);
+    const changes = { ...edited, restart: edited.restart || repair.loadsSettings === true };
     const rollback = planRollback(host, requested);
     if (rollback?.kind === "refuse") return rollback;
     const { postponed = [] } = edit ?? {};

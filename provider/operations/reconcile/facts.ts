@@ -6,7 +6,8 @@
  * The host is probed over SSH. The cluster is read through the "helper", a running controller. The helper must be a
  * different machine from the node, unless the node is the only controller.
  */
-import { apiAccessOf, externalHostOf } from "../../adapters/k0s/api-address";
+import { apiAccessOf, externalHostOf, externalServerOf } from "../../adapters/k0s/api-address";
+import { listCertifiedNames, readFormerAddresses } from "../../adapters/k0s/former-addresses";
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
@@ -125,7 +126,15 @@ export function buildFacts(
         isNew: node.isNew,
         record: undefined,
         records: [],
-        api: { apiAccess: apiAccessOf(config), ...omitUndefined({ externalAddress: externalHostOf(config) }) },
+        api: {
+            apiAccess: apiAccessOf(config),
+            apiAddresses: {
+                external: externalServerOf(config),
+                former: readFormerAddresses(config),
+                certified: listCertifiedNames(config),
+            },
+            ...omitUndefined({ externalAddress: externalHostOf(config) }),
+        },
         run: {
             // The predecessor is the node that this node replaces.
             hasRemovedPredecessor: run.replacementTurns.hasRemoved(inputs),

@@ -10,8 +10,10 @@ import { randomUUID } from "node:crypto";
 import type { HostView } from "../../adapters/host";
 import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { openHost } from "../../adapters/ssh/pool";
+import { readEnvList } from "../../basics/env-list";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { directoriesToStore, withHostPaths } from "../../decide/host/layout";
+import { ALLOW_SETTINGS_ENV } from "../../decide/settings/table";
 import { unavailablePoolNodes, unavailableLimitFor } from "../../decide/state/pool";
 import { hasPartialChanges, ownHostOf } from "../../decide/tasks/facts";
 import { haveCommonAddress } from "../../model/addresses";
@@ -103,6 +105,8 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
             const state = run.findWorkerOutputs(cluster.helperControllerFacts.clusterId, machineId);
             return state?.["nodeName"] === name ? openTarget({ inputs: inputsFromOutputs(state), state }) : undefined;
         },
+        component: run.program.lifecycleOf(inputs).component,
+        permittedSettings: readEnvList(ALLOW_SETTINGS_ENV),
         acceptedDegradedNodes: acceptedDegradedFromEnv(),
         hasSecretCommands: run.program.hasSecretCommands(inputs),
     };

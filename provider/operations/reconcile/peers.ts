@@ -23,6 +23,7 @@ export function peersOf(run: Run, operation: Operation): Peers {
                 .filter(({ outs, pendingStep }) => outs.token !== token && pendingStep === undefined)
                 .map(({ outs, previousOuts }) => ({
                     nodeName: outs.nodeName,
+                    component: program.lifecycleOf(outs).component,
                     inputs: inputsFromOutputs(outs),
                     previousInputs: previousOuts && inputsFromOutputs(previousOuts),
                     open: () => openPeer(run, operation, outs),
@@ -33,7 +34,7 @@ export function peersOf(run: Run, operation: Operation): Peers {
                 const state = controllerStates.find(owner);
                 if (state !== undefined) return state.outs.clusterId === clusterId && state.pendingStep === "update";
                 // Pulumi reveals a controller only after the ones that it depends on.
-                return progress === "declared" && component === program.lifecycleOf(inputs).component;
+                return progress === "declared" && component === operation.component;
             }),
         async openWorkers(count) {
             const workers = run.dependents.listWaitingFor(inputs.owner).filter(({ kind }) => kind === "worker");
@@ -62,6 +63,7 @@ async function openPeer(run: Run, operation: Operation, state: NodeOutputs): Pro
         nodeName,
         token,
         peerAddress,
+        component: run.program.lifecycleOf(inputs).component,
         log: logOf(inputs),
         progress: newProgress(state.installedBinary),
         hasSecretCommands: run.program.hasSecretCommands(inputs),

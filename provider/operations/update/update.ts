@@ -12,8 +12,10 @@ import type { Run } from "../../run/run";
 import { markRetainedInputsSecret } from "../../state/deferred-update";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { needsMaintenance } from "../../state/pending-maintenance";
+import { isBehind } from "../../state/worker-settings";
 import { shortTimeoutSeconds } from "../reconcile/target";
 import { retireOldControllers } from "../upgrade/retire-controllers";
+import { defersCutOff, requireControllersDone, revisionAfterUpdate } from "./follow-controllers";
 import {
     updateOrDefer,
     needsUpgrade,
@@ -41,6 +43,9 @@ export async function update(run: Run, id: string, olds: NodeOutputs, newInputs:
     // be disrupted. `participant` represents this node in the rolling update.
     const rolloutEntry = rolloutEntryOf(request);
     const { rollout, participant } = rolloutEntry;
+    const revision = run.controllerStates.revisionOf(olds.clusterId);
+    const followsControllers = isBehind(olds, revision, inputs.defaults);
+    requireControllersDone(request, revision);
     let result: UpdateResult;
     // An interrupted join is ordered with the other joins, so it is not queued in the rolling update. In both calls of
     // `updateOrDefer`, the last argument lists the kinds of work to skip in this update.
@@ -49,11 +54,12 @@ export async function update(run: Run, id: string, olds: NodeOutputs, newInputs:
         result = await rollout.participate(participant, () =>
             stopRolloutOnFailure(request, runUpgradeOrMaintenance(rolloutEntry, request)),
         );
-    else if (isStateOnlyUpdate(olds, inputs)) result = storeInputs(request);
+    else if (isStateOnlyUpdate(olds, inputs) && !followsControllers) result = storeInputs(request);
     else result = await rollout.participate(participant, () => updateOrDefer(rolloutEntry, request, ["upgrade"]));
-    run.controllerStates.recordApplied(result.outs, olds);
+    const outs = { ...result.outs, workerSettings: revisionAfterUpdate(request, result.outs, revision) };
+    run.controllerStates.recordApplied(outs, olds, { defersCutOff: defersCutOff(outs, newInputs) });
     // An update that is deferred to a later run keeps old input values in its outputs. Those values may be secrets.
-    return { ...result, outs: markRetainedInputsSecret(reportVersionMismatch(result.outs), newInputs) };
+    return { ...result, outs: markRetainedInputsSecret(reportVersionMismatch(outs), newInputs) };
 }
 
 /** True if saving the new inputs in the Pulumi state is enough, as for a change of `onUnreachable`. */

@@ -22,7 +22,7 @@ import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
 import { refuseEtcdLeftovers, refuseLostConfiguration, logConfigurationNotes } from "./configuration-notes";
-import type { HostOperation, InstallContext } from "../operation";
+import { type HostOperation, type InstallContext, declarerOf } from "../operation";
 import {
     type FileOnBothHosts,
     type CopyPlan,
@@ -151,8 +151,11 @@ function listJoinerReferences({
     cluster,
     inputs,
     peerAddress,
+    component,
 }: HostOperation): Pick<FileScan, "ownConfigPaths"> & { readonly references: readonly FileReference[] } {
-    const config = parseK0sYaml(configForJoiner(cluster.config, { address: peerAddress }, inputs.k0sConfig));
+    const config = parseK0sYaml(
+        configForJoiner(cluster.config, { address: peerAddress }, inputs.k0sConfig, declarerOf({ component, inputs })),
+    );
     return {
         references: controllerReferencesIn(config).filter(({ path }) => !needsNoCopy(path, { inputs })),
         ownConfigPaths: new Set(controllerReferencesIn(inputs.k0sConfig).map(({ path }) => path)),

@@ -3,7 +3,7 @@ import { extraSansFor } from "../../adapters/k0s/host-sans";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
 import { resolveServerName } from "../../adapters/ssh/server-name";
 import type { Deadline } from "../../basics/deadline";
-import type { InstallContext } from "../operation";
+import { type InstallContext, type HostOperation, declarerOf } from "../operation";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -18,14 +18,16 @@ const CONFIG_MODE = 0o600;
 export const writeConfiguration = stage(
     "writing configuration",
     COMMAND_SECONDS,
-    async (operation: InstallContext, deadline: Deadline) => {
+    async (operation: InstallContext | HostOperation, deadline: Deadline) => {
         const { target, cluster, inputs, hostFacts, peerAddress } = operation;
         // The API server's certificate must also cover the name or address at which SSH reaches this host.
         const sans = extraSansFor(
             await resolveServerName(inputs.host, inputs.connection, deadline),
             hostFacts.addresses,
         );
-        const config = configForJoiner(cluster.config, { address: peerAddress, sans }, inputs.k0sConfig);
+        // A bootstrap or a restore has no running cluster.
+        const declarer = "clusterFacts" in operation ? declarerOf(operation) : undefined;
+        const config = configForJoiner(cluster.config, { address: peerAddress, sans }, inputs.k0sConfig, declarer);
         await target.writeFile(CONFIG_PATH, config, CONFIG_MODE, deadline);
         return CONFIG_PATH;
     },

@@ -43,6 +43,13 @@ export const takeBaseline = stage(
     { retriesApi: true },
 );
 
+/** Exempts this node's pods of the DaemonSets among `clusterChecks`, which new settings break until a later restart. */
+export function tolerateSystemPods({ progress }: HostOperation, clusterChecks: readonly string[]): void {
+    for (const check of clusterChecks.map((name) => name.replace("DaemonSet/", POD_CHECK_PREFIX)))
+        if (progress.baseline?.[check] !== undefined)
+            progress.baseline = { ...progress.baseline, [check]: { status: "failing" } };
+}
+
 async function measureNodeHealth(
     operation: HostOperation,
     isUpgrade: boolean,

@@ -24,12 +24,19 @@ const LEAVE_STUCK_AFTER_MS = 60_000;
 export const moveEtcdLeadership = stage(
     "moving etcd leadership",
     COMMAND_SECONDS,
-    async ({ cluster, inputs }: Operation, target: Host, member: Member, deadline: Deadline) => {
+    async ({ cluster, clusterFacts, inputs }: Operation, target: Host, member: Member, deadline: Deadline) => {
         const { leaderId } = await cluster.etcd.status();
         if (leaderId !== member.id) return nothingToDo("the target is not the leader");
+        // Another controller's update may restart its own helper.
+        const helperId = cluster.helperControllerFacts.memberId;
+        const otherVoter = clusterFacts.members.find(
+            ({ id, learner, health }) => id !== member.id && !learner && health === "healthy",
+        );
+        const successorId = member.id === helperId ? otherVoter?.id : helperId;
+        if (successorId === undefined) return nothingToDo("no other member can lead");
         const etcd = await connectEtcd(target, inputs.dataDir, deadline);
         try {
-            await etcd.moveLeader(cluster.helperControllerFacts.memberId);
+            await etcd.moveLeader(successorId);
         } finally {
             etcd.close();
         }
@@ -45,7 +52,7 @@ export const moveEtcdLeadership = stage(
                     : { pendingReason: "it is still the leader" };
             },
         });
-        return `${cluster.helperController.address} leads now`;
+        return `${successorId === helperId ? cluster.helperController.address : "another member"} leads now`;
     },
 );
 

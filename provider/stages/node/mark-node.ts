@@ -12,18 +12,20 @@ import {
     TAINTS_ANNOTATION,
     TOKEN_ANNOTATION,
 } from "../../decide/host/names";
-import { planTaintsChange } from "../../decide/host/taints";
+import { planTaintsChange, type TaintsChange, hasNoTaints, planControlPlaneTaint } from "../../decide/host/taints";
+import { ownershipMarkerOf } from "../../decide/state/identity";
 import { joinRecordOf } from "../../decide/tasks/changes";
 import { ApiError } from "../../basics/errors";
 import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
+import type { NodeObject } from "../../model/cluster";
 import type { NodeSettings } from "../../model/host";
 import { findNodeByName } from "../../model/node-lookup";
 import { annotateReplacedNodes } from "../health/successors";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
 import { writeHostMarker, captureAppliedSettings } from "../record-operation";
 import { blankLeftoverToken } from "../service/install-service";
-import { loggedStage, nothingToDo, type Outcome, stage } from "../stage";
+import { loggedStage, nothingToDo, type Outcome, stage, onlyIf } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
 const TAINT_ATTEMPTS = 5;
@@ -145,14 +147,39 @@ async function applyLabels(
  * If `shouldSetAll` is false, a missing taint is added only if pulumi-mke has set it before. This prevents the adoption
  * of an existing node from evicting pods.
  */
-async function applyTaints(
-    { cluster, nodeName, inputs }: Operation,
-    { previous, shouldSetAll }: { readonly previous: readonly string[]; readonly shouldSetAll: boolean },
+function applyTaints(
+    operation: Operation,
+    options: { readonly previous: readonly string[]; readonly shouldSetAll: boolean },
+): Promise<Outcome> {
+    return changeTaints(operation, (node) => planTaintsChange(node, { wanted: operation.inputs.taints, ...options }));
+}
+
+/** k0s taints a controller's Node unless it has `--no-taints`, but only when the Node registers. */
+export const reconcileControlPlaneTaint = onlyIf(
+    ({ inputs, hostFacts }: HostOperation, previous: NodeSettings) => {
+        const history = [previous, ...(ownershipMarkerOf(hostFacts)?.operation?.settings ?? [])];
+        return (
+            inputs.role === "controller+worker" &&
+            history.some((settings) => hasNoTaints(settings) !== hasNoTaints(inputs))
+        );
+    },
+    loggedStage(
+        "reconciling taints",
+        COMMAND_SECONDS,
+        (operation: HostOperation, _: NodeSettings) =>
+            changeTaints(operation, (node) => planControlPlaneTaint(node, operation.inputs)),
+        { retriesApi: true },
+    ),
+);
+
+async function changeTaints(
+    { cluster, nodeName }: Operation,
+    plan: (node: NodeObject) => TaintsChange,
 ): Promise<Outcome> {
     for (let attempt = 1; attempt <= TAINT_ATTEMPTS; attempt += 1) {
         const node = await cluster.kube.node(nodeName);
         if (node === undefined) return nothingToDo("there is no Node");
-        const { taints, annotation } = planTaintsChange(node, { wanted: inputs.taints, previous, shouldSetAll });
+        const { taints, annotation } = plan(node);
         // Kubernetes changes taints concurrently, so a conflict is retried.
         if (taints !== undefined && !(await cluster.kube.taintNode(nodeName, taints, node.resourceVersion))) continue;
         if (annotation !== undefined) await cluster.kube.annotateNode(nodeName, { [TAINTS_ANNOTATION]: annotation });

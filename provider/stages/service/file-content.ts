@@ -20,3 +20,15 @@ export async function writeOrDeleteFile(
     const [existing] = await target.assets.statFiles([path], deadline);
     await target.writeFile(path, content, existing?.kind === "file" ? existing.mode : NEW_FILE_MODE, deadline);
 }
+
+export interface PlannedContent extends FileContent {
+    readonly content: string;
+}
+
+/** The change to one file, and its rollback. */
+export interface FilePlan {
+    readonly change: PlannedContent | undefined;
+    readonly rollbackFiles: readonly FileContent[];
+    /** The flags or settings that stay in the file although the program no longer specifies them. */
+    readonly kept: readonly string[];
+}

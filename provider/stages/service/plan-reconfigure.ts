@@ -9,30 +9,30 @@
  * There can be several previous settings. Suppose that an update from A to B was interrupted, and the program now asks
  * for C. Each file may then reflect A or B, so the plan compares C with both.
  */
-import { applyConfigChange, findIneffectiveRemovals } from "../../adapters/k0s/config";
 import { redactUserValues } from "../../adapters/k0s/redact-values";
-import { CONFIG_PATH } from "../../adapters/k0s/paths";
 import { parseServiceArgs, type InitSystem, unitPath, replaceServiceArgs } from "../../adapters/k0s/unit-file";
-import { parseK0sYaml } from "../../adapters/k0s/yaml";
+import { type SettingChange, compareSettingValues, settingWarnings } from "../../decide/settings/changes";
+import { isReadAtStart } from "../../decide/settings/table";
+import type { SettingSources } from "../../decide/settings/values";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { planFlagsChange, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
-import { settingsOf } from "../../decide/tasks/changes";
+import { settingsOf, lastGoodSettingsOf } from "../../decide/tasks/changes";
 import { isJoinRestartTriggered, joinSettingsOf } from "../../decide/tasks/join-attempts";
 import { environmentHash } from "../../model/environment";
-import type { Topic } from "../../basics/topics";
 import { unchangeableFlags, mergeUnitArgs } from "../../decide/host/unit-flags";
 import type { Deadline } from "../../basics/deadline";
-import { CommandError, type ErrorDetails, RefusedError, nothingChangedNote } from "../../basics/errors";
+import { CommandError } from "../../basics/errors";
 import { type StoredNodeSettings, type NodeSettings, RECONFIGURE } from "../../model/host";
-import { lastFlagValue, normalizeFlags, areFlagsEquivalent } from "../../model/flags";
+import { normalizeFlags, areFlagsEquivalent } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
+import type { RawObject } from "../../model/raw-object";
 import { mkeHostInputsOf } from "../mke/host-inputs";
 import type { HostOperation } from "../operation";
 import { type EnvironmentPlan, planEnvironment } from "./environment";
-import type { FileContent } from "./file-content";
+import type { FileContent, FilePlan, PlannedContent } from "./file-content";
+import { configEditOf, planConfigChange, planDynamicConfig } from "./plan-config";
+import { settingsRefusal } from "./settings-refusal";
 
-const STAGE = "comparing k0s settings";
-const TOPIC: Topic = "k0s-settings";
 /**
  * A temporary copy of the new k0s.yaml, for k0s to validate. It is in /run, so a leftover disappears at the next boot.
  */
@@ -40,10 +40,6 @@ const TRIAL_CONFIG_PATH = "/run/pulumi-mke-k0s.yaml";
 const CONFIG_MODE = 0o600;
 /** The error of `k0s install` if its flags and configuration are valid but the service already exists (k0s 1.36.3). */
 export const SERVICE_EXISTS_ERROR = /Init already exists/;
-
-export interface PlannedContent extends FileContent {
-    readonly content: string;
-}
 
 /** The files to write for changed k0s settings, and whether k0s must restart. */
 export interface ReconfigurePlan {
@@ -53,7 +49,11 @@ export interface ReconfigurePlan {
     readonly config: PlannedContent | undefined;
     /** The service's environment file must be rewritten. */
     readonly environment: boolean;
+    /** The new ClusterConfig object of k0s's dynamic configuration, if it must change. */
+    readonly dynamicConfig?: RawObject | undefined;
     readonly restart: boolean;
+    /** How the host's k0s.yaml and flags will differ from the last ones that worked. */
+    readonly changes: readonly SettingChange[];
     /** The change to the node's entry in the host list of MKE's MkeConfig object, if any. */
     readonly mkeHostChange: HostsChangePlanner | undefined;
     /** The last file contents known to work. They are restored if k0s fails to start. */
@@ -65,6 +65,7 @@ export interface ReconfigurePlan {
     readonly settings: readonly NodeSettings[];
     /** Messages for the log. */
     readonly notes: readonly string[];
+    readonly warnings: readonly string[];
 }
 
 /**
@@ -80,62 +81,88 @@ export async function planReconfigure(
     const record = ownershipMarkerOf(operation.hostFacts)?.operation;
     const interruptedUpdate = record?.kind === RECONFIGURE ? record : undefined;
     const desiredSettings = record?.kind === "add" ? joinSettingsOf(operation.inputs) : settingsOf(operation.inputs);
-    // `variables` holds the values of the environment variables. `lastGood` has only their hash.
-    const { variables: _, ...lastGood } = previousSettings;
+    const lastGood = lastGoodSettingsOf(operation.hostFacts, previousSettings);
     const settingsHistory = [lastGood, ...(record?.settings ?? [])];
+    const edit = configEditOf(operation, settingsHistory, desiredSettings);
     const unit = await planUnitChange(operation, settingsHistory, desiredSettings, deadline);
-    const config = await planConfigChange(operation, settingsHistory, desiredSettings, unit.args, deadline);
+    const config = await planConfigChange(operation, edit, unit.args, deadline);
+    const dynamic = await planDynamicConfig(operation, edit, unit.args);
     const environment = await planEnvironmentChange(operation, settingsHistory, operation.inputs, deadline);
     const mkeHostChange = await planMkeHostChange(operation, settingsHistory);
     const changesEnvironment = environment.changedFiles.length > 0;
-    const hasOtherWork = [unit.change, config.change, interruptedUpdate, mkeHostChange].some(
-        (work) => work !== undefined,
-    );
+    const hasOtherWork = [
+        unit.change,
+        config.change,
+        config.kept[0],
+        dynamic?.object,
+        interruptedUpdate,
+        mkeHostChange,
+    ].some((work) => work !== undefined);
     const isRestartPending = record?.restart === true || isJoinRestartTriggered(operation.inputs, operation.hostFacts);
     if (!changesEnvironment && !hasOtherWork && !isRestartPending) return undefined;
+
     const attemptedSettings = [...(record?.settings ?? []), desiredSettings];
-    const currentFiles = {
-        config: config.rollbackFiles,
-        unit: unit.rollbackFiles,
-        environment: environment.rollbackFiles,
+    const current: HostSettings = {
+        files: { config: config.rollbackFiles, environment: environment.rollbackFiles, unit: unit.rollbackFiles },
+        k0sConfig: config.before,
+        installFlags: unit.currentArgs,
     };
-    const restart = isRestartPending || config.change !== undefined || changesEnvironment || unit.needsRestart;
-    const hasInterruptedRetry = record?.kind === "add" && (record.settings ?? []).length > 1;
-    const rollbackFiles =
-        interruptedUpdate === undefined && !hasInterruptedRetry
-            ? [...currentFiles.config, ...currentFiles.environment, ...currentFiles.unit]
-            : await planSettingsRollback(operation, attemptedSettings, previousSettings, currentFiles, deadline);
+    const wasInterrupted =
+        interruptedUpdate !== undefined || (record?.kind === "add" && (record.settings ?? []).length > 1);
+    const rollback = wasInterrupted
+        ? await planSettingsRollback(operation, attemptedSettings, lastGood, current, deadline)
+        : current;
+    const isReadFromFile = ({ name }: SettingChange): boolean => dynamic === undefined || isReadAtStart(name);
+    const changesFile = compareSettingValues(current, { ...current, k0sConfig: config.after }).some(isReadFromFile);
+    // An interrupted update may have written the ClusterConfig object already, so then the file shows what has changed.
+    const fileChanges = compareSettingValues(rollback, { k0sConfig: config.after, installFlags: unit.args }).filter(
+        (change) => wasInterrupted || isReadFromFile(change),
+    );
+    const changes = [
+        ...new Map([...fileChanges, ...(dynamic?.changes ?? [])].map((change) => [change.name, change])).values(),
+    ];
     return {
         unit: unit.change,
         config: config.change,
+        dynamicConfig: dynamic?.object,
         environment: changesEnvironment,
         mkeHostChange,
-        restart,
-        rollbackFiles,
+        restart: isRestartPending || changesFile || changesEnvironment || unit.needsRestart,
+        changes,
+        rollbackFiles: Object.values(rollback.files).flat(),
         settings: attemptedSettings,
-        notes: [
-            ...unit.kept.map((name) => `${name} stays: its value on the host was not set by the program`),
-            // A setting that is removed from `k0sConfig` reverts to its value on the "helper", the controller through
-            // which the cluster is accessed.
-            ...config.kept.map((path) => `${path} stays in k0s.yaml: the helper controller has it too`),
-        ],
+        notes: unit.kept.map((name) => `${name} stays: its value on the host was not set by the program`),
+        warnings: [...config.kept.map(describeKeptField), ...settingWarnings(changes)],
     };
 }
 
+function describeKeptField(name: string): string {
+    const removal = name.endsWith("]")
+        ? 'list it with `$patch: "delete"`, or set the whole list to `null`'
+        : "set it to `null`";
+    return `${name} stays in k0s.yaml, because its value before the program set it is not known. To remove it, ${removal} in \`k0sConfig\``;
+}
+
+/** One version of a host's settings. `files` has the contents of those files that the plan changes. */
+interface HostSettings extends SettingSources {
+    readonly files: Readonly<Record<"config" | "environment" | "unit", readonly FileContent[]>>;
+}
+
 /**
- * Computes the rollback files after an interrupted update. The files on the host cannot serve as the backup, because
- * they may hold untested settings. So this function plans the reverse change, from `attemptedSettings` to `lastGood`. A
- * file that needs no reverse change is taken from `currentFiles`.
+ * Computes the rollback after an interrupted update. The files on the host cannot serve as the backup, because they may
+ * hold untested settings. So this function plans the reverse change, from `attemptedSettings` to `lastGood`. A file that
+ * needs no reverse change is taken from `current`.
  */
 async function planSettingsRollback(
     operation: HostOperation,
     attemptedSettings: readonly NodeSettings[],
     lastGood: StoredNodeSettings,
-    currentFiles: Readonly<Record<"config" | "unit" | "environment", readonly FileContent[]>>,
+    { files: current }: HostSettings,
     deadline: Deadline,
-): Promise<FileContent[]> {
+): Promise<HostSettings> {
     const unit = await planUnitChange(operation, attemptedSettings, lastGood, deadline);
-    const config = await planConfigChange(operation, attemptedSettings, lastGood, unit.args, deadline);
+    const edit = configEditOf(operation, [lastGood, ...attemptedSettings], lastGood);
+    const config = await planConfigChange(operation, edit, unit.args, deadline);
     const environment = await planEnvironmentChange(
         operation,
         attemptedSettings,
@@ -144,13 +171,13 @@ async function planSettingsRollback(
     );
     // The environment of a killed create is in no state, so it cannot be restored.
     const isEnvironmentLost = lastGood.environment !== undefined && lastGood.variables === undefined;
-    return [
-        ...(config.change === undefined ? currentFiles.config : [config.change]),
-        ...(isEnvironmentLost || environment.changedFiles.length === 0
-            ? currentFiles.environment
-            : environment.changedFiles),
-        ...(unit.change === undefined ? currentFiles.unit : [unit.change]),
-    ];
+    const files = {
+        config: config.change === undefined ? current.config : [config.change],
+        environment:
+            isEnvironmentLost || environment.changedFiles.length === 0 ? current.environment : environment.changedFiles,
+        unit: unit.change === undefined ? current.unit : [unit.change],
+    };
+    return { files, k0sConfig: config.after, installFlags: unit.args };
 }
 
 /**
@@ -185,16 +212,9 @@ async function planMkeHostChange(
     return needsPatch ? planHostsChange : undefined;
 }
 
-/** The change to one file, and its rollback. */
-interface FilePlan {
-    readonly change: PlannedContent | undefined;
-    readonly rollbackFiles: readonly FileContent[];
-    /** The flags or settings that stay in the file although the program no longer specifies them. */
-    readonly kept: readonly string[];
-}
-
 interface UnitPlan extends FilePlan {
     readonly needsRestart: boolean;
+    readonly currentArgs: readonly string[];
     readonly args: readonly string[];
 }
 
@@ -207,13 +227,13 @@ async function planUnitChange(
     const { kind, hostFacts } = operation;
     const [immutableFlag] = unchangeableFlags(settingsHistory, desiredSettings);
     if (immutableFlag !== undefined)
-        throw refusalError(operation, `${immutableFlag} cannot be changed after the service is installed`);
+        throw settingsRefusal(operation, `${immutableFlag} cannot be changed after the service is installed`);
     const init = requireInitSystem(operation);
     const path = unitPath(init, kind);
     const content = (await operation.target.readFile(path, deadline))?.toString("utf8");
     const args = content === undefined ? undefined : parseServiceArgs(content, init);
     if (content === undefined || args === undefined || !hasK0sInstallFormat(args, kind)) {
-        throw refusalError(operation, `${path} is not in the format that \`k0s install\` writes`);
+        throw settingsRefusal(operation, `${path} is not in the format that \`k0s install\` writes`);
     }
     // A drop-in that overrides the command would make an edit of the unit file ineffective.
     const effectiveArgs = hostFacts.units[kind]?.args.slice(1) ?? [];
@@ -221,24 +241,32 @@ async function planUnitChange(
     const isEffectiveCommand =
         args.length === effectiveArgs.length && args.every((arg, index) => arg.startsWith(effectiveArgs[index] ?? " "));
     if (!isEffectiveCommand) {
-        throw refusalError(operation, `${path} does not contain the command that k0s${kind} is started with`);
+        throw settingsRefusal(operation, `${path} does not contain the command that k0s${kind} is started with`);
     }
     const { args: newArgs, needsRestart, retainedFlags } = mergeUnitArgs(args, settingsHistory, desiredSettings);
     if (newArgs === args)
-        return { change: undefined, rollbackFiles: [], needsRestart: false, args, kept: retainedFlags };
+        return {
+            change: undefined,
+            rollbackFiles: [],
+            needsRestart: false,
+            currentArgs: args,
+            args,
+            kept: retainedFlags,
+        };
     // systemd would expand `$` as a variable, so k0s would run with a value that was never validated.
     if (init === "systemd" && newArgs.some((arg) => arg.includes("$") && !args.includes(arg))) {
-        throw refusalError(operation, "a flag with `$` cannot be written into a unit");
+        throw settingsRefusal(operation, "a flag with `$` cannot be written into a unit");
     }
     const newContent = replaceServiceArgs(content, init, newArgs);
     const reparsedArgs = parseServiceArgs(newContent, init) ?? [];
     if (normalizeFlags(reparsedArgs).join("\n") !== normalizeFlags(newArgs).join("\n")) {
-        throw refusalError(operation, `a flag cannot be written into ${path}`);
+        throw settingsRefusal(operation, `a flag cannot be written into ${path}`);
     }
     return {
         change: { path, content: newContent },
         rollbackFiles: [{ path, content }],
         needsRestart,
+        currentArgs: args,
         args: newArgs,
         kept: retainedFlags,
     };
@@ -251,44 +279,8 @@ function hasK0sInstallFormat([command, ...flags]: readonly string[], kind: HostO
 
 function requireInitSystem(operation: HostOperation): InitSystem {
     const { init } = operation.hostFacts;
-    if (init === "other") throw refusalError(operation, "neither systemd nor OpenRC runs on the host");
+    if (init === "other") throw settingsRefusal(operation, "neither systemd nor OpenRC runs on the host");
     return init;
-}
-
-async function planConfigChange(
-    operation: HostOperation,
-    settingsHistory: readonly NodeSettings[],
-    { k0sConfig }: NodeSettings,
-    args: readonly string[],
-    deadline: Deadline,
-): Promise<FilePlan> {
-    const { target, cluster, kind, peerAddress } = operation;
-    if (kind === "worker") return { change: undefined, rollbackFiles: [], kept: [] };
-    const path = findConfigPath(args);
-    const currentContent = (await target.readFile(path, deadline))?.toString("utf8");
-    if (!isYaml(currentContent)) throw refusalError(operation, `${path} is not YAML`);
-    const configs = settingsHistory.map((settings) => settings.k0sConfig);
-    // As in a join, the helper controller's k0s.yaml supplies the values that `k0sConfig` does not set.
-    const configBase = { helperConfig: cluster.config, address: peerAddress };
-    const content = applyConfigChange(currentContent, configBase, configs, k0sConfig);
-    const kept = findIneffectiveRemovals(configBase, configs, k0sConfig);
-    const hasNoConfig = currentContent === undefined && [k0sConfig, ...configs].every((config) => config === undefined);
-    if (content === currentContent || hasNoConfig) return { change: undefined, rollbackFiles: [], kept };
-    return { change: { path, content }, rollbackFiles: [{ path, content: currentContent }], kept };
-}
-
-/** Discards the parser's error, because it may quote secrets from the file. */
-function isYaml(text: string | undefined): boolean {
-    try {
-        parseK0sYaml(text ?? "");
-        return true;
-    } catch {
-        return false;
-    }
-}
-
-function findConfigPath(args: readonly string[]): string {
-    return lastFlagValue(args, "--config") ?? CONFIG_PATH;
 }
 
 /**
@@ -321,7 +313,7 @@ export async function validateReconfigure(
         if (!(error instanceof CommandError)) throw error;
         const output = error.details.output ?? "";
         if (SERVICE_EXISTS_ERROR.test(output)) return;
-        throw refusalError(operation, "k0s does not accept these settings", {
+        throw settingsRefusal(operation, "k0s does not accept these settings", {
             output: redactUserValues(output, inputs),
         });
     } finally {
@@ -343,19 +335,4 @@ export async function readPlannedArguments(
     const path = unitPath(init, operation.kind);
     const content = unit?.content ?? (await operation.target.readFile(path, deadline))?.toString("utf8") ?? "";
     return parseServiceArgs(content, init) ?? [];
-}
-
-function refusalError(
-    { target, wasAlreadyChanged }: HostOperation,
-    what: string,
-    details: Partial<ErrorDetails> = {},
-): RefusedError {
-    return new RefusedError({
-        stage: STAGE,
-        host: target.address,
-        what,
-        advice: nothingChangedNote(wasAlreadyChanged),
-        topic: TOPIC,
-        ...details,
-    });
 }

@@ -3,20 +3,22 @@
  * and restarts k0s. The node keeps its data and stays in the cluster. If k0s fails to start, the old files are
  * restored.
  */
+import { redactUserValues } from "../../adapters/k0s/redact-values";
 import { findMemberByAddress } from "../../model/addresses";
 import { describeCustomEtcdDir } from "../../decide/host/directories";
 import { describeMemberHealth } from "../../decide/plans/plan-common";
 import { mayRestart } from "../../decide/plans/restart";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
+import { RefusedError, ApiError } from "../../basics/errors";
 import type { Topic } from "../../basics/topics";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
+import type { RawObject } from "../../model/raw-object";
 import type { HostOperation } from "../operation";
 import { requireUnchangedMembership } from "../checks/recheck-membership";
 import { restartK0s, enableAndStartK0s } from "./install-service";
-import { writeOrDeleteFile } from "./file-content";
-import type { PlannedContent, ReconfigurePlan } from "./plan-reconfigure";
+import { writeOrDeleteFile, type PlannedContent } from "./file-content";
+import type { ReconfigurePlan } from "./plan-reconfigure";
 import { loggedStage, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
@@ -35,6 +37,24 @@ export const rewriteConfig = stage(
         await operation.heldLock.assertHeld();
         await writeOrDeleteFile(operation, config, deadline);
         return config.path;
+    },
+);
+
+/** Replaces the ClusterConfig object, which k0s's leader applies at once. Fails if another client has changed it. */
+export const rewriteDynamicConfig = loggedStage(
+    "updating the ClusterConfig object",
+    COMMAND_SECONDS,
+    async ({ heldLock, cluster, inputs }: HostOperation, object: RawObject) => {
+        await heldLock.assertHeld();
+        await cluster.kube.replaceDynamicConfig(object).catch((error: unknown) => {
+            // The API server quotes the values that it rejects.
+            if (!(error instanceof ApiError) || error.retryable) throw error;
+            throw new ApiError({
+                stage: error.details.stage,
+                what: redactUserValues(error.details.what, inputs),
+                topic: "k0s-settings",
+            });
+        });
     },
 );
 

@@ -5,6 +5,7 @@
  *
  * The old address may instead be the user's load balancer, which must not be bypassed. So the address is replaced only
  * in these cases:
+ * - The controllers' settings have replaced it, for example with another `spec.api.externalAddress`.
  * - It belongs to an etcd member or to a removed controller.
  * - It is unreachable, and is in `previousControllers`, the previous value of the input `cluster.controllers`. Being
  *   listed is not enough, because that input may include a virtual IP.
@@ -12,9 +13,12 @@
  */
 import { apiAccessOf, apiServerOf, type HostPort } from "../../adapters/k0s/api-address";
 import { withServer } from "../../adapters/kube/kubeconfig";
+import { bestEffort } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError } from "../../basics/errors";
+import { RefusedError, nothingChangedNote } from "../../basics/errors";
+import { sampleCertificates } from "../../cluster/external-address";
 import { parseRemovedControllers } from "../../cluster/removed-controllers";
+import type { StaleApiServer } from "../../decide/plans/repair-plan";
 import { haveCommonAddress, formatHostPort } from "../../model/addresses";
 import type { HostOperation } from "../operation";
 import { stageValue, loggedStage, nothingToDo } from "../stage";
@@ -30,7 +34,7 @@ export const redirectKubelet = loggedStage(
     ({ timeouts }) => timeouts.stop,
     async (
         operation: HostOperation,
-        oldServer: HostPort,
+        oldServer: StaleApiServer,
         previousControllers: readonly string[],
         deadline: Deadline,
     ) => {
@@ -49,12 +53,13 @@ export const redirectKubelet = loggedStage(
 /** Returns the new kubeconfig, or undefined if the kubelet keeps its server. Changes nothing. */
 export async function planRedirect(
     operation: HostOperation,
-    oldServer: HostPort,
+    oldServer: StaleApiServer,
     previousControllers: readonly string[],
     deadline: Deadline,
 ): Promise<Readonly<Record<"path" | "kubeconfig" | "server", string>> | undefined> {
     const { target, cluster, inputs } = operation;
-    if (!haveCommonAddress([oldServer.host], await readControllerAddresses(operation))) {
+    const { isRetired = false } = oldServer;
+    if (!isRetired && !haveCommonAddress([oldServer.host], await readControllerAddresses(operation))) {
         const isReachable = (await target.probePort(oldServer.host, oldServer.port, deadline)) === "open";
         if (isReachable) return undefined;
         // With node-local load balancing, the address cannot be an external load balancer: k0s does not support both
@@ -64,7 +69,8 @@ export async function planRedirect(
     }
     // The helper is the controller through which the provider accesses the cluster.
     const newServer = apiServerOf(cluster.config, cluster.helperController.address);
-    if (haveCommonAddress([newServer.host], [oldServer.host]))
+    if (isRetired) await requireReachable(operation, newServer, deadline);
+    else if (haveCommonAddress([newServer.host], [oldServer.host]))
         throw refusalError(operation, oldServer, "it is spec.api.externalAddress");
 
     const path = `${inputs.dataDir}/kubelet.conf`;
@@ -72,6 +78,27 @@ export async function planRedirect(
     const kubeconfig = withServer((await target.readFile(path, deadline))?.toString() ?? "", server);
     if (kubeconfig === undefined) throw refusalError(operation, oldServer, `${path} does not name exactly one server`);
     return { path, kubeconfig, server };
+}
+
+/** A firewall may admit the controllers to a new load balancer, but not this worker. */
+async function requireReachable(
+    { target, wasAlreadyChanged }: HostOperation,
+    server: HostPort,
+    deadline: Deadline,
+): Promise<void> {
+    // The test is impossible if the worker's sshd forbids forwarding.
+    if ((await bestEffort(target.probePort(server.host, server.port, deadline))) === undefined) return;
+    if ((await sampleCertificates(target, server)).length > 0) return;
+    throw new RefusedError({
+        stage: STAGE,
+        host: target.address,
+        what: `the cluster's new address ${formatHostPort(server)} reaches no API server from this worker`,
+        advice: [
+            "Check its DNS record and firewall rules, then run `pulumi up` again.",
+            nothingChangedNote(wasAlreadyChanged),
+        ],
+        topic: "stranded-workers",
+    });
 }
 
 /**

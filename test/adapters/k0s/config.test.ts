@@ -5,11 +5,11 @@ import {
     applyConfigChange,
     configForJoiner,
     inheritableConfig,
-    findIneffectiveRemovals,
     notesForJoiner,
 } from "../../../provider/adapters/k0s/config";
 import { findEtcdDirectories } from "../../../provider/adapters/k0s/host-specific-config";
 import { jsonFixture } from "../../world/support/fixtures";
+import { editConfig } from "./edit-config";
 
 const HELPER = {
     apiVersion: "k0s.k0sproject.io/v1beta1",
@@ -211,15 +211,20 @@ spec:
         own: string | undefined,
         before: Record<string, unknown>[],
         now?: Record<string, unknown>,
-    ): unknown => parse(applyConfigChange(own, { helperConfig: HELPER, address: "10.0.0.2" }, before, now));
+    ): unknown => parse(editConfig(own, { helperConfig: HELPER, address: "10.0.0.2" }, before, now));
     const args = (extraArgs: Record<string, string>): Record<string, unknown> => ({ spec: { api: { extraArgs } } });
     const ownArgs = (config: unknown): unknown => (config as Config).spec.api.extraArgs;
 
     it("is the same text where nothing differs, comments included", () => {
         const same = (now: Record<string, unknown> | undefined): string =>
-            applyConfigChange(OWN, { helperConfig: HELPER, address: "10.0.0.2" }, [{}], now);
+            editConfig(OWN, { helperConfig: HELPER, address: "10.0.0.2" }, [{}], now);
         assert.equal(same(undefined), OWN);
-        assert.equal(same(args({ v: "2" })), OWN);
+        const declared = same(args({ v: "2" }));
+        assert.equal(declared.replace(/^metadata:[^]*/m, ""), OWN);
+        assert.equal(
+            editConfig(declared, { helperConfig: HELPER, address: "10.0.0.2" }, [args({ v: "2" })], undefined),
+            OWN,
+        );
     });
 
     it("gains the program's settings, and keeps the node's own", () => {
@@ -246,37 +251,30 @@ spec:
     });
 
     it("also reverts an interrupted change", () => {
-        const once = applyConfigChange(
-            OWN,
-            { helperConfig: HELPER, address: "10.0.0.2" },
-            [{}],
-            args({ "enable-x": "1" }),
-        );
+        const once = editConfig(OWN, { helperConfig: HELPER, address: "10.0.0.2" }, [{}], args({ "enable-x": "1" }));
         assert.deepEqual(after(once, [{}, args({ "enable-x": "1" })]), parse(OWN));
     });
 
     it("reports removed settings that remain because the helper has them too", () => {
         const joiner = { helperConfig: { spec: { api: { extraArgs: { v: "2" } } } }, address: "10.0.0.2" };
-        const before = [args({ v: "2", "enable-x": "1" })];
-        assert.deepEqual(findIneffectiveRemovals(joiner, before, undefined), ["spec.api.extraArgs.v"]);
-        assert.deepEqual(findIneffectiveRemovals(joiner, before, args({ v: "4" })), []);
+        const previous = [args({ v: "2", profiling: "false" })];
+        const keptWith = (desired?: Record<string, unknown>) =>
+            applyConfigChange(OWN, { ...joiner, workerServers: [] }, { previous, desired, declarer: "cp" }).kept;
+        assert.deepEqual(keptWith(), [["spec", "api", "extraArgs", "v"]]);
+        assert.deepEqual(keptWith(args({ v: "4" })), []);
     });
 
     it("quotes strings that YAML 1.1 would read as another type", () => {
-        const text = applyConfigChange(
-            "spec:\n  api:\n    onlyBindToAddress: yes\n",
-            { helperConfig: {}, address: "" },
-            [],
-            {
-                spec: { api: { extraArgs: { "allow-privileged": "no" } } },
-            },
-        );
-        assert.match(text, /onlyBindToAddress: true\n/);
+        const text = editConfig("spec:\n  api:\n    onlyBindToAddress: yes\n", { helperConfig: {}, address: "" }, [], {
+            spec: { api: { extraArgs: { "allow-privileged": "no" } } },
+        });
+        assert.match(text, /onlyBindToAddress: yes\n/);
         assert.match(text, /allow-privileged: "no"\n/);
     });
 
     it("is created if it does not exist", () => {
-        assert.deepEqual(after(undefined, [{}], args({ v: "4" })), {
+        const { metadata: _, ...config } = after(undefined, [{}], args({ v: "4" })) as Record<string, unknown>;
+        assert.deepEqual(config, {
             apiVersion: "k0s.k0sproject.io/v1beta1",
             kind: "ClusterConfig",
             spec: { api: { extraArgs: { v: "4" } } },

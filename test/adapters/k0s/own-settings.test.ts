@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { applyConfigChange, configForJoiner, configForNewCluster } from "../../../provider/adapters/k0s/config";
+import { configForJoiner, configForNewCluster } from "../../../provider/adapters/k0s/config";
 import { etcdQuotaOf } from "../../../provider/adapters/k0s/etcd-quota";
 import { extraSansFor, readSans } from "../../../provider/adapters/k0s/host-sans";
 import { readNodeLocalBalancer, usesStockEnvoy } from "../../../provider/adapters/k0s/network";
 import { parseK0sYaml } from "../../../provider/adapters/k0s/yaml";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { selectNodeLocalBalancer } from "../../../provider/decide/host/architecture";
+import { editConfig } from "./edit-config";
 
 const address = "10.0.0.1";
 const withSans = (...sans: string[]): RawObject => ({ spec: { api: { sans } } });
@@ -37,10 +38,10 @@ describe("a controller's own certificate names", () => {
 
     it("are no change, and survive changes of the program's list", () => {
         const [same, other] = [withSans("api.test"), withSans("new.test")];
-        assert.equal(applyConfigChange(first, joiner, [same], same), first);
-        const changed = applyConfigChange(first, joiner, [same], other);
+        assert.equal(editConfig(first, joiner, [same], same), first);
+        const changed = editConfig(first, joiner, [same], other);
         assert.deepEqual(sansOf(changed), ["new.test", "c1.test"]);
-        assert.deepEqual(sansOf(applyConfigChange(changed, joiner, [other], undefined)), ["api.test", "c1.test"]);
+        assert.deepEqual(sansOf(editConfig(changed, joiner, [other], undefined)), ["api.test", "c1.test"]);
     });
 });
 
@@ -51,22 +52,20 @@ describe("the default node-local load balancer", () => {
     const isEnabled = (text: string): unknown => readNodeLocalBalancer(parseK0sYaml(text))["enabled"];
 
     it("is disabled by an external address, on running and on joining controllers, and returns with a rollback", () => {
-        const changed = applyConfigChange(own, { helperConfig, address }, [undefined], external);
+        const changed = editConfig(own, { helperConfig, address }, [undefined], external);
         assert.deepEqual([changed, configForJoiner(helperConfig, { address }, external)].map(isEnabled), [
             false,
             false,
         ]);
-        assert.equal(applyConfigChange(changed, { helperConfig, address }, [external], external), changed);
-        assert.equal(applyConfigChange(changed, { helperConfig, address }, [external], undefined), own);
+        assert.equal(editConfig(changed, { helperConfig, address }, [external], external), changed);
+        const reverted = editConfig(changed, { helperConfig, address }, [external], undefined);
+        assert.deepEqual([isEnabled(reverted), sansOf(reverted)], [true, ["api.test"]]);
     });
 
     it("is not mentioned to a cluster that always had an external address", () => {
         const text = configForJoiner(configForNewCluster(external, "EnvoyProxy"), { address }, external);
         assert.doesNotMatch(text, /nodeLocal/);
-        assert.equal(
-            applyConfigChange(text, { helperConfig: parseK0sYaml(text), address }, [external], external),
-            text,
-        );
+        assert.equal(editConfig(text, { helperConfig: parseK0sYaml(text), address }, [external], external), text);
     });
 
     it("avoids Envoy on ARMv7: Traefik from k0s 1.36, and none before", () => {

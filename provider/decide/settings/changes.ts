@@ -1,0 +1,95 @@
+/** Lists the settings that an edit changes, each with its effect. Messages name settings, but never their values. */
+import { isDeepStrictEqual } from "node:util";
+import type { ErrorDetails } from "../../basics/errors";
+import { omitUndefined } from "../../basics/omit-undefined";
+import { shellQuoteIfNeeded } from "../../basics/shell";
+import { containsUnknown, isMissing, isObject } from "../../model/raw-object";
+import {
+    ALLOW_SETTINGS_ENV,
+    DEFAULT_VALUES,
+    type SettingEffect,
+    type SettingRow,
+    findSettingRow,
+    isBelowAny,
+} from "./table";
+import { type SettingSources, type SettingValues, declaredValuesOf, effectiveValuesOf } from "./values";
+
+export interface SettingChange extends Pick<SettingRow, "effect" | "note" | "cutsOffWorkers"> {
+    readonly name: string;
+    /** The program does not show both values, so the cluster may turn out to have the new one already. */
+    readonly isUncertain?: true;
+}
+
+/** Compares two complete configurations, such as a host's files before and after an edit. */
+export function compareSettingValues(before: SettingSources, after: SettingSources): SettingChange[] {
+    return listDifferences(effectiveValuesOf(before), effectiveValuesOf(after));
+}
+
+/**
+ * Compares two versions of a node's inputs, which may contain unknown values. A setting that they do not declare may have
+ * any value on the host.
+ */
+export function compareDeclaredSettings(before: SettingSources, after: SettingSources): SettingChange[] {
+    const [oldValues, newValues] = [declaredValuesOf(before), declaredValuesOf(after)];
+    const effective = compareSettingValues(before, after).map(({ name }) => name);
+    const unknown = [...newValues].flatMap(([name, value]) => (containsUnknown(value) ? name : []));
+    const isUnknown = (name: string): boolean =>
+        name.startsWith("-") ? containsUnknown(after.installFlags) : isBelowAny(name, unknown);
+    return listDifferences(oldValues, newValues).flatMap((change): SettingChange[] => {
+        const { name } = change;
+        if (isUnknown(name)) return newValues.has(name) ? [{ ...change, isUncertain: true }] : [];
+        if (!oldValues.has(name) || !newValues.has(name)) return [{ ...change, isUncertain: true }];
+        return effective.includes(name) ? [change] : [];
+    });
+}
+
+function listDifferences(before: SettingValues, after: SettingValues): SettingChange[] {
+    return [...new Set([...before.keys(), ...after.keys()])]
+        .filter((name) => !isDeepStrictEqual(before.get(name), after.get(name)))
+        .map((name) => classify(name, before.get(name), after.get(name)));
+}
+
+function classify(name: string, before: unknown, after: unknown): SettingChange {
+    const isAbsent = (value: unknown): boolean => isMissing(value) || value === DEFAULT_VALUES.get(name);
+    let direction: SettingRow["when"];
+    if (isAbsent(after) && before !== null) direction = "removed";
+    else if (isAbsent(before) && !isAbsent(after)) direction = "added";
+    if (isObject(before) && isObject(after) && before["namespace"] !== after["namespace"])
+        return {
+            name,
+            effect: "cluster",
+            note: "an installed release stays in its namespace; rename the chart to reinstall it",
+        };
+    // A setting of a later k0s release may act anywhere.
+    const { effect = "cluster", note, cutsOffWorkers } = findSettingRow(name, direction) ?? {};
+    return { name, effect, ...omitUndefined({ note, cutsOffWorkers }) };
+}
+
+export function namesWithEffect(changes: readonly SettingChange[], ...effects: readonly SettingEffect[]): string[] {
+    return changes.filter(({ effect }) => effects.includes(effect)).map(({ name }) => name);
+}
+
+export function settingWarnings(changes: readonly SettingChange[]): string[] {
+    return changes.flatMap(({ name, effect, note }) =>
+        note === undefined || effect === "fixed" ? [] : `${name}: ${note}`,
+    );
+}
+
+/** Refuses the changes of fixed settings, except for those that `permitted` names. */
+export function refuseFixedSettings(
+    changes: readonly SettingChange[],
+    permitted: readonly string[] = [],
+): ErrorDetails | undefined {
+    const fixed = changes.filter(({ effect, isUncertain }) => effect === "fixed" && isUncertain !== true);
+    const refused = fixed.filter(({ name }) => !isBelowAny(name, permitted));
+    if (refused.length === 0) return undefined;
+    const names = shellQuoteIfNeeded(fixed.map(({ name }) => name).join(","));
+    return {
+        stage: "comparing k0s settings",
+        what: refused
+            .map(({ name, note = "" }) => `${name} cannot be changed in a running cluster: ${note}`)
+            .join("; "),
+        advice: `Give it the value that the cluster has. For a planned migration, run \`${ALLOW_SETTINGS_ENV}=${names} pulumi up\`.`,
+        topic: "k0s-settings",
+    };
+}

@@ -1,0 +1,53 @@
+/** Works out the inputs to which each controller returns when an edit has harmed the cluster. */
+import { isDeepStrictEqual } from "node:util";
+import { omitUndefined } from "../../basics/omit-undefined";
+import type { StoredNodeSettings } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
+import { settingsWithVariables } from "../tasks/changes";
+
+const SETTING_INPUTS = ["k0sConfig", "installFlags", "environment"] as const;
+
+/** `oldFiles` brings back the files that the edit has dropped, because the old settings may refer to them. */
+export function inputsWithSettings(
+    inputs: NodeInputs,
+    settings: StoredNodeSettings,
+    oldFiles: NodeInputs["files"],
+): NodeInputs {
+    const { k0sConfig: _, ...otherInputs } = inputs;
+    const {
+        k0sConfig,
+        installFlags,
+        variables = settings.environment === undefined ? {} : inputs.environment,
+    } = settings;
+    return {
+        ...otherInputs,
+        ...omitUndefined({ k0sConfig }),
+        installFlags,
+        environment: variables,
+        files: { ...oldFiles, ...inputs.files },
+    };
+}
+
+interface EditedController {
+    readonly component?: string | undefined;
+    readonly inputs: NodeInputs;
+    readonly previousInputs: NodeInputs | undefined;
+}
+
+/**
+ * The inputs that `peer` had before the edit that has failed on `failed`. The state no longer shows them if an earlier
+ * run changed the peer, so an input that both controllers take from one control plane returns to the same value.
+ */
+export function inputsBeforeEdit(
+    peer: EditedController,
+    failed: EditedController & { readonly previousInputs: NodeInputs },
+): NodeInputs {
+    const sharedInputs = SETTING_INPUTS.filter(
+        (name) => peer.component === failed.component && isDeepStrictEqual(peer.inputs[name], failed.inputs[name]),
+    );
+    const before: NodeInputs = {
+        ...(peer.previousInputs ?? peer.inputs),
+        ...Object.fromEntries(sharedInputs.map((name) => [name, failed.previousInputs[name]])),
+    };
+    return inputsWithSettings(peer.inputs, settingsWithVariables(before), before.files);
+}

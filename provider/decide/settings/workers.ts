@@ -1,0 +1,76 @@
+/**
+ * A kubelet loads some of the controllers' settings only when k0s starts (safety.md 39). So a controller that applies
+ * such a setting lists it in an annotation of each Node, which stays until pulumi-mke has restarted that node.
+ */
+import { type HostPort, controllerAddresses, haveCommonAddress, isSameServer } from "../../model/addresses";
+import type { ClusterFacts, NodeObject } from "../../model/cluster";
+import type { NodeInputs } from "../../model/inputs";
+import { findNodeByName } from "../../model/node-lookup";
+import { workerProfileOf } from "../host/worker-config";
+import { type ApiAccess, isLoopback } from "../plans/stranded-workers";
+import { EXTERNAL_ADDRESS, LOCAL_BALANCER_ENABLED, WORKER_PROFILES, findSettingRow } from "./table";
+
+export const PENDING_SETTINGS_ANNOTATION = "pulumi-mke/pending-settings";
+
+export function listPendingSettings(node: NodeObject | undefined): string[] {
+    return node?.annotations[PENDING_SETTINGS_ANNOTATION]?.split(",") ?? [];
+}
+
+export function cutsOffWorkers(name: string): boolean {
+    return findSettingRow(name)?.cutsOffWorkers === true;
+}
+
+/** The pending settings for which the node must restart. */
+export function listSettingsToLoad(
+    node: NodeObject | undefined,
+    { role, defaults }: Pick<NodeInputs, "role" | "defaults">,
+    flags: readonly string[],
+): string[] {
+    const ownProfile = `${WORKER_PROFILES}[${workerProfileOf(flags)}]`;
+    return (
+        listPendingSettings(node)
+            // A controller's kubelet uses the API server on its own host.
+            .filter((name) => name !== EXTERNAL_ADDRESS || role === "worker")
+            .filter((name) => !name.startsWith(`${WORKER_PROFILES}[`) || name === ownProfile)
+            .filter((name) => defaults !== undefined || cutsOffWorkers(name))
+    );
+}
+
+/** The addresses at which the controllers' configuration lets workers reach the API. */
+export interface ApiAddresses {
+    readonly external: HostPort | undefined;
+    /** Addresses that the program has replaced. The certificates still cover them. */
+    readonly former: readonly HostPort[];
+    /** The names in the API servers' certificates, besides the controllers' own addresses. */
+    readonly certified: readonly string[];
+}
+
+interface ApiClient {
+    readonly cluster: ClusterFacts;
+    readonly nodeName: string;
+    readonly apiAccess: ApiAccess["apiAccess"];
+    readonly apiAddresses?: ApiAddresses | undefined;
+}
+
+/** Why a worker's kubelet must stop using `server` after a change of the controllers' settings, if it must. */
+export function explainRetiredServer(
+    { cluster, nodeName, apiAccess, apiAddresses }: ApiClient,
+    server: HostPort,
+    isDown: boolean,
+): string | undefined {
+    if (apiAddresses === undefined || isSameServer(server, apiAddresses.external)) return undefined;
+    const pending = listPendingSettings(findNodeByName(cluster.nodes, nodeName));
+    const hasExternal = apiAddresses.external !== undefined;
+    const hasMoved = pending.includes(EXTERNAL_ADDRESS);
+    if (isLoopback(server.host)) {
+        const isDisabled = apiAccess !== "node-local" && pending.includes(LOCAL_BALANCER_ENABLED);
+        return isDisabled ? "ends with node-local load balancing" : undefined;
+    }
+    if (apiAddresses.former.some((address) => isSameServer(server, address)))
+        return hasExternal || hasMoved ? "is no longer the cluster's address" : undefined;
+    if (!hasExternal) return undefined;
+    if (haveCommonAddress([server.host], controllerAddresses(cluster)))
+        return hasMoved ? `bypasses the new ${EXTERNAL_ADDRESS}` : undefined;
+    const isCutOff = isDown && !haveCommonAddress([server.host], apiAddresses.certified);
+    return isCutOff ? "the API servers' certificates no longer name" : undefined;
+}

@@ -1,0 +1,47 @@
+/**
+ * Keeps the `workerSettings` output (state/worker-settings.ts). A deferred update normally succeeds, but here that would
+ * let Pulumi go on to delete the load balancer that the workers still use. The workers fail the run in that case, and not
+ * the controllers, because the update of a later controller may be what unblocks an earlier one.
+ */
+import { RefusedError } from "../../basics/errors";
+import { compareDeclaredSettings } from "../../decide/settings/changes";
+import { hasDrift } from "../../model/drift";
+import type { StoredInputs } from "../../model/inputs";
+import type { NodeOutputs, WorkerSettingsRevision } from "../../state/outputs";
+import { isBehind, nextRevision } from "../../state/worker-settings";
+import { needsUpgrade } from "./rolling-update";
+import type { UpdateRequest } from "./update-attempt";
+
+export function revisionAfterUpdate(
+    { olds, newInputs }: UpdateRequest,
+    outs: NodeOutputs,
+    revision = olds.workerSettings,
+): WorkerSettingsRevision | undefined {
+    if (outs.role !== "worker") return nextRevision(revision, compareDeclaredSettings(olds, newInputs));
+    const isDeferred = hasDrift(outs.drift, "update-deferred", "maintenance-pending") || needsUpgrade(outs, newInputs);
+    if (isDeferred && isBehind(olds, revision)) throw deferredError(olds, olds.nodeName);
+    return isDeferred || outs.status === "unreachable" ? olds.workerSettings : revision;
+}
+
+/** True if a controller's update has left a setting that cuts workers off to a later run. */
+export function defersCutOff(outs: NodeOutputs, newInputs: StoredInputs): boolean {
+    return compareDeclaredSettings(outs, newInputs).some((change) => change.cutsOffWorkers);
+}
+
+export function requireControllersDone(
+    { run, olds }: UpdateRequest,
+    revision: WorkerSettingsRevision | undefined,
+): void {
+    const deferred = run.controllerStates.listInCluster(olds.clusterId).find((state) => state.defersCutOff);
+    if (deferred !== undefined && isBehind(olds, revision)) throw deferredError(olds, deferred.outs.nodeName);
+}
+
+function deferredError({ host }: NodeOutputs, deferredNode: string): RefusedError {
+    return new RefusedError({
+        stage: "waiting for its turn",
+        host,
+        what: `the update of ${deferredNode} was deferred, but workers may lose the API until every node has the new settings`,
+        advice: "Fix the cause that the warning names, then run `pulumi up --refresh`. To update another node first, add `--target`.",
+        topic: "k0s-settings",
+    });
+}

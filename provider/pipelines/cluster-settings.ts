@@ -1,0 +1,222 @@
+/**
+ * The part of a controller's update that concerns the whole cluster (safety.md 39). Suppose that c1 and c2 have restarted
+ * with a new setting while c3 led. The setting takes effect only when c3 restarts. Pulumi has finished with c1 and c2 by
+ * then, so c3's update restarts them again: to undo the setting if it is harmful, or so that their kubelets load it.
+ *
+ * All of this runs under the control plane's lock, which c3's update holds.
+ */
+import { isDeepStrictEqual } from "node:util";
+import { bestEffort } from "../basics/best-effort";
+import { MkeError, RefusedError, reasonOf, withAdvice } from "../basics/errors";
+import { shortList } from "../basics/text";
+import { compareSettingValues, namesWithEffect, refuseFixedSettings } from "../decide/settings/changes";
+import { inputsBeforeEdit, inputsWithSettings } from "../decide/settings/revert";
+import { findSettingRow } from "../decide/settings/table";
+import { listPendingSettings, listSettingsToLoad } from "../decide/settings/workers";
+import { ownershipMarkerOf } from "../decide/state/identity";
+import { lastGoodSettingsOf, settingsOf, settingsWithVariables } from "../decide/tasks/changes";
+import { acceptDegradedCommand } from "../model/health";
+import { type OperationRecord, RECONFIGURE } from "../model/host";
+import type { NodeInputs } from "../model/inputs";
+import { TURN_ANNOTATIONS } from "../model/rollout-turn";
+import { measureBalancerRotation, waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";
+import { checkWorkerProfile } from "../stages/checks/worker-config";
+import { requireReferencedFiles } from "../stages/files/files-in-use";
+import { writeManagedFiles } from "../stages/files/managed-files";
+import { waitForWorkingCluster } from "../stages/health/cluster-trial";
+import { waitForProcesses } from "../stages/health/processes";
+import { extendLockLease } from "../stages/hold-lock";
+import { runAfterStart, runBeforeStop } from "../stages/hooks";
+import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
+import { clearPendingSettings, markPendingSettings, unmarkPendingSettings } from "../stages/node/pending-settings";
+import { waitForKubelet } from "../stages/node/wait-for-kubelet";
+import { throwIfNodeRenamed, waitForNode } from "../stages/node/wait-for-node";
+import { type HostOperation, newProgress, runsWorkloads } from "../stages/operation";
+import { buildOperationRecord, captureAppliedSettings, writeHostMarker } from "../stages/record-operation";
+import { annotateNodeOrMember } from "../stages/record-update";
+import { compareSettings } from "../stages/service/dry-run-reconfigure";
+import {
+    requireRestartable,
+    restartWithNewSettings,
+    rewriteDynamicConfig,
+} from "../stages/service/reconfigure-service";
+import { commandDeadline } from "../stages/timing";
+import { type Steps, runSteps, step } from "./pipeline";
+import { mayBeCausedBySettings, writeSettings } from "./reconfigure-node";
+import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
+import { prepareToStop } from "./switch-version";
+import type { UpdateContext } from "./update-checks";
+
+/** Whether the update changes a controller's settings, or finishes such a change. */
+export function changesControllerSettings(
+    { kind, hostFacts }: HostOperation,
+    { reconfigure: { value: plan } }: UpdateContext,
+): boolean {
+    if (kind !== "controller" || plan === undefined) return false;
+    return (
+        plan.restart ||
+        plan.dynamicConfig !== undefined ||
+        ownershipMarkerOf(hostFacts)?.operation?.kind === RECONFIGURE
+    );
+}
+
+/** Marks the Nodes for the settings that kubelets load. The last controller of the run restarts the marked controllers. */
+export async function spreadToKubelets(
+    operation: HostOperation,
+    { reconfigure: { value: plan } }: UpdateContext,
+): Promise<void> {
+    const { cluster, clusterFacts, nodeName, peers } = operation;
+    const isLast = peers?.hasPendingControllers() !== true;
+    const names = namesWithEffect(plan?.changes ?? [], "workers");
+    // While the last controller restarted, another one led, and published the new settings for it.
+    const hasLoaded =
+        isLast && plan?.restart === true && plan.dynamicConfig === undefined && clusterFacts.members.length > 1;
+    if (names.length > 0) await markPendingSettings(operation, names, hasLoaded ? [nodeName] : []);
+    if (!isLast) return;
+    const self = { ...operation, open: () => withFreshHostFacts(operation) };
+    for (const { inputs, ...controller } of [...(peers?.listControllers() ?? []), self].filter(runsWorkloads)) {
+        const node = await cluster.kube.node(controller.nodeName);
+        if (node === undefined || listPendingSettings(node).length === 0) continue;
+        const opened = await controller.open();
+        if (listSettingsToLoad(node, inputs, opened.hostFacts.units.controller?.args ?? []).length === 0) continue;
+        await checkWorkerProfile(opened);
+        await restartController(opened, waitForNode);
+        await clearPendingSettings(opened, node);
+    }
+}
+
+/** Restarts a controller outside its own turn, with the same precautions. */
+async function restartController(controller: HostOperation, verify?: Steps<HostOperation>): Promise<void> {
+    const baseline = await measureBalancerRotation(controller);
+    const operation = { ...controller, progress: { ...newProgress(), baseline } };
+    throwIfNodeRenamed(operation);
+    try {
+        await runSteps(operation, [
+            [runBeforeStop, prepareToStop, extendLockLease],
+            step(restartWithNewSettings, { stopped: false }, () => undefined),
+            [waitForK0sAfterRestart, verifyAfterRestart, waitForProcesses, waitForKubelet, verify],
+        ]);
+    } catch (error) {
+        await bestEffort(runAfterStart(operation));
+        throw error;
+    }
+    await runSteps(operation, [runAfterStart, waitForBalancerRotation]);
+}
+
+async function withFreshHostFacts(operation: HostOperation): Promise<HostOperation> {
+    const { target, inputs } = operation;
+    return {
+        ...operation,
+        hostFacts: await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, commandDeadline()),
+    };
+}
+
+/**
+ * Handles the failure of this controller's own checks. The cause may be a setting that its restart has brought into
+ * effect through another controller. Returns the error to throw.
+ */
+export async function revertIfClusterIsHarmed(
+    operation: HostOperation,
+    update: UpdateContext,
+    error: unknown,
+): Promise<unknown> {
+    const { value: trial } = update.trial;
+    if (trial === undefined || !(error instanceof MkeError)) return error;
+    // A Node that is still drained keeps system pods from rolling out, whatever the settings.
+    if (update.drain) return error;
+    // Without the API, nothing can be checked or restarted.
+    if ((await bestEffort(operation.cluster.kube.isReady("/readyz"))) !== true) return error;
+    try {
+        await waitForWorkingCluster(operation, trial, { isRecovery: false });
+        return error;
+    } catch (harm) {
+        if (!mayBeCausedBySettings(harm)) return error;
+        operation.log.warn(reasonOf(error));
+        return revertHarmfulSettings(operation, update, harm);
+    }
+}
+
+/**
+ * Undoes the edit on every controller that has it, because any of them may lead later. Returns `harm`, with advice on
+ * the outcome.
+ */
+export async function revertHarmfulSettings(
+    operation: HostOperation,
+    update: UpdateContext,
+    harm: unknown,
+): Promise<unknown> {
+    const {
+        trial: { value: trial },
+        changes: { settings, previous },
+        reconfigure,
+    } = update;
+    if (trial === undefined || settings === undefined || !mayBeCausedBySettings(harm)) return harm;
+    const controllers = operation.peers?.listControllers() ?? [];
+    const hosts = [operation.inputs, ...operation.inputs.cluster.controllers].map(({ host }) => host);
+    const waiver = `To apply the settings without this check, run ${acceptDegradedCommand(hosts)} with \`--refresh\`.`;
+    // The old settings are the ones that have broken the cluster.
+    if (trial.inherited.length > 0)
+        return withAdvice(
+            harm,
+            `An earlier change of settings left the cluster like this, so nothing was rolled back. ${waiver}`,
+        );
+    const ownInputs = inputsWithSettings(
+        operation.inputs,
+        lastGoodSettingsOf(operation.hostFacts, settings),
+        previous.files,
+    );
+    const reverted: string[] = [];
+    try {
+        await revertController(await withFreshHostFacts(operation), ownInputs);
+        reverted.push(operation.nodeName);
+        // A revert of the program starts at the first controller, which this annotation would block.
+        await annotateNodeOrMember(operation, { [TURN_ANNOTATIONS.restart]: null });
+        for (const peer of controllers) {
+            const inputs = inputsBeforeEdit(peer, { ...operation, previousInputs: ownInputs });
+            if (isDeepStrictEqual(settingsOf(inputs), settingsOf(peer.inputs))) continue;
+            await revertController(await peer.open(), inputs);
+            reverted.push(peer.nodeName);
+        }
+        await unmarkPendingSettings(operation, namesWithEffect(reconfigure.value?.changes ?? [], "workers"));
+        await waitForWorkingCluster(operation, trial, { isRecovery: true });
+    } catch (error) {
+        const outcome = `The rollback reached ${shortList(reverted) || "no controller"}, and the cluster has not recovered: ${reasonOf(error)}.`;
+        return withAdvice(harm, `${outcome} Revert the edit and run \`pulumi up --refresh\`.`);
+    }
+    return withAdvice(
+        harm,
+        `The old settings were restored on ${shortList(reverted)}, and the cluster works again. Correct or revert the edit. ${waiver}`,
+    );
+}
+
+/** The record stays in the marker, so that a refresh reports drift, and a later update knows which settings worked. */
+async function revertController(changed: HostOperation, inputs: NodeInputs): Promise<void> {
+    const operation = { ...changed, inputs };
+    const harmful = settingsWithVariables(changed.inputs);
+    const plan = await compareSettings(operation, harmful);
+    if (plan === undefined) return;
+    // Some settings may be added but not removed, such as the key with which Secrets may now be encrypted.
+    const refusal = refuseFixedSettings(
+        compareSettingValues(changed.inputs, inputs).filter(({ name }) => findSettingRow(name)?.effect !== "fixed"),
+        operation.permittedSettings,
+    );
+    if (refusal !== undefined) throw new RefusedError(refusal);
+    const record: OperationRecord = {
+        ...buildOperationRecord(operation, RECONFIGURE),
+        isReverted: true,
+        settings: [settingsOf(inputs), settingsOf(changed.inputs)],
+    };
+    const hasDroppedFiles = Object.keys(inputs.files).some((path) => !(path in changed.inputs.files));
+    await runSteps(operation, [
+        requireRestartable,
+        () => writeHostMarker(operation, { ...record, restart: plan.restart }, commandDeadline()),
+        hasDroppedFiles && writeManagedFiles,
+        plan.config && (() => requireReferencedFiles(operation, plan.config, commandDeadline())),
+        plan.dynamicConfig && step(rewriteDynamicConfig, plan.dynamicConfig),
+        step(writeSettings, plan),
+        plan.restart && restartController,
+        () => captureAppliedSettings(operation, commandDeadline()),
+        () => writeHostMarker(operation, { ...record, restart: false }, commandDeadline()),
+        plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
+    ]);
+}

@@ -1,0 +1,195 @@
+/** Refuses, before the first restart, the settings that could not take effect or would break the cluster (safety.md 39). */
+import { isDeepStrictEqual } from "node:util";
+import { apiAccessOf, externalHostOf, externalServerOf } from "../../adapters/k0s/api-address";
+import { configForJoiner } from "../../adapters/k0s/config";
+import { virtualAddressesOf } from "../../adapters/k0s/network";
+import { parseK0sYaml } from "../../adapters/k0s/yaml";
+import { bestEffort } from "../../basics/best-effort";
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import { nothingChangedNote, CommandError } from "../../basics/errors";
+import { shortList } from "../../basics/text";
+import { sampleAddress } from "../../cluster/external-address";
+import { readClusterWideConfig } from "../../cluster/startup-config";
+import { isWorker } from "../../decide/plans/stranded-workers";
+import {
+    type SettingChange,
+    compareSettingValues,
+    namesWithEffect,
+    refuseFixedSettings,
+    settingWarnings,
+} from "../../decide/settings/changes";
+import {
+    EXTERNAL_ADDRESS,
+    LOCAL_BALANCER,
+    LOCAL_BALANCER_ENABLED,
+    SHARED_FIXED_SETTINGS,
+    isBelowAny,
+    isClusterWideField,
+} from "../../decide/settings/table";
+import type { SettingSources } from "../../decide/settings/values";
+import { respondingMembers } from "../../decide/state/external-address";
+import { ownershipMarkerOf } from "../../decide/state/identity";
+import { type AddressSample, haveCommonAddress } from "../../model/addresses";
+import { usesDynamicConfig } from "../../model/flags";
+import type { NodeInputs } from "../../model/inputs";
+import type { RawObject } from "../../model/raw-object";
+import { isHealthWaived } from "../node/node-host";
+import { type HostOperation, declarerOf, hasMke } from "../operation";
+import type { ReconfigurePlan } from "../service/plan-reconfigure";
+import { settingsRefusal } from "../service/settings-refusal";
+import { loggedStage, onlyIf } from "../stage";
+
+const ADDRESS_STAGE = "checking the new external address";
+
+/** `previous` holds the inputs of the last successful run. */
+export function checkSettingEffects(operation: HostOperation, plan: ReconfigurePlan, previous: NodeInputs): void {
+    const declared = compareSettingValues(previous, operation.inputs);
+    // A flag that the program has not changed is only being restored after a manual edit.
+    const isRequested = ({ name }: SettingChange): boolean =>
+        !name.startsWith("-") || declared.some((change) => change.name === name);
+    requireNoFixedChange(operation, [
+        ...plan.changes.filter(isRequested),
+        ...declared.filter(({ name }) => isBelowAny(name, ["environment"])),
+    ]);
+    const clusterWide = plan.changes.map(({ name }) => name).filter(isClusterWideField);
+    if (plan.dynamicConfig !== undefined && clusterWide.length > 0 && hasMke(operation)) {
+        throw settingsRefusal(
+            operation,
+            `MKE's operator owns the ClusterConfig object, and would overwrite ${shortList(clusterWide)}`,
+            {
+                advice: [
+                    "Change the setting in the MkeConfig (`mkectl apply`) instead of `k0sConfig`.",
+                    nothingChangedNote(operation.wasAlreadyChanged),
+                ],
+            },
+        );
+    }
+    for (const warning of plan.warnings) operation.log.warn(warning);
+}
+
+function requireNoFixedChange(operation: HostOperation, changes: readonly SettingChange[]): void {
+    const refusal = refuseFixedSettings(changes, operation.permittedSettings);
+    if (refusal !== undefined)
+        throw settingsRefusal(operation, refusal.what, {
+            advice: [refusal.advice, nothingChangedNote(operation.wasAlreadyChanged)],
+        });
+}
+
+/**
+ * Pulumi does not update a controller whose state has the program's settings, even if another controller's update has
+ * undone them. A plain retry would apply them to this controller alone, and succeed until it becomes the leader.
+ */
+export async function requireNoRevertedPeer(operation: HostOperation): Promise<void> {
+    const skipped = (operation.peers?.listControllers() ?? []).filter(
+        ({ inputs, previousInputs }) =>
+            previousInputs === undefined && compareSettingValues(inputs, operation.inputs).length === 0,
+    );
+    for (const peer of skipped) {
+        const { hostFacts } = (await bestEffort(peer.open())) ?? {};
+        if (hostFacts === undefined || ownershipMarkerOf(hostFacts)?.operation?.isReverted !== true) continue;
+        throw new CommandError({
+            stage: "checking the other controllers",
+            host: operation.inputs.host,
+            topic: "k0s-settings",
+            what: `these settings harmed the cluster in an earlier run, and were rolled back on ${peer.nodeName}`,
+            advice: "Correct or revert the edit. To try it again on all controllers, run `pulumi up --refresh`.",
+        });
+    }
+}
+
+/** Waits until a new `spec.api.externalAddress` leads to this cluster. A new load balancer takes minutes to serve. */
+export const checkNewExternalAddress = onlyIf(
+    (operation: HostOperation, config: unknown) => {
+        const server = externalServerOf(config);
+        // k0s assigns a virtual IP only once it runs with the new configuration.
+        return (
+            server !== undefined &&
+            !haveCommonAddress([server.host], virtualAddressesOf(config)) &&
+            !isHealthWaived(operation)
+        );
+    },
+    loggedStage(
+        ADDRESS_STAGE,
+        ({ timeouts }) => timeouts.api,
+        async (operation: HostOperation, config: unknown, deadline: Deadline) => {
+            const { cluster, clusterFacts, target, peers, isDryRun = false } = operation;
+            const workers = (await peers?.openWorkers(1)) ?? [];
+            const sources = [target, cluster.helperController, ...workers.map((worker) => worker.target)];
+            const reachesCluster = (samples: readonly AddressSample[]): boolean =>
+                respondingMembers(samples).length > 0;
+            const what = `the new ${EXTERNAL_ADDRESS} (${externalHostOf(config) ?? ""}) reaches no API server of this cluster`;
+            const poll = async (): Promise<PollResult<undefined>> => {
+                if (
+                    reachesCluster(
+                        await sampleAddress({ cluster: { ...cluster, config }, clusterFacts, sources }, reachesCluster),
+                    )
+                )
+                    return { done: undefined };
+                if (!isDryRun && !deadline.expired) return { pendingReason: what };
+                const advice = [
+                    "Correct the address, or register the controllers with its load balancer.",
+                    nothingChangedNote(operation.wasAlreadyChanged),
+                ];
+                throw settingsRefusal(operation, what, { stage: ADDRESS_STAGE, advice });
+            };
+            return waitFor({
+                stage: ADDRESS_STAGE,
+                host: target.address,
+                deadline,
+                poll,
+                interval: 2000,
+                maxInterval: 10_000,
+            });
+        },
+    ),
+);
+
+/**
+ * A joining controller can bring an edit too, as when one run changes `k0sConfig` and replaces the controllers. That edit
+ * takes effect only when the old leader is removed, after which nothing can restart the workers or roll it back.
+ */
+export async function checkJoinerSettings(operation: HostOperation): Promise<void> {
+    const { cluster, clusterFacts, inputs, peerAddress, peers, log } = operation;
+    const listChanges = (config: unknown): SettingChange[] => {
+        const inherit = (k0sConfig?: RawObject, declarer?: string): SettingSources => ({
+            k0sConfig: parseK0sYaml(configForJoiner(config, { address: peerAddress }, k0sConfig, declarer)),
+        });
+        return compareSettingValues(inherit(), inherit(inputs.k0sConfig, declarerOf(operation)));
+    };
+    const changes = [
+        ...listChanges(cluster.config).filter(({ name }) => !isClusterWideField(name)),
+        ...listChanges(await readClusterWideConfig(cluster)).filter(({ name }) => isClusterWideField(name)),
+    ];
+    requireNoFixedChange(
+        operation,
+        changes.filter(({ name }) => isBelowAny(name, SHARED_FIXED_SETTINGS)),
+    );
+    // The existing controllers' own updates apply and check the edit.
+    const isRolledOut = peers
+        ?.listControllers()
+        .some(
+            ({ previousInputs, inputs: { k0sConfig } }) =>
+                previousInputs !== undefined &&
+                isDeepStrictEqual(k0sConfig, inputs.k0sConfig) &&
+                !isDeepStrictEqual(k0sConfig, previousInputs.k0sConfig),
+        );
+    const names = namesWithEffect(changes, "cluster", "workers");
+    if (isRolledOut === true || names.length === 0) return;
+    const advice = "Change `k0sConfig` and the set of controllers in separate runs";
+    if (usesDynamicConfig(cluster.helperControllerFacts.args ?? []) && names.every(isClusterWideField))
+        return log.warn(
+            `a join does not write ${shortList(names)} to the ClusterConfig object, which has other values`,
+        );
+    if (
+        names.includes(LOCAL_BALANCER_ENABLED) &&
+        apiAccessOf(inputs.k0sConfig) === "node-local" &&
+        clusterFacts.nodes.some((node) => isWorker(node, clusterFacts))
+    ) {
+        const what = `a joining controller cannot enable ${LOCAL_BALANCER}: kube-proxy would lose the API on the existing workers`;
+        throw settingsRefusal(operation, what, {
+            advice: [`${advice}.`, nothingChangedNote(operation.wasAlreadyChanged)],
+        });
+    }
+    log.warn(`${shortList(names)} will change when this controller leads, without a check or a rollback. ${advice}`);
+    for (const warning of settingWarnings(changes)) log.warn(warning);
+}

@@ -1,0 +1,212 @@
+/**
+ * A controller's new settings are on trial until the whole cluster works as before (safety.md 39). Most of them act only
+ * once a changed controller leads, and any restart can move that leadership. So every controller's update checks again.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+import type { HostView } from "../../adapters/host";
+import { redactUserValues } from "../../adapters/k0s/redact-values";
+import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import { CommandError } from "../../basics/errors";
+import { shortList } from "../../basics/text";
+import { type SettingChange, namesWithEffect } from "../../decide/settings/changes";
+import {
+    CLUSTER_BASELINE_ANNOTATION,
+    type ClusterBaseline,
+    type ClusterObservation,
+    LEADER_LEASE,
+    clusterHealthOf,
+    findHarm,
+    listExemptChecks,
+    parseClusterBaseline,
+} from "../../decide/settings/cluster-checks";
+import { collectReasons, failingChecks, nonPassingChecks } from "../../decide/state/health";
+import { ownershipMarkerOf } from "../../decide/state/identity";
+import { settingsOf } from "../../decide/tasks/changes";
+import { ACCEPT_DEGRADED_ENV, type NodeHealth, filterHealth } from "../../model/health";
+import { redactToSingleLine } from "../../model/secrets";
+import { isHealthWaived } from "../node/node-host";
+import type { HostOperation } from "../operation";
+import { loggedStage, nothingToDo, stage, stageValue, withWarning } from "../stage";
+import { type ObservationScope, observeCluster } from "./observe-cluster";
+import { MAX_SOURCE_HOSTS, findSourceHost } from "./traffic";
+
+const STAGE = "checking the cluster";
+/** The following are milliseconds. A new leader applies its manifests, and their pods are replaced, within this time. */
+const SETTLE_TIME = 10_000;
+/** A changed Corefile restarts no pod: the kubelet takes up to 90 s to update the file, and CoreDNS 45 s to reload it. */
+const DNS_RELOAD_TIME = 135_000;
+/** How long an outage may last before the settings are blamed. A rollout that harms no one gets `timeouts.ready`. */
+const OUTAGE_LIMIT = 60_000;
+const POLL_INTERVAL = 2000;
+
+export interface ClusterTrial extends ObservationScope, ClusterBaseline {
+    /** The checks that another edit has broken, such as the one that this update reverts. */
+    readonly inherited: readonly string[];
+    /** An earlier run applied the same settings to this controller, and did not finish their trial. */
+    readonly isRetry: boolean;
+}
+
+/** The trial that an earlier update has left unfinished, if any. */
+export async function readOpenTrial({
+    cluster,
+    hostFacts,
+    inputs,
+}: HostOperation): Promise<{ readonly baseline: ClusterBaseline; readonly isRetry: boolean } | undefined> {
+    const baseline = parseClusterBaseline((await cluster.kube.clusterAnnotations())[CLUSTER_BASELINE_ANNOTATION]);
+    const { id, settings } = ownershipMarkerOf(hostFacts)?.operation ?? {};
+    return (
+        baseline && {
+            baseline,
+            isRetry: id === baseline.operationId && isDeepStrictEqual(settings?.at(-1), settingsOf(inputs)),
+        }
+    );
+}
+
+/** Measures and records the cluster's health before the change, unless an unfinished change has recorded it. */
+export const beginClusterTrial = stage(
+    "measuring the cluster's health",
+    ({ timeouts }) => timeouts.api,
+    async (operation: HostOperation, changes: readonly SettingChange[]) => {
+        const { cluster, id, log } = operation;
+        const scope = await selectScope(operation);
+        const { dnsConfigVersion, problems } = await findLastingProblems(operation, scope);
+        const { baseline: recorded, isRetry = false } = (await readOpenTrial(operation)) ?? {};
+        const before = recorded ?? { tolerated: Object.keys(problems), dnsConfigVersion, operationId: id };
+        const tolerated = [...new Set([...before.tolerated, ...listExemptChecks(changes)])];
+        const inherited = isRetry ? [] : Object.keys(findHarm(problems, tolerated));
+        const baseline = { ...before, tolerated, ...(inherited.length === 0 && { operationId: id }) };
+        await operation.heldLock.assertHeld();
+        await cluster.kube.annotateCluster({ [CLUSTER_BASELINE_ANNOTATION]: JSON.stringify(baseline) });
+        if (namesWithEffect(changes, "cluster").length > 0) {
+            const unchecked = collectReasons(filterHealth(problems, (check) => before.tolerated.includes(check)));
+            if (dnsConfigVersion !== undefined && scope.sources.size === 0 && scope.nodeNames.length > 0)
+                log.warn("DNS lookups are not checked, because this run has SSH access to no Ready Node");
+            if (unchecked.length > 0)
+                log.warn(`not checked after the change, because it already fails: ${describe(operation, unchecked)}`);
+        }
+        return stageValue<ClusterTrial | undefined>({ ...scope, ...baseline, inherited, isRetry });
+    },
+    { retriesApi: true },
+);
+
+async function selectScope(operation: HostOperation): Promise<ObservationScope> {
+    const { clusterFacts, peers, departures, nodeName, target } = operation;
+    const { inFlightNodeNames } = departures();
+    const nodes = clusterFacts.nodes.filter(({ name }) => !inFlightNodeNames.includes(name));
+    const hasDns = (await operation.cluster.kube.system.dns()) !== undefined;
+    const workers = hasDns ? await peers?.openWorkers(MAX_SOURCE_HOSTS) : undefined;
+    const sources = new Map<string, HostView>();
+    for (const node of nodes.filter(({ ready }) => ready)) {
+        if (sources.size === MAX_SOURCE_HOSTS) break;
+        const worker = workers?.find(({ hostFacts }) => hostFacts.machineId === node.machineId);
+        const host = node.name === nodeName ? target : (worker?.target ?? findSourceHost(operation, node));
+        if (host !== undefined) sources.set(node.name, host);
+    }
+    return { nodeNames: nodes.map(({ name }) => name), sources };
+}
+
+/** A check that fails only briefly, as after the previous controller's restart, must not be excused for the whole change. */
+async function findLastingProblems(
+    { cluster }: HostOperation,
+    scope: ObservationScope,
+): Promise<Pick<ClusterBaseline, "dnsConfigVersion"> & { readonly problems: NodeHealth }> {
+    const first = await observeCluster(cluster, scope);
+    let problems = nonPassingChecks(clusterHealthOf(first));
+    const deadline = Deadline.after(SETTLE_TIME);
+    while (Object.keys(problems).some((check) => !check.startsWith("Node/")) && !deadline.expired) {
+        await sleep(POLL_INTERVAL);
+        const latest = nonPassingChecks(clusterHealthOf(await observeCluster(cluster, scope)));
+        problems = filterHealth(problems, (check) => check in latest);
+    }
+    return { dnsConfigVersion: first.dnsConfigVersion, problems };
+}
+
+/** Waits until the cluster has passed its checks for a while, and then ends the trial. */
+export const waitForWorkingCluster = loggedStage(
+    STAGE,
+    ({ timeouts }) => timeouts.ready,
+    async (
+        operation: HostOperation,
+        trial: ClusterTrial | undefined,
+        { isRecovery }: { readonly isRecovery: boolean },
+        deadline: Deadline,
+    ) => {
+        if (trial === undefined) return nothingToDo("no settings are on trial");
+        const { cluster, peers } = operation;
+        // The controller that leads with the harmful settings may be one that this run has yet to correct.
+        const postponed = peers?.hasPendingControllers() === true ? trial.inherited : [];
+        if (!isHealthWaived(operation))
+            await watchCluster(
+                operation,
+                { ...trial, tolerated: [...trial.tolerated, ...postponed] },
+                isRecovery,
+                deadline,
+            );
+        if (postponed.length > 0) return withWarning(`left to the next controller's update: ${shortList(postponed)}`);
+        await cluster.kube.annotateCluster({ [CLUSTER_BASELINE_ANNOTATION]: null });
+        return isHealthWaived(operation) ? withWarning(`skipped for ${ACCEPT_DEGRADED_ENV}`) : "it works";
+    },
+    { retriesApi: true },
+);
+
+function watchCluster(
+    operation: HostOperation,
+    trial: ClusterTrial,
+    isRecovery: boolean,
+    deadline: Deadline,
+): Promise<void> {
+    const { cluster, clusterFacts, inputs, target } = operation;
+    const timeout = inputs.timeouts.ready * 1000;
+    const seenStates = new Set<string>();
+    let first: ClusterObservation | undefined;
+    let settling: Deadline | undefined;
+    let outage: Deadline | undefined;
+    let dnsReload: Deadline | undefined;
+    const poll = async (): Promise<PollResult<undefined>> => {
+        const observed = await observeCluster(cluster, trial);
+        first ??= observed;
+        if (dnsReload === undefined && observed.dnsConfigVersion !== trial.dnsConfigVersion) {
+            dnsReload = Deadline.after(isRecovery ? 0 : DNS_RELOAD_TIME);
+            deadline.extendTo(DNS_RELOAD_TIME + timeout);
+        }
+        // Nothing can roll out before the first Node has joined.
+        const rollouts = clusterFacts.nodes.length === 0 ? [] : observed.rollouts;
+        const harm = findHarm(clusterHealthOf({ ...observed, rollouts }, first), trial.tolerated);
+        // A DaemonSet replaces one pod at a time, so a large cluster gets more time as long as it makes progress.
+        const state = JSON.stringify([
+            rollouts.filter(({ name }) => !name.startsWith("Chart/")),
+            Object.keys(harm).length === 0,
+        ]);
+        if (!seenStates.has(state)) deadline.extendTo(Math.max(timeout, SETTLE_TIME + POLL_INTERVAL));
+        seenStates.add(state);
+
+        const what = describe(operation, collectReasons(harm));
+        const isOutage = !isRecovery && Object.keys(findHarm(failingChecks(harm), trial.inherited)).length > 0;
+        outage = isOutage ? (outage ?? Deadline.after(OUTAGE_LIMIT)) : undefined;
+        if (outage?.expired === true)
+            throw new CommandError({ stage: STAGE, host: target.address, what, topic: "k0s-settings" });
+        const hasLeader = `Lease/${LEADER_LEASE}` in observed.leases;
+        settling = what === "" ? (settling ?? Deadline.after(hasLeader ? SETTLE_TIME : 0)) : undefined;
+        if (settling === undefined) return { pendingReason: what };
+        if (dnsReload?.expired === false) return { pendingReason: "CoreDNS may not have loaded its new Corefile yet" };
+        return settling.expired ? { done: undefined } : { pendingReason: "its checks have only just passed" };
+    };
+    return waitFor({
+        stage: STAGE,
+        host: target.address,
+        deadline,
+        poll,
+        interval: 500,
+        maxInterval: POLL_INTERVAL,
+        topic: "k0s-settings",
+    });
+}
+
+function describe({ inputs }: HostOperation, reasons: readonly string[]): string {
+    return shortList(
+        reasons.map((reason) => redactToSingleLine(redactUserValues(reason, inputs), inputs)),
+        undefined,
+        "; ",
+    );
+}

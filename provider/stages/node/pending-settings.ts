@@ -1,0 +1,67 @@
+/** Keeps track of the Nodes that must restart to load the controllers' settings. See decide/settings/workers.ts. */
+import { shortList } from "../../basics/text";
+import { OWNER_ANNOTATION } from "../../decide/host/names";
+import { EXTERNAL_ADDRESS } from "../../decide/settings/table";
+import { PENDING_SETTINGS_ANNOTATION, cutsOffWorkers, listPendingSettings } from "../../decide/settings/workers";
+import type { NodeObject } from "../../model/cluster";
+import { findNodeByName } from "../../model/node-lookup";
+import { parseOwner } from "../../model/owner";
+import type { HostOperation } from "../operation";
+import { stage } from "../stage";
+
+/** Annotates the managed Nodes, and warns of the nodes that this run does not restart. */
+export const markPendingSettings = stage(
+    "marking the nodes that must restart",
+    ({ timeouts }) => timeouts.ready,
+    async (operation: HostOperation, names: readonly string[], exceptNodes: readonly string[]) => {
+        const { cluster, inputs, log } = operation;
+        const nodes = (await cluster.kube.nodes()).filter(({ name }) => !exceptNodes.includes(name));
+        const managed = nodes.filter(({ annotations }) => OWNER_ANNOTATION in annotations);
+        for (const node of managed) await setPendingSettings(operation, node, [...listPendingSettings(node), ...names]);
+        const unmanaged = nodes.filter((node) => !managed.includes(node));
+        const ofOtherStacks = managed.filter(
+            ({ annotations }) =>
+                parseOwner(annotations[OWNER_ANNOTATION] ?? "").stack !== parseOwner(inputs.owner).stack,
+        );
+        const warn = (affected: readonly NodeObject[], advice: string): void => {
+            if (affected.length > 0)
+                log.warn(`${shortList(affected.map(({ name }) => name))} must load ${shortList(names)}: ${advice}`);
+        };
+        const edit = names.includes(EXTERNAL_ADDRESS)
+            ? "set `server:` in each worker's kubelet.conf to the new address, and "
+            : "";
+        warn(unmanaged, `pulumi-mke does not manage these nodes, so ${edit}restart k0s on them`);
+        if (names.some(cutsOffWorkers)) warn(ofOtherStacks, "run `pulumi up --refresh` in the stacks of these workers");
+        else if (inputs.defaults === undefined)
+            warn(managed, 'change their `restartTriggers`. With `defaults: "v1"`, workers restart in the same run');
+    },
+    { retriesApi: true },
+);
+
+/** Removes the marks of settings that were rolled back. */
+export async function unmarkPendingSettings(operation: HostOperation, names: readonly string[]): Promise<void> {
+    for (const node of await operation.cluster.kube.nodes())
+        await setPendingSettings(
+            operation,
+            node,
+            listPendingSettings(node).filter((name) => !names.includes(name)),
+        );
+}
+
+/** Call after this node has restarted. */
+export async function clearPendingSettings(
+    operation: HostOperation,
+    node = findNodeByName(operation.clusterFacts.nodes, operation.nodeName),
+): Promise<void> {
+    if (node !== undefined) await setPendingSettings(operation, node, []);
+}
+
+async function setPendingSettings(
+    { cluster }: HostOperation,
+    node: NodeObject,
+    names: readonly string[],
+): Promise<void> {
+    const value = [...new Set(names)].join(",");
+    if (value !== listPendingSettings(node).join(","))
+        await cluster.kube.annotateNode(node.name, { [PENDING_SETTINGS_ANNOTATION]: value || null });
+}
