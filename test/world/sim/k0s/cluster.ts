@@ -15,6 +15,7 @@ import { K0sLeader } from "./leader";
 import { signApproved } from "./signer";
 import { conditionOf, LABELS } from "./objects";
 import { encodeToken, type JoinToken, type TokenRole } from "./token";
+import type { Manifests } from "./manifests";
 
 const CRD_FIXTURES = ["crd-etcdmembers.json", "crd-controlnodes.json"];
 
@@ -53,6 +54,7 @@ export class SimCluster {
     beforeWrite: ((resource: Resource) => void) | undefined;
     /** Callbacks for every object change, with which simulated Kubernetes controllers and operators watch the store. */
     readonly watchers: ((resource: Resource, object: KubeObject, change: StoreChange) => void)[] = [];
+    manifests: Manifests | undefined;
     /** The controller Leases, by name. */
     private readonly leases = new Map<string, ControllerLease>();
 
@@ -133,6 +135,7 @@ export class SimCluster {
         if (existing !== undefined) this.store.replace(RESOURCES.leases, existing, { ...existing, spec });
         else this.store.create(RESOURCES.leases, { metadata: { name, namespace: NODE_LEASES }, spec });
         this.leader.onCandidateReady();
+        for (const { host } of this.kubelets.values()) host.units.daemon?.onApiServerStarted?.(this);
     }
 
     endLease(holder: ControllerDaemon, { isReleased }: { isReleased: boolean }): void {

@@ -40,6 +40,8 @@ export abstract class K0sDaemon {
     /** See `SimHost.listener`. */
     abstract listener(port: number, isLocal: boolean, destinationAddress: string): ConnectionHandler | undefined;
 
+    onApiServerStarted?(cluster: SimCluster): void;
+
     /** Begins the startup sequence of the process's components, with the delays of real k0s. */
     protected abstract startComponents(): void;
 

@@ -5,6 +5,7 @@ import { type KubeObject, RESOURCES } from "../model/store";
 import type { SimWorld } from "../model/world";
 import { TIMING } from "../timing";
 import type { SimCluster } from "./cluster";
+import type { ClusterSpec } from "./manifests";
 import type { NodeConfig } from "./node-config";
 import { conditionOf, newNode, nodeStatus, readyCondition } from "./objects";
 import { nextPodCidr, startRouter } from "./pod-network";
@@ -19,6 +20,8 @@ const RETRY_SECONDS = 1;
 /** A kubelet registers only when it starts, so a deleted Node does not reappear until the next start. */
 export class Kubelet {
     running = false;
+    /** The settings that the leader had published when k0s started. */
+    loadedSpec: ClusterSpec | undefined;
     /** The simulated times at which the kubelet last started and stopped. */
     private startedAt = 0;
     private stoppedAt = 0;
@@ -35,6 +38,7 @@ export class Kubelet {
         this.world = host.world;
         this.timers = new TimerGroup(host.world.clock);
         this.nodeName = config.nodeName;
+        this.loadedSpec = cluster.manifests?.spec;
     }
 
     /** The simulated time at which the kubelet last renewed its Lease. */

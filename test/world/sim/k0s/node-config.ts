@@ -1,7 +1,7 @@
 /** Derives the configuration of a simulated k0s process from its arguments and its k0s.yaml. */
 import { isIP } from "node:net";
 import { parseAllDocuments, stringify } from "yaml";
-import { type Endpoint, endpointOf, httpsUrl, PORTS } from "../model/address";
+import { type Endpoint, endpointOf, httpsUrl, PORTS, canonicalAddress } from "../model/address";
 import type { SimHost } from "../model/host";
 import type { Unit } from "../model/units";
 import { versionOfBinary } from "../model/k0s-binary";
@@ -10,11 +10,13 @@ import { versionOfBinary } from "../model/k0s-binary";
 export const RUNTIME_CONFIG_PATH = "/run/k0s/k0s.yaml";
 
 /** The parsed k0s.yaml. Any section may be null. */
-interface RawConfig {
+export interface RawConfig {
+    readonly metadata?: object;
     readonly spec?: {
         readonly api?: {
             readonly address?: string;
             readonly externalAddress?: string;
+            readonly sans?: readonly string[] | null;
             readonly port?: number;
             readonly k0sApiPort?: number;
             readonly onlyBindToAddress?: boolean;
@@ -123,6 +125,20 @@ export function joinEndpoint(config: NodeConfig, role: "controller" | "worker"):
     if (isIP(externalAddress) !== 0) return { host: externalAddress, port };
     const external = endpointOf(`https://${externalAddress}`);
     return external.port === 0 ? { host: external.host, port } : external;
+}
+
+/** Whether the API server's certificate, which k0s issues at each start, covers the name. */
+export function certifies({ host, config }: { host: SimHost; config: NodeConfig }, name: string): boolean {
+    const { api, network } = config.raw.spec ?? {};
+    const names = [
+        ...host.addresses,
+        host.hostName,
+        config.apiAddress,
+        joinEndpoint(config, "worker").host,
+        ...(api?.sans ?? []),
+    ];
+    const isVirtualIp = JSON.stringify(network?.controlPlaneLoadBalancing ?? {}).includes(`"${name}/`);
+    return isVirtualIp || names.map(canonicalAddress).includes(canonicalAddress(name));
 }
 
 /** Parses the file's first document as YAML 1.1. Throws if the YAML is invalid. */

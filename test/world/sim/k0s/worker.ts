@@ -6,7 +6,7 @@ import { TIMING } from "../timing";
 import type { SimCluster } from "./cluster";
 import { discardInput, K0sDaemon } from "./daemon";
 import { Kubelet } from "./kubelet";
-import { joinEndpoint } from "./node-config";
+import { joinEndpoint, certifies } from "./node-config";
 import { missingImageLine, POD_RETRY_SECONDS } from "./system-pods";
 import { decodeToken } from "./token";
 
@@ -20,6 +20,23 @@ const NLLB_URL = "https://127.0.0.1:7443";
 
 /** The worker bootstraps with a join token, or starts with its existing kubelet.conf. */
 export class WorkerDaemon extends K0sDaemon {
+    /** The name against which the kubelet verifies its API server, unless it uses a node-local load balancer. */
+    private serverName: string | undefined;
+    private rejectsCertificates = false;
+
+    /** The kubelet loses the API once no controller's certificate covers its server's name. */
+    override onApiServerStarted({ daemons }: SimCluster): void {
+        const { serverName, rejectsCertificates: didReject } = this;
+        if (
+            serverName === undefined ||
+            this.world.network.hosts.some(({ addresses }) => addresses.includes(serverName))
+        )
+            return;
+        this.rejectsCertificates = ![...daemons].some((daemon) => certifies(daemon, serverName));
+        if (this.rejectsCertificates) this.kubelet?.stop();
+        else if (didReject) this.kubelet?.start(TIMING.workerReady);
+    }
+
     listener(port: number): ConnectionHandler | undefined {
         return port === PORTS.kubelet && this.kubelet?.running === true ? discardInput : undefined;
     }
@@ -90,7 +107,7 @@ export class WorkerDaemon extends K0sDaemon {
         // The balancer uses its targets in turn, so one connection per target tries them all.
         const routes = targetGroup.targets.map(() => network.route(this.host, server.host, server.port));
         if (!routes.some(({ verdict }) => verdict === "open")) this.kubelet?.stop();
-        else if (this.kubelet?.running === false) this.kubelet.start(TIMING.workerReady);
+        else if (this.kubelet?.running === false && !this.rejectsCertificates) this.kubelet.start(TIMING.workerReady);
         this.schedule(TIMING.kubeletLeaseRenewal, () => this.watchBalancer(server));
     }
 
@@ -110,7 +127,7 @@ export class WorkerDaemon extends K0sDaemon {
         files.write("/run/k0s/kubelet/ca.crt", cluster.pki.ca);
         if (hasNodeLocalBalancing(cluster)) {
             files.write(NLLB_KUBECONFIG, kubeconfig(NLLB_URL, cluster.pki.ca, cluster.pki.kubelet), 0o600);
-        }
+        } else this.serverName = endpointOf(serverUrl).host;
         files.mkdir(kubeletRootDir);
     }
 
@@ -124,7 +141,10 @@ export class WorkerDaemon extends K0sDaemon {
         const { host, port } = endpointOf(serverUrl);
         const route = this.world.network.route(this.host, host, port);
         if (route.verdict !== "open") return undefined;
-        return this.world.clusters.find((cluster) => cluster.daemonOnHost(route.host) && cluster.etcd.isAvailable);
+        return this.world.clusters.find((cluster) => {
+            const daemon = cluster.daemonOnHost(route.host);
+            return daemon && certifies(daemon, host) && cluster.etcd.isAvailable;
+        });
     }
 
     /** With node-local load balancing, k0s also tries the API servers in its cached worker profile (`loadProfile` in its source). */
@@ -139,7 +159,7 @@ export class WorkerDaemon extends K0sDaemon {
 }
 
 /** The setting reaches workers through the worker profile, which the controllers derive from the cluster configuration. */
-function hasNodeLocalBalancing({ daemons }: SimCluster): boolean {
+function hasNodeLocalBalancing({ daemons, manifests }: SimCluster): boolean {
     const [controller] = daemons;
-    return controller?.config.raw.spec?.network?.nodeLocalLoadBalancing?.enabled === true;
+    return (manifests?.spec ?? controller?.config.raw.spec)?.network?.nodeLocalLoadBalancing?.enabled === true;
 }

@@ -29,6 +29,8 @@ export class Network {
     private readonly balancers = new Map<string, Balancer>();
     /** Network load balancers by address. */
     readonly targetGroups = new Map<string, TargetGroup<SimHost>>();
+    /** By cluster IP. Returns undefined if the Service has no endpoint. */
+    readonly services = new Map<string, () => ConnectionHandler | undefined>();
     /** The DNS records other than the machines' host names. */
     readonly dnsRecords = new Map<string, readonly string[]>();
     /** The current machine of each floating address that was reassigned. */
@@ -92,6 +94,11 @@ export class Network {
         const address = canonicalAddress(destination);
         if (source !== undefined && !source.powered) return BLOCKED;
         if (source !== undefined && isLoopback(address)) return connect(source, source, address, port);
+        // Only a Node has kube-proxy's rules.
+        if (this.services.has(address) && source?.kubeletName !== undefined) {
+            const accept = this.services.get(address)?.();
+            return accept === undefined ? REFUSED : { verdict: "open", host: source, accept };
+        }
 
         const records = this.dnsRecords.get(address) ?? [];
         const balancerAddresses = records.filter((ip) => this.targetGroups.has(ip) || this.balancers.has(ip));

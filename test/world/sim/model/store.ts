@@ -50,6 +50,7 @@ export const RESOURCES = {
     nodes: builtIn("v1", "nodes", "Node", "Cluster"),
     pods: builtIn("v1", "pods", "Pod", "Namespaced"),
     configMaps: builtIn("v1", "configmaps", "ConfigMap", "Namespaced"),
+    services: builtIn("v1", "services", "Service", "Namespaced"),
     secrets: builtIn("v1", "secrets", "Secret", "Namespaced"),
     claims: builtIn("v1", "persistentvolumeclaims", "PersistentVolumeClaim", "Namespaced"),
     volumes: builtIn("v1", "persistentvolumes", "PersistentVolume", "Cluster"),

@@ -8,6 +8,7 @@ import { operatorMode } from "./operator";
 import { pairsMode } from "./pairs";
 import { restoreMode } from "./restore";
 import { rolloutsMode } from "./rollouts";
+import { settingsMode } from "./settings";
 import { upgradesMode } from "./upgrades";
 
 /** Of ten consecutive seeds, four run `edits`, four `faults`, one `bootstrap` and one `upgrades`. */
@@ -29,6 +30,7 @@ export const MODES: ReadonlyMap<string, Mode> = new Map([
     ["restore", restoreMode],
     ["operator", operatorMode],
     ["rollouts", rolloutsMode],
+    ["settings", settingsMode],
     ["upgrades", upgradesMode],
     ["slips", mistakesMode],
     ["incidents", incidentsMode],
