@@ -207,11 +207,7 @@ export interface HostMarker {
 }
 
 /** The inputs of the last join or reconfiguration. The state lacks them if the run was killed before Pulumi saved it. */
-export interface AppliedInputs extends Pick<NodeSettings, "installFlags" | "taints" | "environment"> {
-    /** SHA-256 of `restartTriggers`, unless that input was empty. */
-    readonly restartTriggers?: string;
-    /** SHA-256 of `k0sConfig`. */
-    readonly configHash: string;
+export interface AppliedInputs extends NodeSettings {
     /** The keys of `files`. */
     readonly paths: readonly string[];
 }
@@ -291,9 +287,9 @@ export interface NodeSettings {
     readonly k0sConfig?: Readonly<Record<string, unknown>>;
     /** SHA-256 of the service's environment file, if any. The variables themselves are never recorded. */
     readonly environment?: string;
-    /** Only for a join: the entries of the service's `--labels`. */
+    /** Only in the marker: the entries of the service's `--labels`. */
     readonly labels?: readonly string[];
-    /** Only for a join: SHA-256 of `restartTriggers`, unless that input is empty. */
+    /** Only in the marker: SHA-256 of `restartTriggers`, unless that input is empty. */
     readonly restartTriggers?: string;
 }
 

@@ -13,7 +13,6 @@ import { beginChange, markNodeChanged } from "../basics/cancel-scope";
 import type { Deadline } from "../basics/deadline";
 import { omitUndefined } from "../basics/omit-undefined";
 import { memberIdToHex } from "../model/cluster";
-import { appliedInputsOf } from "../decide/host/applied-inputs";
 import { managedServiceFlags } from "../decide/host/flag-drift";
 import { ownershipMarkerOf } from "../decide/state/identity";
 import { joinRecordOf } from "../decide/tasks/changes";
@@ -203,7 +202,7 @@ export async function captureAppliedSettings(
 ): Promise<void> {
     const { dataDir, k0s, installFlags } = inputs;
     const environment = environmentHash(inputs.environment);
-    const applied = appliedInputsOf(inputs);
+    const applied = { ...joinSettingsOf(inputs), paths: Object.keys(inputs.files) };
     if (installFlags.length === 0 && environment === undefined) {
         progress.appliedSettings = { applied };
         return;

@@ -2,32 +2,19 @@
  * A run can be killed after an operation has finished on the host, and before Pulumi saves the state. Only the host's
  * marker (`applied`) then shows which inputs the node has.
  */
-import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
+import { deepPrintable } from "../../basics/text";
 import { type Drift, otherDrift } from "../../model/drift";
 import { environmentHash } from "../../model/environment";
 import { areFlagsEquivalent } from "../../model/flags";
 import type { AppliedInputs, HostFacts, NodeSettings, StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { isObject } from "../../model/raw-object";
-import { hasNewRestartTriggers, restartTriggersHash } from "../../model/restart-triggers";
+import { hasNewRestartTriggers } from "../../model/restart-triggers";
 import { ownershipMarkerOf } from "../state/identity";
 import { findDriftedFiles } from "./file-drift";
 
 type ComparedInputs = Pick<NodeInputs, "owner" | "installFlags" | "taints" | "environment" | "k0sConfig">;
-
-export function appliedInputsOf(inputs: NodeInputs): AppliedInputs {
-    const { installFlags, taints, environment, files } = inputs;
-    const hashes = { environment: environmentHash(environment), restartTriggers: restartTriggersHash(inputs) };
-    return {
-        installFlags,
-        taints,
-        paths: Object.keys(files),
-        configHash: configHashOf(inputs),
-        ...omitUndefined(hashes),
-    };
-}
 
 /** Ignores the inputs of an unfinished operation, whose retry must start from the settings before that operation. */
 function findAppliedInputs(host: HostFacts, owner: string): AppliedInputs | undefined {
@@ -38,22 +25,11 @@ function findAppliedInputs(host: HostFacts, owner: string): AppliedInputs | unde
     return isUnfinished ? undefined : applied;
 }
 
-function configHashOf({ k0sConfig = {} }: Pick<NodeSettings, "k0sConfig">): string {
-    const withSortedKeys = (_: string, value: unknown): unknown =>
-        isObject(value)
-            ? Object.fromEntries(
-                  Object.keys(value)
-                      .sort()
-                      .map((key) => [key, value[key]]),
-              )
-            : value;
-    return createHash("sha256").update(JSON.stringify(k0sConfig, withSortedKeys)).digest("hex");
-}
-
 function differingNames(applied: AppliedInputs, settings: NodeSettings): string[] {
     const { installFlags, taints, environment } = settings;
     return [
-        ...(applied.configHash === configHashOf(settings) ? [] : ["k0sConfig"]),
+        // The probe has replaced the control characters in the marker.
+        ...(isDeepStrictEqual(applied.k0sConfig ?? {}, deepPrintable(settings.k0sConfig ?? {})) ? [] : ["k0sConfig"]),
         ...(areFlagsEquivalent(applied.installFlags, installFlags) ? [] : ["installFlags"]),
         ...(isDeepStrictEqual([...applied.taints].sort(), [...taints].sort()) ? [] : ["taints"]),
         ...(applied.environment === environment ? [] : ["environment"]),

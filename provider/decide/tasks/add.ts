@@ -13,6 +13,7 @@ import {
     type Situation,
     decideWithoutDeadNodes,
 } from "./facts";
+import { withJoinRecord } from "./join-attempts";
 
 export type AddPlanWithHost = AddPlan & Plan & { readonly host: HostFacts };
 
@@ -30,6 +31,7 @@ export function decideAdd(facts: Facts): AddPlanWithHost | Refusal {
             // Another resource owns the node. Replace the advice if a Pulumi alias cannot link the two resources.
             return { ...plan, ...omitUndefined({ advice: adviceIfAliasImpossible(facts) }) };
         }
+        if (continuesJoin(plan)) return { ...plan, host: withJoinRecord(host, plan.resumedOperation) };
         // `cloneAddress` is set if another host with the same machine ID is joining in this run.
         if (!isJoin(plan) || run.cloneAddress === undefined) return { ...plan, host };
         return { ...duplicateMachineIdRefusal(run.cloneAddress), shouldRecheck: false };

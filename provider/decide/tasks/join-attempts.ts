@@ -3,9 +3,10 @@ import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { environmentHash } from "../../model/environment";
 import { kubeletLabels } from "../../model/flags";
-import type { HostFacts, NodeSettings, StoredNodeSettings } from "../../model/host";
+import type { HostFacts, NodeSettings, OperationRecord, StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { hasNewRestartTriggers, restartTriggersHash } from "../../model/restart-triggers";
+import { ownershipMarkerOf } from "../state/identity";
 import { joinRecordOf, settingsOf } from "./changes";
 
 /** A join also records the inputs that an update compares with the state, because a killed create has no state. */
@@ -49,4 +50,15 @@ export function outdatedJoinSettings(
 /** True if `restartTriggers` has changed since an attempt at the unfinished join started k0s. */
 export function isJoinRestartTriggered(inputs: NodeInputs, host: HostFacts): boolean {
     return (joinAttemptsOf(host) ?? []).some(({ restartTriggers }) => hasNewRestartTriggers(inputs, restartTriggers));
+}
+
+/**
+ * A join clears its record from the marker first, and from the lock's Lease last. The Lease's `record` has no settings,
+ * so after a kill in between, this restores the marker's record from the inputs that the join has applied.
+ */
+export function withJoinRecord(host: HostFacts, record: OperationRecord | undefined): HostFacts {
+    const marker = ownershipMarkerOf(host);
+    if (record?.kind !== "add" || marker?.applied === undefined || marker.operation !== undefined) return host;
+    const { paths: _, ...settings } = marker.applied;
+    return { ...host, marker: { ...marker, operation: { ...record, settings: [settings] } } };
 }

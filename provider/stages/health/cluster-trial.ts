@@ -31,7 +31,7 @@ import { loggedStage, nothingToDo, stage, stageValue, withWarning } from "../sta
 import { type ObservationScope, observeCluster } from "./observe-cluster";
 import { MAX_SOURCE_HOSTS, findSourceHost } from "./traffic";
 
-const STAGE = "checking the cluster";
+const STAGE = "verifying the cluster";
 /** The following are milliseconds. A new leader applies its manifests, and their pods are replaced, within this time. */
 const SETTLE_TIME = 10_000;
 /** A changed Corefile restarts no pod: the kubelet takes up to 90 s to update the file, and CoreDNS 45 s to reload it. */

@@ -34,6 +34,14 @@ async function killLate(scene: Scene, inputs: SharedInputs): Promise<void> {
     await scene.wait();
 }
 
+/** Like a kill after the operation has also released its lock. */
+async function upWithoutSaving(scene: Scene, inputs: SharedInputs): Promise<void> {
+    const stored = structuredClone(scene.stack.state.get("pool-n2"));
+    await scene.up(withW2(inputs));
+    if (stored === undefined) scene.stack.state.delete("pool-n2");
+    else scene.stack.state.set("pool-n2", stored);
+}
+
 /** Checks whether each of `SETTINGS` is in effect, and that no drift remains. */
 async function assertSettings(scene: Scene, areSet: boolean): Promise<void> {
     const { units, files } = scene.sim.getHost("w2");
@@ -48,10 +56,19 @@ async function assertSettings(scene: Scene, areSet: boolean): Promise<void> {
 
 describeScenes("after a kill that precedes only the saving of the state", __filename, [
     ...[true, false].map((areAdded): SceneCase => ({
-        title: `a create reports the ${areAdded ? "added" : "dropped"} inputs, and the next run applies the change`,
+        title: `a create that resumes its join applies the ${areAdded ? "added" : "dropped"} inputs`,
         start,
         async play(scene) {
             await killLate(scene, areAdded ? {} : SETTINGS);
+            await scene.up(withW2(areAdded ? SETTINGS : {}));
+            await assertSettings(scene, areAdded);
+        },
+    })),
+    ...[true, false].map((areAdded): SceneCase => ({
+        title: `a create that adopts its node reports the ${areAdded ? "added" : "dropped"} inputs, and the next run applies the change`,
+        start,
+        async play(scene) {
+            await upWithoutSaving(scene, areAdded ? {} : SETTINGS);
             const program = withW2(areAdded ? SETTINGS : {});
             await scene.up(program);
             assert.match(scene.warnings, /other values of installFlags, taints, environment, files\./);
@@ -68,7 +85,7 @@ describeScenes("after a kill that precedes only the saving of the state", __file
             failingScripts.set("install-service", "the disk is full");
             await scene.tryUp(withW2(inputs));
             failingScripts.clear();
-            await killLate(scene, inputs);
+            await upWithoutSaving(scene, inputs);
             const program = withW2({ ...inputs, restartTriggers: [2] });
             await scene.up(program);
             assert.match(scene.warnings, /other values of restartTriggers\./);
