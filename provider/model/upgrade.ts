@@ -104,10 +104,12 @@ export function isContainerdDropIn(path: string): boolean {
     return /^\/etc\/k0s\/containerd\.d\/[^/]+\.toml$/.test(path);
 }
 
-/** What k0s validates in a containerd drop-in. */
+/** What k0s and containerd validate in a containerd drop-in. */
 export interface DropInSummary {
     /** If set, the other fields are empty. */
     readonly syntaxErrorLine?: number;
+    /** The first syntax that k0s accepts and containerd 2 rejects, in words. */
+    readonly lenientSyntax?: string | undefined;
     /** The top-level `version`. An integer is a bigint. */
     readonly version?: unknown;
     readonly hasLegacyCriPlugin: boolean;

@@ -35,10 +35,11 @@ export async function parseRegistrySettings(file: string, content: string): Prom
 export async function summarizeDropIn(content: string): Promise<DropInSummary> {
     const settings = await parseToml(content);
     if (typeof settings === "number") return { syntaxErrorLine: settings, hasLegacyCriPlugin: false };
-    const syntaxErrorLine = findUnsupportedSyntax(content);
+    const structure = withoutStringsAndComments(content);
+    const syntaxErrorLine = findUnsupportedSyntax(structure);
     if (syntaxErrorLine !== undefined) return { syntaxErrorLine, hasLegacyCriPlugin: false };
     const hasLegacyCriPlugin = "io.containerd.grpc.v1.cri" in objectOrEmpty(settings["plugins"]);
-    return { version: settings["version"], hasLegacyCriPlugin };
+    return { version: settings["version"], hasLegacyCriPlugin, lenientSyntax: findLenientSyntax(structure) };
 }
 
 /** Returns the top-level table, or the line of a syntax error. */
@@ -55,19 +56,39 @@ async function parseToml(content: string): Promise<RawObject | number> {
 
 const STRING_OR_COMMENT = /"""(?:\\[^]|[^\\])*?"{3,5}|'''[^]*?'{3,5}|"(?:\\.|[^"\\])*"|'[^']*'|#.*/g;
 
-/**
- * smol-toml accepts TOML 1.1, but k0s's parser (go-toml 1.9) rejects its escapes `\e` and `\x`, and a trailing comma in
- * an inline table. Returns the line of the first such construct in a valid document.
- */
-function findUnsupportedSyntax(content: string): number | undefined {
-    // Keep only the line breaks of strings and comments, and a backslash for an unsupported escape.
-    const structure = content.replace(STRING_OR_COMMENT, (token) => {
+/** Keeps only the line breaks of a valid document's strings and comments, and a backslash for an unsupported escape. */
+function withoutStringsAndComments(content: string): string {
+    return content.replace(STRING_OR_COMMENT, (token) => {
         const hasEscape = token.startsWith('"') && /\\[ex]/.test(token.replaceAll("\\\\", ""));
-        const placeholder = token.startsWith("#") ? "" : "s";
-        return (hasEscape ? "\\" : placeholder) + token.replace(/[^\n]/g, "");
+        return token.startsWith("#") ? "" : `${hasEscape ? "\\" : ""}"${token.replace(/[^\n]/g, "")}"`;
     });
-    const index = structure.search(/\\|,\s*\}/);
-    return index < 0 ? undefined : structure.slice(0, index).split("\n").length;
+}
+
+/**
+ * smol-toml accepts TOML 1.1, but k0s's parser (go-toml 1.9) rejects its escapes `\e` and `\x`, a trailing comma in an
+ * inline table, and a time without seconds. Returns the line of the first such construct.
+ */
+function findUnsupportedSyntax(structure: string): number | undefined {
+    const index = structure.search(/\\|,\s*\}|(?<![:+-])\d\d:\d\d(?!:)/);
+    return index < 0 ? undefined : lineAt(structure, index);
+}
+
+/** The parser of containerd 2.3 (go-toml 2.3) also rejects a byte order mark, and line breaks in an inline table. */
+function findLenientSyntax(structure: string): string | undefined {
+    if (structure.startsWith("\ufeff")) return "a byte order mark";
+    const openBrackets: string[] = [];
+    // A string or an array in an inline table may have line breaks.
+    for (const { 0: token, index } of structure.matchAll(/"\n*"|[[\]{}\n]/g)) {
+        if (token === "[" || token === "{") openBrackets.push(token);
+        else if (token === "]" || token === "}") openBrackets.pop();
+        else if (token === "\n" && openBrackets.at(-1) === "{")
+            return `a line break in an inline table (line ${lineAt(structure, index)})`;
+    }
+    return undefined;
+}
+
+function lineAt(text: string, index: number): number {
+    return text.slice(0, index).split("\n").length;
 }
 
 function extractRegistrySettings(file: string, settings: RawObject): RegistrySettings {

@@ -22,8 +22,13 @@ export interface DropInReader {
 
 export interface DropInProblem {
     readonly what: string;
-    /** False for a syntax error before k0s 1.36, whose parser (go-toml 1.9) tolerates a few kinds of invalid TOML. */
+    /**
+     * False before k0s 1.36, whose parser (go-toml 1.9) tolerates a few kinds of invalid TOML, and which merges some
+     * drop-ins before containerd reads them.
+     */
     readonly isCertain: boolean;
+    /** k0s and containerd start, but the file may have no effect. */
+    readonly isIgnored?: true;
 }
 
 /**
@@ -31,16 +36,42 @@ export interface DropInProblem {
  * pre-flight checks parse them and require version 3 (`ValidateConfigFile`), even if it runs no containerd.
  */
 export function findDropInProblem(path: string, summary: DropInSummary, k0s: DropInReader): DropInProblem | undefined {
-    const { syntaxErrorLine, version } = summary;
-    const hasContainerd2 = !isBeforeMinor(k0s.version, 36);
-    const hasPreflight = hasContainerd2 && allFlagValues(k0s.flags, "--ignore-pre-flight-checks").at(-1) !== "true";
-    const runsContainerd = (lastFlagValue(k0s.flags, "--cri-socket") ?? "") === "";
-    if (syntaxErrorLine !== undefined && (hasPreflight || runsContainerd))
-        return { what: `${path} is not valid TOML (line ${syntaxErrorLine})`, isCertain: hasContainerd2 };
+    const { syntaxErrorLine, version, lenientSyntax } = summary;
+    const hasPreflight =
+        hasContainerd2(k0s) && allFlagValues(k0s.flags, "--ignore-pre-flight-checks").at(-1) !== "true";
+    if (syntaxErrorLine !== undefined && (hasPreflight || runsContainerd(k0s)))
+        return { what: `${path} is not valid TOML (line ${syntaxErrorLine})`, isCertain: hasContainerd2(k0s) };
+    if (runsContainerd(k0s)) {
+        if (!hasContainerd2(k0s)) return findContainerd1Problem(path, summary);
+        if (lenientSyntax !== undefined)
+            return { what: `${path} has ${lenientSyntax}, which containerd rejects`, isCertain: true };
+    }
     if (!hasPreflight) return undefined;
     if (isLegacyDropIn(summary)) return { what: legacyDropInMessage(path), isCertain: true };
     if (version === undefined || version === 3n) return undefined;
     return { what: `${path} must have \`version = 3\` for k0s ${k0s.version}`, isCertain: true };
+}
+
+/**
+ * containerd 1.7 rejects a version above 2, but checks only the version of its last import. That import is the file
+ * into which k0s merges the drop-ins that configure the CRI plugin of containerd 1.
+ */
+function findContainerd1Problem(
+    path: string,
+    { version, hasLegacyCriPlugin }: DropInSummary,
+): DropInProblem | undefined {
+    if (typeof version !== "bigint" || version <= 2n) return undefined;
+    if (hasLegacyCriPlugin) return { what: `${path} must have \`version = 2\` before k0s 1.36`, isCertain: false };
+    const what = `${path} is in containerd 2 format, so its registry and runtime settings have no effect before k0s 1.36`;
+    return { what, isCertain: false, isIgnored: true };
+}
+
+export function hasContainerd2({ version }: DropInReader): boolean {
+    return !isBeforeMinor(version, 36);
+}
+
+export function runsContainerd({ flags }: DropInReader): boolean {
+    return (lastFlagValue(flags, "--cri-socket") ?? "") === "";
 }
 
 export function isLegacyDropIn({ version, hasLegacyCriPlugin }: DropInSummary): boolean {
@@ -54,6 +85,9 @@ export interface DropInUse {
 }
 
 /** Whether the problem refuses an operation. Otherwise it causes a warning. */
-export function blocksOperation({ isCertain }: DropInProblem, { isWrittenToNode, startsK0s }: DropInUse): boolean {
-    return isWrittenToNode || (startsK0s && isCertain);
+export function blocksOperation(
+    { isCertain, isIgnored }: DropInProblem,
+    { isWrittenToNode, startsK0s }: DropInUse,
+): boolean {
+    return isIgnored !== true && (isWrittenToNode || (startsK0s && isCertain));
 }

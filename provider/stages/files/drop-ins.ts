@@ -72,7 +72,7 @@ export const checkDropIns = onlyIf(
         for (const { path, content, ...problem } of [...desired, ...existing]) {
             const isWrittenToNode = isUpdate && path in files && content !== (await readText(target, path, deadline));
             if (blocksOperation(problem, { isWrittenToNode, startsK0s })) refusals.push(problem.what);
-            else log.warn(describeFailedStart([problem]));
+            else log.warn(describeProblems([problem]));
         }
         if (refusals.length === 0) return;
         throw new RefusedError({
@@ -107,10 +107,16 @@ export async function invalidDropInsWarning(
     if (!runsWorkloads(node) || k0sUnitOf(node.hostFacts) === undefined) return undefined;
     const { dropIns = [] } = node.hostFacts;
     const problems = await findHostDropInProblems(node.target, dropIns, readerOf(node), deadline);
-    return problems.length === 0 ? undefined : describeFailedStart(problems);
+    return problems.length === 0 ? undefined : describeProblems(problems);
 }
 
 const FIX_ADVICE = "Correct or remove the file in `files`, or on the host if `files` does not list it";
+
+function describeProblems(problems: readonly DropInProblem[]): string {
+    const failures = problems.filter(({ isIgnored }) => isIgnored !== true);
+    const notes = problems.filter(({ isIgnored }) => isIgnored === true).map(({ what }) => what);
+    return [...(failures.length === 0 ? [] : [describeFailedStart(failures)]), ...notes].join(". ");
+}
 
 function describeFailedStart(problems: readonly DropInProblem[]): string {
     const verb = problems.some(({ isCertain }) => isCertain) ? "will" : "may";

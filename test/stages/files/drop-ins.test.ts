@@ -17,8 +17,16 @@ describe("a containerd drop-in", () => {
     const VALID = /^$/;
     const CASES: readonly (readonly [content: string, version: string, expected: RegExp, flag?: string])[] = [
         ["", NEW, VALID],
-        ["\ufeffversion = 3\r\n", NEW, VALID],
-        ["version = 3\n", OLD, VALID],
+        ["version = 3\r\n", NEW, VALID],
+        ["\ufeffversion = 3\n", NEW, /byte order mark/],
+        ["\ufeffversion = 3\n", NEW, VALID, "--cri-socket=remote:/run/c.sock"],
+        ["\ufeffa = {\n  b = 1\n}\n", OLD, VALID],
+        ['\na = { b = "c"\n}\n', NEW, /inline table \(line 2\)/, "--ignore-pre-flight-checks"],
+        ['a = { b = [\n{ c = 1 },\n], d = """\n{""" } # {\n', NEW, VALID],
+        ["a = 07:32\n", NEW, SYNTAX],
+        ["a = 1979-05-27T07:32:00-07:00\n", NEW, VALID],
+        ["version = 3\n", OLD, /no effect before k0s 1.36/],
+        [`version = 3\n${LEGACY_CRI}`, OLD, /must have `version = 2`/],
         [`version = 2\n${LEGACY_CRI}`, OLD, VALID],
         ['disabled_plugins = [\n  "io.containerd.grpc.v1.cri",\n]\n', NEW, VALID],
         ['a = { b = [1,], c = \',}\' } # ,}\nd = \'\\e\'\ne = "\\\\e"\nf = """,\n}"""\n', NEW, VALID],
@@ -54,7 +62,7 @@ describe("a containerd drop-in", () => {
             assert.equal((error as Error).name, "RefusedError");
             return "refused";
         }
-        return lines.some((line) => line.includes("next start")) ? "warned" : "passed";
+        return lines.some((line) => line.includes(PATH)) ? "warned" : "passed";
     }
 
     it("with a syntax error is not written to a node of any version", async () => {
@@ -68,6 +76,15 @@ describe("a containerd drop-in", () => {
     it("that the parser of k0s 1.35 may tolerate blocks neither a join nor a restart", async () => {
         assert.equal(await check({ version: OLD, startsK0s: true, isUpdate: false }), "warned");
         assert.equal(await check({ version: OLD, startsK0s: true }, TYPO), "warned");
+    });
+
+    it("of version 3 is refused before k0s 1.36 only if it would stop containerd", async () => {
+        const write = (content: string): Promise<string> =>
+            check({ version: OLD, files: { [PATH]: { content, mode: "0600", owner: "root", group: "root" } } });
+        assert.deepEqual(
+            [await write("version = 3\n"), await write(`version = 3\n${LEGACY_CRI}`)],
+            ["warned", "refused"],
+        );
     });
 
     it("is skipped if its source does not exist yet", async () => {
