@@ -116,5 +116,9 @@ export interface DropInSummary {
 }
 
 export function legacyDropInMessage(path: string): string {
-    return `${path} is in containerd 1 format, which k0s 1.36 rejects; convert it to version 3`;
+    return `${path} is in containerd 1 format, which k0s 1.36 rejects; it requires version 3`;
 }
+
+/** For a refused upgrade to k0s 1.36, which writes `files` just before the restart. */
+export const CONVERT_DROP_IN_ADVICE =
+    "Put the converted drop-in into `files` in the same run as the new `k0s.version`: an older k0s ignores or rejects version 3. If `files` does not list it yet, first move the host's file out of its directory.";

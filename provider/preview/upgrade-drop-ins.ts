@@ -1,7 +1,7 @@
 import { summarizeDropIn } from "../adapters/k0s/containerd-config";
 import { isLegacyDropIn } from "../decide/host/drop-ins";
 import { objectOrEmpty, type RawObject, stringify } from "../model/raw-object";
-import { isContainerdDropIn, legacyDropInMessage, movesToContainerd2 } from "../model/upgrade";
+import { CONVERT_DROP_IN_ADVICE, isContainerdDropIn, legacyDropInMessage, movesToContainerd2 } from "../model/upgrade";
 import type { NodeOutputs } from "../state/outputs";
 import { findNewTargetVersion, upgradeRefusedError } from "../state/pending-upgrade";
 
@@ -12,6 +12,7 @@ export async function requireConvertedDropIns(olds: NodeOutputs, news: RawObject
     for (const [path, file] of Object.entries(objectOrEmpty(news["files"]))) {
         if (!isContainerdDropIn(path)) continue;
         const summary = await summarizeDropIn(stringify(objectOrEmpty(file)["content"]));
-        if (isLegacyDropIn(summary)) throw upgradeRefusedError(olds, change, legacyDropInMessage(path));
+        if (isLegacyDropIn(summary))
+            throw upgradeRefusedError(olds, change, legacyDropInMessage(path), CONVERT_DROP_IN_ADVICE);
     }
 }

@@ -69,7 +69,12 @@ export function findNewTargetVersion(olds: NodeOutputs, news: RawObject): NewTar
     return to === readTargetVersion({ ...olds }) ? undefined : { from, to };
 }
 
-export function upgradeRefusedError(olds: NodeOutputs, { from, to }: NewTargetVersion, problem: string): RefusedError {
+export function upgradeRefusedError(
+    olds: NodeOutputs,
+    { from, to }: NewTargetVersion,
+    problem: string,
+    fix?: string,
+): RefusedError {
     const rollForwardAdvice = isOlder(to, from)
         ? ` Set \`k0s.version\` to ${from} again, which also finishes a rollout that has stopped.`
         : "";
@@ -77,7 +82,10 @@ export function upgradeRefusedError(olds: NodeOutputs, { from, to }: NewTargetVe
         stage: "planning the upgrade",
         host: stringify(olds.host),
         what: problem,
-        advice: `The node was not changed.${rollForwardAdvice} If it no longer runs ${from}, run \`pulumi refresh\` first.`,
+        advice: [
+            fix,
+            `The node was not changed.${rollForwardAdvice} If it no longer runs ${from}, run \`pulumi refresh\` first.`,
+        ],
         topic: "upgrade-refused",
     });
 }

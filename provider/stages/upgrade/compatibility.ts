@@ -15,7 +15,7 @@ import { runsWorker } from "../../decide/state/role";
 import { splitFlag } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import { crossesMinor, isOlder } from "../../model/k0s-version";
-import { movesToContainerd2, findUpgradePathProblem } from "../../model/upgrade";
+import { CONVERT_DROP_IN_ADVICE, movesToContainerd2, findUpgradePathProblem } from "../../model/upgrade";
 import { measureHostClock } from "../checks/preflight";
 import { findDesiredDropInProblems, findHostDropInProblems } from "../files/drop-ins";
 import type { HostContext } from "../operation";
@@ -65,11 +65,15 @@ export const checkCompatibility = stage(
             await warnOfCustomContainerdConfig(operation, upgrade);
             return;
         }
+        const namesDropIn = problems.some((problem) => problem.includes(CONTAINERD_DROP_IN_DIR));
         throw new RefusedError({
             stage: COMPATIBILITY_STAGE,
             host: target.address,
             what: problems.join("; "),
-            advice: "k0s was not restarted. Fix the cause and run `pulumi up` again. A worker can also keep its current `k0s.version` for now.",
+            advice: [
+                namesDropIn ? CONVERT_DROP_IN_ADVICE : undefined,
+                "k0s was not restarted. Fix the cause and run `pulumi up` again. A worker can also keep its current `k0s.version` for now.",
+            ],
             topic: "upgrade-refused",
         });
     },

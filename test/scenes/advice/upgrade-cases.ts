@@ -78,7 +78,9 @@ export const UPGRADE_CASES: readonly AdviceCase[] = [
             await requestUpgrade(operator, K0S_VERSION);
             await operator.expectRefusal();
             assert.deepEqual(restarted(operator), []);
-            sim.getHost("w1").files.write(operator.quote(/(\/\S+) is in containerd 1 format/), "version = 3\n");
+            const path = operator.quote(/(\/\S+) is in containerd 1 format[^]*into `files` in the same run/);
+            sim.getHost("w1").files.remove(path);
+            operator.declare("w1", { files: { [path]: { content: "version = 3\n" } } });
         },
     },
     {
