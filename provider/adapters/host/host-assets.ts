@@ -23,6 +23,8 @@ export interface HostAssets {
         flags: readonly string[],
         deadline: Deadline,
     ): Promise<string | undefined>;
+    /** Has containerd parse a temporary copy of a drop-in. Undefined if it accepts the file, or cannot be run. */
+    findDropInError(trial: DropInTrial, deadline: Deadline): Promise<{ readonly line?: number } | undefined>;
     /** Removes the files, then the directories that are empty, children first. Returns what could not be removed. */
     remove(files: readonly string[], directories: readonly string[], deadline: Deadline): Promise<readonly string[]>;
 
@@ -52,6 +54,14 @@ export interface FileFacts {
     readonly sha256: string | undefined;
     /** `<size in bytes> <modification time in Unix seconds>`. Only for regular files. */
     readonly sizeAndMtime?: string | undefined;
+}
+
+export interface DropInTrial {
+    /** The path of the containerd binary. */
+    readonly containerd: string;
+    /** The version of the configuration that imports the drop-in. */
+    readonly configVersion: number;
+    readonly content: string;
 }
 
 export interface HostImages {

@@ -45,6 +45,7 @@ export const SCRIPT_NAMES = [
     "own-files",
     "unknown-names",
     "check-flags",
+    "check-drop-in",
     "remove-material",
     "selinux-rules",
     "selinux-label",

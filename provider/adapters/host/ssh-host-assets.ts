@@ -1,6 +1,14 @@
 import type { Deadline } from "../../basics/deadline";
 import { CommandError, InputError } from "../../basics/errors";
-import type { FileFacts, HostImages, HostAssets, AccountNames, PathPermissions, SelinuxChange } from "./host-assets";
+import type {
+    DropInTrial,
+    FileFacts,
+    HostImages,
+    HostAssets,
+    AccountNames,
+    PathPermissions,
+    SelinuxChange,
+} from "./host-assets";
 import type { SelinuxRule } from "../../model/host";
 import type { NodeKind } from "../../model/inputs";
 import type { ScriptName, ScriptVariables } from "./script-protocol";
@@ -96,6 +104,21 @@ export class SshHostAssets implements HostAssets {
         const namesWithPrefix = (kind: string): string[] =>
             output.filter((line) => line.startsWith(kind)).map((line) => line.slice(kind.length));
         return { users: namesWithPrefix("user "), groups: namesWithPrefix("group ") };
+    }
+
+    async findDropInError(
+        { containerd, configVersion, content }: DropInTrial,
+        deadline: Deadline,
+    ): Promise<{ readonly line?: number } | undefined> {
+        const values = {
+            CONTAINERD: containerd,
+            VERSION: String(configVersion),
+            CONTENT: Buffer.from(content).toString("base64"),
+        };
+        const output = await this.run("check-drop-in", values, "checking containerd drop-ins", "failed", deadline);
+        const line = /^rejected (\d*)$/m.exec(output.toString())?.[1];
+        if (line === undefined) return undefined;
+        return line === "" ? {} : { line: Number(line) };
     }
 
     async findFlagError(

@@ -66,6 +66,15 @@ function findContainerd1Problem(
     return { what, isCertain: false, isIgnored: true };
 }
 
+/** The problem of a drop-in that the host's own containerd has failed to load. */
+export function rejectedByContainerd(path: string, line: number | undefined, k0s: DropInReader): DropInProblem {
+    const position = line === undefined ? "" : ` (line ${line})`;
+    return {
+        what: `containerd cannot load ${path}${position}: check its plugin names and the types of its values`,
+        isCertain: hasContainerd2(k0s),
+    };
+}
+
 export function hasContainerd2({ version }: DropInReader): boolean {
     return !isBeforeMinor(version, 36);
 }

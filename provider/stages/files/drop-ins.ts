@@ -9,13 +9,16 @@ import {
     type DropInProblem,
     type DropInReader,
     findDropInProblem,
+    hasContainerd2,
+    rejectedByContainerd,
+    runsContainerd,
     unmanagedDropInsOf,
 } from "../../decide/host/drop-ins";
 import { k0sUnitOf } from "../../decide/state/scenario";
 import type { HostFacts } from "../../model/host";
 import type { HostFile, NodeInputs } from "../../model/inputs";
 import { isContainerdDropIn } from "../../model/upgrade";
-import { type HostContext, type InstallContext, runsWorkloads } from "../operation";
+import { type HostContext, type HostOperation, runsWorkloads } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS, commandDeadline } from "../timing";
 
@@ -57,7 +60,7 @@ export function listDropInsExcept({ dropIns = [] }: HostFacts, replacedPaths: re
     return dropIns.filter((path) => !replacedPaths.includes(path));
 }
 
-type DropInTarget = HostContext & Pick<InstallContext, "wasAlreadyChanged">;
+type DropInTarget = HostContext & Pick<HostOperation, "wasAlreadyChanged" | "isDryRun">;
 
 export const checkDropIns = onlyIf(
     (operation: DropInTarget, { files, existingPaths }: DropInChange) =>
@@ -66,10 +69,12 @@ export const checkDropIns = onlyIf(
         const { target, log } = operation;
         const { files, existingPaths, startsK0s, isUpdate } = change;
         const k0s = readerOf(operation, change);
-        const desired = await findDesiredDropInProblems(files, k0s);
-        const existing = await findHostDropInProblems(target, existingPaths, k0s, deadline);
+        const askContainerd = isUpdate ? containerdCheckOf(operation, k0s, deadline) : undefined;
+        const read = (path: string): Promise<string> =>
+            path in files ? readDesiredText(files, path) : readText(target, path, deadline);
+        const problems = await findDropInProblems([...Object.keys(files), ...existingPaths], read, k0s, askContainerd);
         const refusals: string[] = [];
-        for (const { path, content, ...problem } of [...desired, ...existing]) {
+        for (const { path, content, ...problem } of problems) {
             const isWrittenToNode = isUpdate && path in files && content !== (await readText(target, path, deadline));
             if (blocksOperation(problem, { isWrittenToNode, startsK0s })) refusals.push(problem.what);
             else log.warn(describeProblems([problem]));
@@ -83,6 +88,26 @@ export const checkDropIns = onlyIf(
         });
     }),
 );
+
+type ContentCheck = (path: string, content: string) => Promise<DropInProblem | undefined>;
+
+/**
+ * Only containerd knows the types of its settings. k0s extracts that binary when it starts, so it can be asked only for
+ * the running version. A dry run does not ask, because that takes a temporary file.
+ */
+function containerdCheckOf(
+    { target, hostFacts: { status }, isDryRun }: DropInTarget,
+    k0s: DropInReader,
+    deadline: Deadline,
+): ContentCheck | undefined {
+    const isRunning = status.state === "responding" && status.version === k0s.version;
+    if (isDryRun === true || !isRunning || !runsContainerd(k0s)) return undefined;
+    const parser = { containerd: `${status.dataDir}/bin/containerd`, configVersion: hasContainerd2(k0s) ? 3 : 2 };
+    return async (path, content) => {
+        const error = await target.assets.findDropInError({ ...parser, content }, deadline);
+        return error && rejectedByContainerd(path, error.line, k0s);
+    };
+}
 
 /**
  * Checks the drop-ins that the host has now, for use after commands that may have changed them. Skips `replacedPaths`,
@@ -143,9 +168,12 @@ interface InvalidDropIn extends DropInProblem {
 }
 
 /** Skips a `source` that cannot be read, which `checkFiles` reports. */
+function readDesiredText(files: NodeInputs["files"], path: string): Promise<string> {
+    return readHostFileText(files[path] as HostFile).catch(() => "");
+}
+
 export function findDesiredDropInProblems(files: NodeInputs["files"], k0s: DropInReader): Promise<InvalidDropIn[]> {
-    const read = (path: string): Promise<string> => readHostFileText(files[path] as HostFile).catch(() => "");
-    return findDropInProblems(Object.keys(files), read, k0s);
+    return findDropInProblems(Object.keys(files), (path) => readDesiredText(files, path), k0s);
 }
 
 export function findHostDropInProblems(
@@ -161,10 +189,13 @@ export async function findDropInProblems(
     paths: readonly string[],
     read: (path: string) => Promise<string>,
     k0s: DropInReader,
+    askContainerd?: ContentCheck,
 ): Promise<InvalidDropIn[]> {
     const problems = paths.filter(isContainerdDropIn).map(async (path) => {
         const content = await read(path);
-        const problem = findDropInProblem(path, await summarizeDropIn(content), k0s);
+        const predicted = findDropInProblem(path, await summarizeDropIn(content), k0s);
+        const mayLoad = predicted === undefined || predicted.isIgnored === true;
+        const problem = (mayLoad ? await askContainerd?.(path, content) : undefined) ?? predicted;
         return problem === undefined ? [] : [{ ...problem, path, content }];
     });
     return (await Promise.all(problems)).flat();

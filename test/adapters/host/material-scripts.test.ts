@@ -52,6 +52,38 @@ describeWithBothToolsets("the check of k0s's flags", () => {
     }
 });
 
+/** Like containerd, quotes the configuration both in its output and in its errors. */
+const CONTAINERD = `cat >/run/fake/containerd <<'END OF CONTAINERD'
+#!/bin/sh
+content=$(cat "$(dirname "$2")/drop-in")
+case $content in
+syntax*) echo "containerd: failed to unmarshal TOML at row 2 column 9: $content" >&2; exit 1 ;;
+type*) echo "containerd: Can't convert $content(string) to int" >&2; exit 1 ;;
+esac
+echo "$content"
+END OF CONTAINERD
+printf '#!/bin/sh\\nexit 1\\n' >/run/fake/broken
+chmod +x /run/fake/containerd /run/fake/broken`;
+
+describeWithBothToolsets("the check of a containerd drop-in", () => {
+    for (const [binary, content, said] of [
+        ["containerd", "valid hunter2", ""],
+        ["containerd", "syntax hunter2", "rejected 2\n"],
+        ["containerd", "type hunter2", "rejected \n"],
+        ["broken", "valid hunter2", ""],
+    ] as const) {
+        it(`prints only the verdict of ${binary} on "${content}", and leaves no copy`, () => {
+            const values = {
+                CONTAINERD: `/run/fake/${binary}`,
+                VERSION: "3",
+                CONTENT: Buffer.from(content).toString("base64"),
+            };
+            const answer = runInNamespace("check-drop-in", values, CONTAINERD, "ls /run | grep drop-in || true");
+            assert.deepEqual([answer.exitCode, answer.stdout, answer.stderr, answer.seen], [0, said, "", []]);
+        });
+    }
+});
+
 describeWithBothToolsets("the scripts for SELinux labels and services", () => {
     it("read all locally added label rules", () => {
         const { exitCode, stdout: said } = runInNamespace(

@@ -25,6 +25,7 @@ describeScenes("a containerd drop-in", __filename, [
                 [LEGACY_DROP_IN, /runtime.toml is in containerd 1 format[^]*Nothing was changed/],
                 [TYPO, /runtime.toml is not valid TOML \(line 2\)/],
                 [TYPO, /not valid TOML/],
+                ["[debug]\nlevel = 1 # hunter2\n", /containerd cannot load \S+ \(line 2\)[^]*Nothing was changed/],
             ] as const) {
                 const errors = await scene.tryUp({ all: withDropIn(content) });
                 assert.match(errors, error);

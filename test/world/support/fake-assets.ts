@@ -53,6 +53,7 @@ export function fakeAssets(
             users: users.filter((user) => !state.accounts.has(user)),
             groups: groups.filter((group) => !state.accounts.has(group)),
         }),
+        findDropInError: async () => undefined,
         findFlagError: async () => undefined,
         remove: async (removed) => {
             removed.forEach((path) => files.delete(path));

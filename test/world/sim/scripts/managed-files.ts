@@ -19,6 +19,13 @@ export const MANAGED_FILE_SCRIPTS = {
             return `${kind} ${mode.toString(8)} ${user} ${group} ${checksum} ${files.sizeAndMtime(path)}`;
         }),
 
+    /** Of the types that containerd checks, only that of the log level is simulated. */
+    "check-drop-in"({ files }, args) {
+        const lines = Buffer.from(args.get("CONTENT"), "base64").toString().split("\n");
+        const index = lines.findIndex((line) => /^level = \d/.test(line));
+        return index >= 0 && files.exists(args.get("CONTAINERD")) ? [`rejected ${index + 1}`] : [];
+    },
+
     /** Lists the files in the directory and in its immediate subdirectories. */
     "list-files": ({ files }, args) =>
         pathsIn(files, args.get("DIRECTORY"))
