@@ -8,20 +8,18 @@ import {
     clusterFaults,
     configsOf,
     controllersOf,
-    helmChart,
     holdersOf,
     K0S_YAML,
     kubeletServerOf,
-    patchCoreDns,
     SECOND_BALANCER,
     storedDrift,
-    withCharts,
     withSpec,
 } from "../../world/engine/settings";
 import type { SimEvent } from "../../world/sim";
 import { defineResource } from "../../world/sim/apps/custom-resources";
 import { Manifests } from "../../world/sim/k0s/manifests";
 import { readConfig } from "../../world/sim/k0s/node-config";
+import { helmChart, patchCoreDns, withCharts } from "../../world/support/k0s-config";
 import { advisedOverride, describeScenes } from "./scenes";
 
 const ALL = ["c1", "c2", "c3"];

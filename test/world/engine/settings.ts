@@ -14,17 +14,6 @@ export const SECOND_BALANCER = "192.0.2.201";
 export const withSpec = (spec: object, plane: SceneProgram["plane"] = {}) => ({
     plane: { ...plane, k0sConfig: { spec } },
 });
-export const helmChart = (name: string, version = "1.0.0") => ({
-    name,
-    chartname: `example/${name}`,
-    namespace: name,
-    version,
-});
-export const withCharts = (...charts: object[]) => ({ extensions: { helm: { charts } } });
-export const patchCoreDns = (kind: string, content: string) => ({
-    network: { coreDNS: { patches: [{ target: { kind, name: "coredns" }, patch: { content } }] } },
-});
-
 export function controllersOf({ sim }: Scene): ControllerDaemon[] {
     return [...sim.cluster.daemons].sort((one, other) => one.host.name.localeCompare(other.host.name));
 }

@@ -14,14 +14,12 @@ import {
     clusterFaults,
     configsOf,
     controllersOf,
-    helmChart,
     kubeletServerOf,
-    patchCoreDns,
     storedDrift,
-    withCharts,
     withSpec,
 } from "../../engine/settings";
 import { Manifests } from "../../sim/k0s/manifests";
+import { helmChart, patchCoreDns, withCharts } from "../../support/k0s-config";
 import { LOCK_EXPIRY_SECONDS, type Mode, runTrial } from "../driver";
 
 interface SettingsEdit {
