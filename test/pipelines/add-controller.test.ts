@@ -37,6 +37,7 @@ const SETTLING = [
     "verifying the etcd cluster",
     "waiting for the API server",
     "waiting for the EtcdMember",
+    "checking the controller's processes",
     "waiting for the Node",
     "un-cordoning",
     "verifying etcd",

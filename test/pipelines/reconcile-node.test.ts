@@ -35,15 +35,29 @@ describe("repairing a node", () => {
     const expected: readonly (readonly [RepairAction, readonly string[], readonly string[]])[] = [
         ["nothing", ["marking the node"], []],
         ["adopt", ["marking the node"], []],
-        ["wait-ready", ["waiting for the Node", "marking the node"], []],
+        ["wait-ready", ["checking the controller's processes", "waiting for the Node", "marking the node"], []],
         [
             "start",
-            ["starting k0s", "waiting for k0s", "waiting for kubelet", "waiting for the Node", "marking the node"],
+            [
+                "starting k0s",
+                "waiting for k0s",
+                "waiting for kubelet",
+                "checking the controller's processes",
+                "waiting for the Node",
+                "marking the node",
+            ],
             START,
         ],
         [
             "restart",
-            ["restarting k0s", "waiting for k0s", "waiting for kubelet", "waiting for the Node", "marking the node"],
+            [
+                "restarting k0s",
+                "waiting for k0s",
+                "waiting for kubelet",
+                "checking the controller's processes",
+                "waiting for the Node",
+                "marking the node",
+            ],
             ["c3 service restart controller"],
         ],
     ];

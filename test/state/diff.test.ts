@@ -40,6 +40,7 @@ const OTHER: Readonly<Record<string, RawObject>> = {
     taints: { taints: ["a:NoSchedule"] },
     startupTaints: { startupTaints: ["b:NoSchedule"] },
     upgrade: { upgrade: "never" },
+    defaults: { defaults: "v1" },
     waitFor: { waitFor: "registered" },
     preview: { preview: "live" },
     k0sConfig: { k0sConfig: { spec: { network: { provider: "calico" } } } },

@@ -73,10 +73,12 @@ export function parseChartRollout(json: unknown): SystemRollout {
             ? undefined
             : /^v?(\d+\.\d+\.\d+\S*)$/.exec(spec.string("version") ?? "")?.[1];
     const hasVersion = version === undefined || status.string("version")?.replace(/^v/, "") === version;
+    // Helm quotes the values that it rejects, which may be secret.
+    const error = status.string("error")?.replace(/"(?:[^"\\]|\\.)*"/g, '"…"');
     const isApplied = hasVersion && status.string("valuesHash") === valuesHash && !metadata.has("deletionTimestamp");
     return {
         name: `Chart/${release}`,
-        waitsFor: status.string("error") || (isApplied ? undefined : "k0s has not applied it yet"),
+        waitsFor: error || (isApplied ? undefined : "k0s has not applied it yet"),
     };
 }
 
