@@ -16,7 +16,7 @@ import { withoutDuplicateError } from "./basics/duplicate-error";
 import type { UpdateResult } from "./operations/update/update-attempt";
 import type { Run } from "./run/run";
 import { requireInstallableSuccessor, versionFailures } from "./state/preview-version";
-import { requireUpgradePath, withPendingUpgrade } from "./state/pending-upgrade";
+import { findNewTargetVersion, requireUpgradePath, withPendingUpgrade } from "./state/pending-upgrade";
 
 /** The dynamic provider interface. Pulumi calls it through the serialised code that is stored with each resource. */
 export interface NodeProvider {
@@ -118,7 +118,8 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 const isReplaced = result.replaces.length > 0;
                 recordInRun({ ...migratedOlds });
                 requireUpgradePath(migratedOlds, news, result);
-                await load.dropIns().requireConvertedDropIns(migratedOlds, news);
+                if (findNewTargetVersion(migratedOlds, news) !== undefined)
+                    await load.dropIns().requireConvertedDropIns(migratedOlds, news);
                 requireInstallableSuccessor(olds, news, result);
                 run.program.recordDiff(kind, migratedOlds, news, result);
                 // A refresh calls `diff` too, without a `check`.
