@@ -110,7 +110,8 @@ export interface NodeArgs {
     preview?: Input<"offline" | "live">;
     /**
      * Selects the recommended behaviour. With `v1`, the node restarts to load a worker setting that the controllers'
-     * `k0sConfig` changes, such as its worker profile. Default: that of the control plane whose `cluster` the node takes.
+     * `k0sConfig` changes, such as its worker profile, and a run that removes a controller cannot also change a
+     * cluster-wide setting. Default: that of the control plane whose `cluster` the node takes.
      */
     defaults?: Input<"v1">;
     /** How the node is drained before a removal, an upgrade or maintenance. A change applies to later operations. */

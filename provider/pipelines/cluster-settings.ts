@@ -9,9 +9,8 @@ import { isDeepStrictEqual } from "node:util";
 import { bestEffort } from "../basics/best-effort";
 import { MkeError, RefusedError, reasonOf, withAdvice } from "../basics/errors";
 import { shortList } from "../basics/text";
-import { compareSettingValues, namesWithEffect, refuseFixedSettings } from "../decide/settings/changes";
+import { namesWithEffect, refuseFixedSettings } from "../decide/settings/changes";
 import { inputsBeforeEdit, inputsWithSettings } from "../decide/settings/revert";
-import { findSettingRow } from "../decide/settings/table";
 import { listPendingSettings, listSettingsToLoad } from "../decide/settings/workers";
 import { ownershipMarkerOf } from "../decide/state/identity";
 import { lastGoodSettingsOf, settingsOf, settingsWithVariables } from "../decide/tasks/changes";
@@ -23,11 +22,12 @@ import { measureBalancerRotation, waitForBalancerRotation } from "../stages/chec
 import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { requireReferencedFiles } from "../stages/files/files-in-use";
 import { writeManagedFiles } from "../stages/files/managed-files";
-import { waitForWorkingCluster } from "../stages/health/cluster-trial";
+import { waitForWorkingCluster, endTrialIfNodeIsDown } from "../stages/health/cluster-trial";
 import { waitForProcesses } from "../stages/health/processes";
 import { extendLockLease } from "../stages/hold-lock";
 import { runAfterStart, runBeforeStop } from "../stages/hooks";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
+import { reconcileControlPlaneTaint } from "../stages/node/mark-node";
 import { clearPendingSettings, markPendingSettings, unmarkPendingSettings } from "../stages/node/pending-settings";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { throwIfNodeRenamed, waitForNode } from "../stages/node/wait-for-node";
@@ -154,12 +154,16 @@ export async function revertHarmfulSettings(
     const controllers = operation.peers?.listControllers() ?? [];
     const hosts = [operation.inputs, ...operation.inputs.cluster.controllers].map(({ host }) => host);
     const waiver = `To apply the settings without this check, run ${acceptDegradedCommand(hosts)} with \`--refresh\`.`;
+    // The next run starts at the first controller, which this annotation would block.
+    const releaseTurn = (): Promise<void> => annotateNodeOrMember(operation, { [TURN_ANNOTATIONS.restart]: null });
     // The old settings are the ones that have broken the cluster.
-    if (trial.inherited.length > 0)
+    if (trial.inherited.length > 0) {
+        await bestEffort(releaseTurn());
         return withAdvice(
             harm,
-            `An earlier change of settings left the cluster like this, so nothing was rolled back. ${waiver}`,
+            `An earlier change of settings left the cluster like this, so nothing was rolled back. Another controller may still have that change: run \`pulumi up --refresh\`. ${waiver}`,
         );
+    }
     const ownInputs = inputsWithSettings(
         operation.inputs,
         lastGoodSettingsOf(operation.hostFacts, settings),
@@ -169,8 +173,7 @@ export async function revertHarmfulSettings(
     try {
         await revertController(await withFreshHostFacts(operation), ownInputs);
         reverted.push(operation.nodeName);
-        // A revert of the program starts at the first controller, which this annotation would block.
-        await annotateNodeOrMember(operation, { [TURN_ANNOTATIONS.restart]: null });
+        await releaseTurn();
         for (const peer of controllers) {
             const inputs = inputsBeforeEdit(peer, { ...operation, previousInputs: ownInputs });
             if (isDeepStrictEqual(settingsOf(inputs), settingsOf(peer.inputs))) continue;
@@ -178,7 +181,10 @@ export async function revertHarmfulSettings(
             reverted.push(peer.nodeName);
         }
         await unmarkPendingSettings(operation, namesWithEffect(reconfigure.value?.changes ?? [], "workers"));
-        await waitForWorkingCluster(operation, trial, { isRecovery: true });
+        await waitForWorkingCluster(operation, trial, { isRecovery: true }).catch(async (error: unknown) => {
+            await bestEffort(endTrialIfNodeIsDown(operation, trial));
+            throw error;
+        });
     } catch (error) {
         const outcome = `The rollback reached ${shortList(reverted) || "no controller"}, and the cluster has not recovered: ${reasonOf(error)}.`;
         return withAdvice(harm, `${outcome} Revert the edit and run \`pulumi up --refresh\`.`);
@@ -195,11 +201,7 @@ async function revertController(changed: HostOperation, inputs: NodeInputs): Pro
     const harmful = settingsWithVariables(changed.inputs);
     const plan = await compareSettings(operation, harmful);
     if (plan === undefined) return;
-    // Some settings may be added but not removed, such as the key with which Secrets may now be encrypted.
-    const refusal = refuseFixedSettings(
-        compareSettingValues(changed.inputs, inputs).filter(({ name }) => findSettingRow(name)?.effect !== "fixed"),
-        operation.permittedSettings,
-    );
+    const refusal = refuseFixedSettings(plan.changes, operation.permittedSettings);
     if (refusal !== undefined) throw new RefusedError(refusal);
     const record: OperationRecord = {
         ...buildOperationRecord(operation, RECONFIGURE),
@@ -215,6 +217,7 @@ async function revertController(changed: HostOperation, inputs: NodeInputs): Pro
         plan.dynamicConfig && step(rewriteDynamicConfig, plan.dynamicConfig),
         step(writeSettings, plan),
         plan.restart && restartController,
+        step(reconcileControlPlaneTaint, harmful),
         () => captureAppliedSettings(operation, commandDeadline()),
         () => writeHostMarker(operation, { ...record, restart: false }, commandDeadline()),
         plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),

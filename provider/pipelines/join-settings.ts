@@ -5,6 +5,7 @@ import { joinAttemptsOf, joinSettingsOf } from "../decide/tasks/join-attempts";
 import type { NodeSettings, OperationRecord, StoredNodeSettings } from "../model/host";
 import { findNodeByName } from "../model/node-lookup";
 import { isContainerdDropIn } from "../model/upgrade";
+import { checkJoinerSettings } from "../stages/checks/setting-effects";
 import { checkCurrentDropIns } from "../stages/files/drop-ins";
 import { requireFilesUnreferenced, requireReferencedFiles } from "../stages/files/files-in-use";
 import { findObsoleteFiles, removeManagedFiles, removeObsoleteFiles } from "../stages/files/managed-files";
@@ -30,6 +31,8 @@ export const updateJoinSettings = pipeline((operation: HostOperation, previousSe
     const { variables: _, ...storedSettings } = previousSettings;
     const attempts = joinAttemptsOf(operation.hostFacts) ?? [storedSettings];
     return [
+        // An unfinished bootstrap has no other controller to agree with.
+        operation.kind === "controller" && operation.clusterFacts.members.length > 1 && checkJoinerSettings,
         plan.captureFrom(dryRunReconfigure, previousSettings),
         step(removeJoinFiles, plan),
         step(applyJoinSettings, plan, attempts),

@@ -17,6 +17,7 @@ import { CommandError, messageOf, reasonOf, TimeoutError, withAdvice } from "../
 import { bestEffort } from "../basics/best-effort";
 import { omitUndefined } from "../basics/omit-undefined";
 import { ownershipMarkerOf } from "../decide/state/identity";
+import { usesDynamicConfig } from "../model/flags";
 import { HEALTH_CHECK } from "../model/health";
 import { type OperationRecord, RECONFIGURE } from "../model/host";
 import { findNodeByName } from "../model/node-lookup";
@@ -63,15 +64,20 @@ export const reconfigureNode = pipeline(
             settings: plan.settings,
             ...omitUndefined({ isReverted: ownershipMarkerOf(operation.hostFacts)?.operation?.isReverted }),
         };
+        // k0s must not start with an outdated ClusterConfig object. One that is in use is changed only after the restart
+        // has succeeded, because the restart's rollback restores only files.
+        const wasDynamic = usesDynamicConfig(operation.hostFacts.units.controller?.args ?? []);
+        const writeObject = plan.dynamicConfig && step(rewriteDynamicConfig, plan.dynamicConfig);
         return [
             step(recordReconfigure, record),
+            !wasDynamic && writeObject,
             step(writeSettings, plan),
             restart && [
                 step(restartOrRollBack, plan, { stopped, awaitsNode: true }),
                 // If the Node was NotReady before, the new settings are not to blame, so this causes no rollback.
                 !wasReady(operation) && waitForNode,
             ],
-            plan.dynamicConfig && step(rewriteDynamicConfig, plan.dynamicConfig),
+            wasDynamic && writeObject,
             () => captureAppliedSettings(operation, commandDeadline()),
             // k0s runs with its new settings, so a resumed run must not restart it again.
             restart && (() => writeHostMarker(operation, { ...record, restart: false }, commandDeadline())),

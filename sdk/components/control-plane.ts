@@ -149,7 +149,8 @@ export class MkeControlPlane extends sdk.ComponentResource {
             onDestroy === "reset" ? dropInvalidMinControllers(name, configuredMinimum) : configuredMinimum;
         // Pulumi starts the other nodes only after the first controller. `dependents` lists those nodes, so that the
         // first controller can check and prepare their hosts early, and test a changed `k0sConfig` from them.
-        const needsAllWorkers = bootstrap || args.upgrade !== undefined || args.k0sConfig !== undefined;
+        const hasConfig = [args, ...hostSpecs].some(({ k0sConfig }) => k0sConfig !== undefined);
+        const needsAllWorkers = bootstrap || hasConfig || (args.upgrade ?? args.defaults) !== undefined;
         const dependents = new Dependents(needsAllWorkers);
         for (const hostSpec of hostSpecs.slice(1))
             dependents.add(

@@ -23,7 +23,7 @@ describe("the effect of a changed k0s setting", () => {
         [
             "a default that is written out",
             {},
-            config({ network: { podCIDR: "10.244.0.0/16", dualStack: { enabled: false } } }),
+            config({ network: { podCIDR: "10.244.0.0/16", dualStack: { enabled: false, IPv6podCIDR: "" } } }),
             [],
         ],
         ["an unknown field", {}, config({ future: 1 }), ["cluster"]],

@@ -1,24 +1,28 @@
 /** Works out the inputs to which each controller returns when an edit has harmed the cluster. */
 import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
+import { readField, withField } from "../../model/config-fields";
 import type { StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
+import { isMissing } from "../../model/raw-object";
 import { settingsWithVariables } from "../tasks/changes";
+import { ENCRYPTION } from "./table";
 
 const SETTING_INPUTS = ["k0sConfig", "installFlags", "environment"] as const;
 
-/** `oldFiles` brings back the files that the edit has dropped, because the old settings may refer to them. */
+/** Encryption stays as it is. `oldFiles` brings back the files that the edit has dropped, because the old settings may refer to them. */
 export function inputsWithSettings(
     inputs: NodeInputs,
     settings: StoredNodeSettings,
     oldFiles: NodeInputs["files"],
 ): NodeInputs {
     const { k0sConfig: _, ...otherInputs } = inputs;
-    const {
-        k0sConfig,
-        installFlags,
-        variables = settings.environment === undefined ? {} : inputs.environment,
-    } = settings;
+    const path = ENCRYPTION.split(".");
+    const encryption = readField(inputs.k0sConfig, path);
+    const k0sConfig = isMissing(encryption)
+        ? settings.k0sConfig
+        : withField(settings.k0sConfig ?? {}, path, encryption);
+    const { installFlags, variables = settings.environment === undefined ? {} : inputs.environment } = settings;
     return {
         ...otherInputs,
         ...omitUndefined({ k0sConfig }),

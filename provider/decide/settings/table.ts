@@ -31,6 +31,8 @@ export interface SettingRow {
 export const EXTERNAL_ADDRESS = "spec.api.externalAddress";
 export const LOCAL_BALANCER = "spec.network.nodeLocalLoadBalancing";
 export const LOCAL_BALANCER_ENABLED = `${LOCAL_BALANCER}.enabled`;
+/** May be added but not removed, not even by a rollback, because objects may already be encrypted. */
+export const ENCRYPTION = "spec.api.extraArgs.encryption-provider-config";
 export const WORKER_PROFILES = "spec.workerProfiles";
 
 /** An environment variable with the names of the `fixed` settings that one run may change. */
@@ -43,7 +45,8 @@ const disabled = (names: string): string[] => names.split(" ").map((name) => `--
 /** The fixed settings that all controllers must share, so a new controller cannot differ in them either. */
 export const SHARED_FIXED_SETTINGS = [
     ...below("spec.network.", "serviceCIDR podCIDR clusterDomain dualStack primaryAddressFamily provider"),
-    ...below("spec.api.extraArgs.", "etcd-prefix encryption-provider-config"),
+    "spec.api.extraArgs.etcd-prefix",
+    ENCRYPTION,
 ];
 
 /** The first matching row decides. */
@@ -75,7 +78,7 @@ const ROWS: readonly SettingRow[] = [
     { effect: "fixed", names: flags("single init-only"), note: "the controller would no longer serve this cluster" },
     {
         effect: "fixed",
-        names: ["spec.api.extraArgs.encryption-provider-config"],
+        names: [ENCRYPTION],
         when: "removed",
         note: "the API server could not read the objects that are still encrypted",
     },
@@ -210,6 +213,8 @@ export const DEFAULT_VALUES: ReadonlyMap<string, unknown> = new Map(
         "spec.network.clusterDomain": "cluster.local",
         "spec.network.provider": "kuberouter",
         "spec.network.dualStack.enabled": false,
+        "spec.network.dualStack.IPv6podCIDR": "",
+        "spec.network.dualStack.IPv6serviceCIDR": "",
         "spec.network.kubeProxy.disabled": false,
         [EXTERNAL_ADDRESS]: "",
         [LOCAL_BALANCER_ENABLED]: false,

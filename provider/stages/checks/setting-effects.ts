@@ -27,9 +27,10 @@ import {
     isClusterWideField,
 } from "../../decide/settings/table";
 import type { SettingSources } from "../../decide/settings/values";
+import { departingControllers } from "../../decide/state/departing-nodes";
 import { respondingMembers } from "../../decide/state/external-address";
 import { ownershipMarkerOf } from "../../decide/state/identity";
-import { type AddressSample, haveCommonAddress } from "../../model/addresses";
+import { type AddressSample, haveCommonAddress, findMemberByAddress } from "../../model/addresses";
 import { usesDynamicConfig } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { RawObject } from "../../model/raw-object";
@@ -64,7 +65,38 @@ export function checkSettingEffects(operation: HostOperation, plan: ReconfigureP
             },
         );
     }
+    if (plan.config !== undefined && plan.restart && mayRemoveLeader(operation))
+        checkLateEffects(operation, plan.changes);
     for (const warning of plan.warnings) operation.log.warn(warning);
+}
+
+/**
+ * Pulumi removes controllers last. If one of those leads, the changes take effect only then, when nothing can restart the
+ * workers or roll back any more.
+ */
+function checkLateEffects(operation: HostOperation, changes: readonly SettingChange[]): void {
+    const { inputs, clusterFacts, log } = operation;
+    const names = namesWithEffect(changes, "cluster", "workers");
+    const advice = "Change `k0sConfig` and the set of controllers in separate runs";
+    const enablesBalancer = names.includes(LOCAL_BALANCER_ENABLED) && apiAccessOf(inputs.k0sConfig) === "node-local";
+    if (enablesBalancer && clusterFacts.nodes.some((node) => isWorker(node, clusterFacts))) {
+        const what = `${LOCAL_BALANCER} cannot be enabled while controllers join or leave: kube-proxy would lose the API on the workers`;
+        throw settingsRefusal(operation, what, {
+            advice: [`${advice}.`, nothingChangedNote(operation.wasAlreadyChanged)],
+        });
+    }
+    if (names.length === 0) return;
+    const risk = `${shortList(names)} may change only when k0s's current leader stops, without a check or a rollback`;
+    if (inputs.defaults === undefined || !mayRemoveLeader(operation)) return log.warn(`${risk}. ${advice}`);
+    throw settingsRefusal(operation, risk, {
+        advice: [`${advice}: keep the cluster's values in this one.`, nothingChangedNote(operation.wasAlreadyChanged)],
+    });
+}
+
+function mayRemoveLeader({ clusterFacts, inputs, departures }: HostOperation): boolean {
+    return departingControllers(clusterFacts, inputs.owner, departures()).some(
+        ({ peerAddress = "" }) => findMemberByAddress(clusterFacts.members, peerAddress)?.health === "healthy",
+    );
 }
 
 function requireNoFixedChange(operation: HostOperation, changes: readonly SettingChange[]): void {
@@ -144,12 +176,9 @@ export const checkNewExternalAddress = onlyIf(
     ),
 );
 
-/**
- * A joining controller can bring an edit too, as when one run changes `k0sConfig` and replaces the controllers. That edit
- * takes effect only when the old leader is removed, after which nothing can restart the workers or roll it back.
- */
+/** A joining controller can bring an edit too, as when one run changes `k0sConfig` and replaces the controllers. */
 export async function checkJoinerSettings(operation: HostOperation): Promise<void> {
-    const { cluster, clusterFacts, inputs, peerAddress, peers, log } = operation;
+    const { cluster, inputs, peerAddress, peers, log } = operation;
     const listChanges = (config: unknown): SettingChange[] => {
         const inherit = (k0sConfig?: RawObject, declarer?: string): SettingSources => ({
             k0sConfig: parseK0sYaml(configForJoiner(config, { address: peerAddress }, k0sConfig, declarer)),
@@ -175,21 +204,10 @@ export async function checkJoinerSettings(operation: HostOperation): Promise<voi
         );
     const names = namesWithEffect(changes, "cluster", "workers");
     if (isRolledOut === true || names.length === 0) return;
-    const advice = "Change `k0sConfig` and the set of controllers in separate runs";
     if (usesDynamicConfig(cluster.helperControllerFacts.args ?? []) && names.every(isClusterWideField))
         return log.warn(
             `a join does not write ${shortList(names)} to the ClusterConfig object, which has other values`,
         );
-    if (
-        names.includes(LOCAL_BALANCER_ENABLED) &&
-        apiAccessOf(inputs.k0sConfig) === "node-local" &&
-        clusterFacts.nodes.some((node) => isWorker(node, clusterFacts))
-    ) {
-        const what = `a joining controller cannot enable ${LOCAL_BALANCER}: kube-proxy would lose the API on the existing workers`;
-        throw settingsRefusal(operation, what, {
-            advice: [`${advice}.`, nothingChangedNote(operation.wasAlreadyChanged)],
-        });
-    }
-    log.warn(`${shortList(names)} will change when this controller leads, without a check or a rollback. ${advice}`);
+    checkLateEffects(operation, changes);
     for (const warning of settingWarnings(changes)) log.warn(warning);
 }

@@ -73,7 +73,10 @@ export const beginClusterTrial = stage(
         const { dnsConfigVersion, problems } = await findLastingProblems(operation, scope);
         const { baseline: recorded, isRetry = false } = (await readOpenTrial(operation)) ?? {};
         const before = recorded ?? { tolerated: Object.keys(problems), dnsConfigVersion, operationId: id };
-        const tolerated = [...new Set([...before.tolerated, ...listExemptChecks(changes)])];
+        // A check that has recovered since it was recorded must pass from now on.
+        const tolerated = [
+            ...new Set([...before.tolerated.filter((check) => check in problems), ...listExemptChecks(changes)]),
+        ];
         const inherited = isRetry ? [] : Object.keys(findHarm(problems, tolerated));
         const baseline = { ...before, tolerated, ...(inherited.length === 0 && { operationId: id }) };
         await operation.heldLock.assertHeld();
@@ -81,7 +84,9 @@ export const beginClusterTrial = stage(
         if (namesWithEffect(changes, "cluster").length > 0) {
             const unchecked = collectReasons(filterHealth(problems, (check) => before.tolerated.includes(check)));
             if (dnsConfigVersion !== undefined && scope.sources.size === 0 && scope.nodeNames.length > 0)
-                log.warn("DNS lookups are not checked, because this run has SSH access to no Ready Node");
+                log.warn(
+                    'DNS lookups are not checked: that needs SSH access to a Ready Node, and `k0sConfig` or `defaults: "v1"` on its control plane',
+                );
             if (unchecked.length > 0)
                 log.warn(`not checked after the change, because it already fails: ${describe(operation, unchecked)}`);
         }
@@ -149,6 +154,16 @@ export const waitForWorkingCluster = loggedStage(
     },
     { retriesApi: true },
 );
+
+/**
+ * A Node that stays down under the old settings has died of another cause. An open trial would blame every later update
+ * for it, including the run that replaces the node.
+ */
+export async function endTrialIfNodeIsDown({ cluster }: HostOperation, trial: ClusterTrial): Promise<void> {
+    const harm = findHarm(clusterHealthOf(await observeCluster(cluster, trial)), trial.tolerated);
+    if (Object.keys(harm).some((check) => check.startsWith("Node/")))
+        await cluster.kube.annotateCluster({ [CLUSTER_BASELINE_ANNOTATION]: null });
+}
 
 function watchCluster(
     operation: HostOperation,

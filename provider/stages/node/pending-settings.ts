@@ -1,7 +1,8 @@
 /** Keeps track of the Nodes that must restart to load the controllers' settings. See decide/settings/workers.ts. */
+import { apiAccessOf } from "../../adapters/k0s/api-address";
 import { shortList } from "../../basics/text";
 import { OWNER_ANNOTATION } from "../../decide/host/names";
-import { EXTERNAL_ADDRESS } from "../../decide/settings/table";
+import { EXTERNAL_ADDRESS, LOCAL_BALANCER_ENABLED } from "../../decide/settings/table";
 import { PENDING_SETTINGS_ANNOTATION, cutsOffWorkers, listPendingSettings } from "../../decide/settings/workers";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
@@ -31,6 +32,11 @@ export const markPendingSettings = stage(
             ? "set `server:` in each worker's kubelet.conf to the new address, and "
             : "";
         warn(unmanaged, `pulumi-mke does not manage these nodes, so ${edit}restart k0s on them`);
+        if (names.includes(LOCAL_BALANCER_ENABLED) && apiAccessOf(inputs.k0sConfig) === "node-local")
+            warn(
+                managed,
+                "Services stop following their pods until then, so if this run stops early, run `pulumi up` again",
+            );
         if (names.some(cutsOffWorkers)) warn(ofOtherStacks, "run `pulumi up --refresh` in the stacks of these workers");
         else if (inputs.defaults === undefined)
             warn(managed, 'change their `restartTriggers`. With `defaults: "v1"`, workers restart in the same run');

@@ -83,13 +83,16 @@ export interface DynamicConfigPlan {
 
 /** Returns undefined if k0s, started with `args`, takes its cluster-wide settings from k0s.yaml. */
 export async function planDynamicConfig(
-    { cluster }: HostOperation,
+    { cluster, hostFacts }: HostOperation,
     edit: ConfigEdit,
     args: readonly string[],
 ): Promise<DynamicConfigPlan | undefined> {
     const current = usesDynamicConfig(args) ? await cluster.kube.dynamicConfig() : undefined;
     if (!isObject(current)) return undefined;
-    const object = editClusterConfig(current, withoutConflictingBalancer(edit, current));
+    // While dynamic configuration was disabled, the object has missed the program's edits, so all fields count as changed.
+    const wasDynamic = usesDynamicConfig(hostFacts.units.controller?.args ?? []);
+    const previous = wasDynamic ? edit.previous : [...edit.previous, undefined];
+    const object = editClusterConfig(current, withoutConflictingBalancer({ ...edit, previous }, current));
     return {
         object: isDeepStrictEqual(object, current) ? undefined : object,
         changes: compareSettingValues({ k0sConfig: current }, { k0sConfig: object }),

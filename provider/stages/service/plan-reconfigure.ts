@@ -12,7 +12,7 @@
 import { redactUserValues } from "../../adapters/k0s/redact-values";
 import { parseServiceArgs, type InitSystem, unitPath, replaceServiceArgs } from "../../adapters/k0s/unit-file";
 import { type SettingChange, compareSettingValues, settingWarnings } from "../../decide/settings/changes";
-import { isReadAtStart } from "../../decide/settings/table";
+import { isReadAtStart, ENCRYPTION } from "../../decide/settings/table";
 import type { SettingSources } from "../../decide/settings/values";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { planFlagsChange, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
@@ -113,13 +113,18 @@ export async function planReconfigure(
         ? await planSettingsRollback(operation, attemptedSettings, lastGood, current, deadline)
         : current;
     const isReadFromFile = ({ name }: SettingChange): boolean => dynamic === undefined || isReadAtStart(name);
-    const changesFile = compareSettingValues(current, { ...current, k0sConfig: config.after }).some(isReadFromFile);
+    const rewritten = compareSettingValues(current, { ...current, k0sConfig: config.after });
+    const changesFile = rewritten.some(isReadFromFile);
     // An interrupted update may have written the ClusterConfig object already, so then the file shows what has changed.
     const fileChanges = compareSettingValues(rollback, { k0sConfig: config.after, installFlags: unit.args }).filter(
         (change) => wasInterrupted || isReadFromFile(change),
     );
+    // Returning to the last good settings is a change too if the interrupted update has enabled encryption.
+    const encryption = rewritten.filter(({ name }) => name === ENCRYPTION);
     const changes = [
-        ...new Map([...fileChanges, ...(dynamic?.changes ?? [])].map((change) => [change.name, change])).values(),
+        ...new Map(
+            [...fileChanges, ...encryption, ...(dynamic?.changes ?? [])].map((change) => [change.name, change]),
+        ).values(),
     ];
     return {
         unit: unit.change,

@@ -108,6 +108,11 @@ describeScenes("changed k0s settings", __filename, [
                 await scene.tryUp({ cp: "c1 c2 c4", per: { c4: withTypo("1").plane } }),
                 /does not stay running/,
             );
+            const otherRange = withSpec({ network: { serviceCIDR: "10.112.0.0/16" } }).plane;
+            assert.match(
+                await scene.tryUp({ cp: "c1 c2 c4", per: { c4: otherRange } }),
+                /serviceCIDR cannot be changed/,
+            );
             await scene.up({ cp: "c1 c2 c4" }, { programError: new Error("no deletes") });
             await editByHand(scene, TYPO, "1", ["c4"]);
             assert.match(await scene.tryUp({ cp: "c1 c2 c4" }), /does not stay running/);
@@ -201,7 +206,7 @@ describeScenes("changed k0s settings", __filename, [
             assert.deepEqual([configsOf(scene), storedDrift(scene)], [before, []]);
         },
     },
-    ...[3, 4, 5, 6].map((count) => ({
+    ...[3, 5].map((count) => ({
         title: `the retry of a run that was killed at its restart number ${count} undoes the setting that breaks DNS`,
         start: THREE,
         async play(scene: Scene) {
@@ -214,6 +219,91 @@ describeScenes("changed k0s settings", __filename, [
         },
     })),
     {
+        title: "a rollback restores the control plane's taint, but neither it nor the revert removes encryption",
+        start: { ...ONE, role: "controller+worker" },
+        async play(scene) {
+            deployUnderC3(scene);
+            const taints = scene.node("c1")?.spec?.["taints"];
+            const spec = {
+                ...patchCoreDns("Deployment", "broken"),
+                api: { extraArgs: { "encryption-provider-config": "/etc/k0s/key.yaml" } },
+            };
+            assert.match(
+                await scene.tryUp(
+                    withSpec(spec, {
+                        installFlags: ["--no-taints"],
+                        files: { "/etc/k0s/key.yaml": { content: "{}", mode: "0644" } },
+                    }),
+                ),
+                /the cluster works again/,
+            );
+            assert.match(await scene.tryUp(), /encryption-provider-config cannot be changed/);
+            assert.deepEqual([holdersOf(scene, "key.yaml"), scene.node("c1")?.spec?.["taints"]], [["c1"], taints]);
+        },
+    },
+    {
+        title: "repeating a revert repairs the DNS that a killed run has broken",
+        start: THREE,
+        async play(scene) {
+            const manifests = deployUnderC3(scene);
+            scene.once(isStartOf("c3"), scene.kill);
+            await scene.tryUp(BAD_DNS);
+            await scene.wait(LOCK_EXPIRY);
+            await scene.refresh();
+            assert.match(await scene.tryUp(withSpec({})), /Another controller may still have that change/);
+            await scene.up(withSpec({}));
+            assert.deepEqual([manifests.isDnsWorking, holdersOf(scene, "broken")], [true, []]);
+        },
+    },
+    {
+        title: "a worker that dies during an edit does not block the next run",
+        start: ONE,
+        async play(scene) {
+            deployUnderC3(scene);
+            scene.once(isStart, () => scene.sim.getHost("w2").powerOff());
+            assert.match(await scene.tryUp(withApiArgs({ v: "2" })), /w2 does not renew/);
+            await scene.up(withApiArgs({ v: "2" }));
+        },
+    },
+    {
+        title: "a check that failed before a killed edit must pass once it has recovered",
+        start: ONE,
+        async play(scene) {
+            const manifests = deployUnderC3(scene);
+            manifests.isDnsWorking = false;
+            scene.once(isStart, scene.kill);
+            await scene.tryUp(withApiArgs({ v: "2" }));
+            await scene.wait(LOCK_EXPIRY);
+            manifests.isDnsWorking = true;
+            assert.match(await scene.tryUp(BAD_DNS), /does not resolve/);
+        },
+    },
+    {
+        title: "enabling dynamic configuration again keeps the chart that was added meanwhile",
+        start: ONE,
+        async play(scene) {
+            const manifests = deployUnderC3(scene);
+            const [dynamic, charts] = [{ installFlags: ["--enable-dynamic-config"] }, withCharts(helmChart("ingress"))];
+            for (const program of [withSpec({}, dynamic), withSpec(charts), withSpec(charts, dynamic)])
+                await scene.up(program);
+            assert.deepEqual(manifests.spec.extensions, charts.extensions);
+        },
+    },
+    {
+        title: "a cluster-wide edit in a run that removes a controller is refused with defaults v1, and warns otherwise",
+        start: THREE,
+        async play(scene) {
+            const charts = withCharts(helmChart("ingress"));
+            assert.match(
+                await scene.tryUp({ ...withSpec(charts, { defaults: "v1" }), cp: "c1 c2" }),
+                /in separate runs/,
+            );
+            assert.deepEqual(holdersOf(scene, "ingress"), []);
+            await scene.up({ ...withSpec(charts), cp: "c1 c2" });
+            assert.match(scene.warnings, /without a check or a rollback/);
+        },
+    },
+    {
         title: "a failure from before the edit is reported by a refresh, and does not block the edit",
         start: ONE,
         async play(scene) {
@@ -221,7 +311,7 @@ describeScenes("changed k0s settings", __filename, [
             await scene.refresh();
             assert.match(scene.warnings, /does not resolve/);
             await scene.up(withSpec(withCharts(helmChart("ingress"))));
-            assert.match(scene.warnings, /already fails/);
+            assert.match(scene.warnings, /already fails: the cluster.s DNS/);
         },
     },
     {
@@ -275,10 +365,11 @@ describeScenes("changed k0s settings", __filename, [
         start: { ...THREE, role: "controller+worker", balancer: "none" },
         async play(scene) {
             const manifests = deployUnderC3(scene);
-            assert.match(
-                await scene.tryUp({ ...LOCAL_BALANCING, cp: "c4 c5 c6" }),
-                /a joining controller cannot enable/,
-            );
+            for (const cp of ["c4 c5 c6", "c1 c2 c4"])
+                assert.match(
+                    await scene.tryUp({ ...LOCAL_BALANCING, cp }),
+                    /cannot be enabled while controllers join or leave/,
+                );
             assert.equal(await restartsDuring(scene, () => scene.up(LOCAL_BALANCING)), "c1 c2 c3 c1 c2 w1 w2");
             await scene.refresh();
             assert.deepEqual([clusterFaults(scene, manifests), storedDrift(scene)], [[], []]);

@@ -2,7 +2,7 @@
  * What k0s's leader deploys from its own configuration, or from the ClusterConfig object: CoreDNS, kube-proxy, Helm charts
  * and the worker profiles. Another controller's settings change none of it until that controller leads.
  *
- * A CoreDNS setting or a chart fails if its text contains "broken".
+ * A chart, or a setting of CoreDNS or kube-proxy, fails if its text contains "broken".
  */
 import { createHash } from "node:crypto";
 import { streamDecode, streamEncode } from "dns-packet";
@@ -13,7 +13,7 @@ import { type Resource, RESOURCES } from "../model/store";
 import type { SimCluster } from "./cluster";
 import type { ControllerDaemon } from "./controller";
 import { discardInput } from "./daemon";
-import { NODE_LEASES } from "./kubelet";
+import { isReady, NODE_LEASES } from "./kubelet";
 import { runsProcess } from "./processes";
 
 const SYSTEM = "kube-system";
@@ -27,6 +27,7 @@ const RENEWAL_INTERVAL = 5;
 export interface ClusterSpec {
     readonly network?: {
         readonly coreDNS?: object;
+        readonly kubeProxy?: object;
         readonly nodeLocalLoadBalancing?: { enabled?: boolean } | null;
     } | null;
     readonly extensions?: { readonly helm?: { readonly charts?: { name: string; version?: string }[] } };
@@ -114,10 +115,16 @@ export class Manifests {
         const spec: ClusterSpec =
             (isDynamic(leader.holder) ? store.get(this.configs, "k0s", SYSTEM)?.spec : leader.holder.config.raw.spec) ??
             {};
+        this.reportDaemonSets(spec);
         if (isDeepStrictEqual(spec, this.spec)) return;
         this.spec = structuredClone(spec);
         this.applyDns(JSON.stringify(spec.network?.coreDNS ?? {}));
         this.applyCharts();
+        for (const { name } of spec.workerProfiles ?? []) {
+            const metadata = { name: `worker-config-${name}-1.36`, namespace: SYSTEM };
+            if (store.get(RESOURCES.configMaps, metadata.name, SYSTEM) === undefined)
+                store.create(RESOURCES.configMaps, { metadata, data: {} });
+        }
     }
 
     /** A patch of the ConfigMap takes effect only when CoreDNS reloads the file. */
@@ -132,6 +139,23 @@ export class Manifests {
             isReloaded ? COREFILE_RELOAD_DELAY : 0,
             () => (this.isDnsWorking = !this.dnsSettings.includes("broken")),
         );
+    }
+
+    /** A rollout stops at its first pod that fails. */
+    private reportDaemonSets({ network }: ClusterSpec): void {
+        const { store } = this.cluster;
+        const nodes = store.list(RESOURCES.nodes);
+        for (const { metadata } of store.list(RESOURCES.daemonSets, SYSTEM)) {
+            const isBroken =
+                metadata.name === "kube-proxy" && JSON.stringify(network?.kubeProxy ?? {}).includes("broken");
+            const status = {
+                observedGeneration: metadata.generation,
+                desiredNumberScheduled: nodes.length,
+                updatedNumberScheduled: isBroken ? 1 : nodes.length,
+                numberAvailable: nodes.filter((node) => isReady(node.status)).length - Number(isBroken),
+            };
+            store.patchStatus(RESOURCES.daemonSets, metadata.name, status, SYSTEM);
+        }
     }
 
     private applyCharts(): void {

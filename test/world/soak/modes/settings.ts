@@ -51,6 +51,10 @@ const EDITS: readonly SettingsEdit[] = [
     },
     { title: "cluster: a missing chart", program: withSpec(withCharts(helmChart("broken"))) },
     { title: "cluster: a bad CoreDNS pod", program: withSpec(patchCoreDns("Deployment", "broken")) },
+    {
+        title: "cluster: a bad kube-proxy",
+        program: withSpec({ network: { kubeProxy: { extraArgs: { broken: "1" } } } }),
+    },
     { title: "cluster: a bad Corefile", program: withSpec(patchCoreDns("ConfigMap", "broken")) },
     {
         title: "workers: a profile",
