@@ -13,7 +13,7 @@ import { ALLOW_SETTINGS_ENV, type SettingEffect, isReadAtStart } from "../decide
 import { effectiveValuesOf } from "../decide/settings/values";
 import { usesDynamicConfig } from "../model/flags";
 import type { RawObject } from "../model/raw-object";
-import { Run } from "../run/run";
+import type { Run } from "../run/run";
 import type { NodeOutputs } from "../state/outputs";
 import { nextRevision } from "../state/worker-settings";
 

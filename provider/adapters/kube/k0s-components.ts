@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import type { ClusterDns, SystemRollout } from "../../model/system-pods";
 import { JsonReader } from "./json-reader";
-import { type CustomKind, KubeRequester } from "./requester";
+import type { CustomKind, KubeRequester } from "./requester";
 
 /** k0s sets this label on the objects that it applies from its manifests. It is unrelated to Pulumi stacks. */
 export const STACK_LABEL = "k0s.k0sproject.io/stack";

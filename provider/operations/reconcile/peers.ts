@@ -3,7 +3,7 @@ import { machineIdentityOf } from "../../adapters/host/machine-guard";
 import { RefusedError } from "../../basics/errors";
 import { withHostPaths } from "../../decide/host/layout";
 import { isOtherMachine, ownershipMarkerOf } from "../../decide/state/identity";
-import { Run } from "../../run/run";
+import type { Run } from "../../run/run";
 import { type HostOperation, type Operation, type Peers, newProgress } from "../../stages/operation";
 import { type NodeOutputs, inputsFromOutputs } from "../../state/outputs";
 import { tryConnectAndProbe, validDependentInputs } from "./dependents";

@@ -204,10 +204,10 @@ export async function checkJoinerSettings(operation: HostOperation): Promise<voi
         );
     const names = namesWithEffect(changes, "cluster", "workers");
     if (isRolledOut === true || names.length === 0) return;
-    if (usesDynamicConfig(cluster.helperControllerFacts.args ?? []) && names.every(isClusterWideField))
-        return log.warn(
-            `a join does not write ${shortList(names)} to the ClusterConfig object, which has other values`,
-        );
+    if (usesDynamicConfig(cluster.helperControllerFacts.args ?? []) && names.every(isClusterWideField)) {
+        log.warn(`a join does not write ${shortList(names)} to the ClusterConfig object, which has other values`);
+        return;
+    }
     checkLateEffects(operation, changes);
     for (const warning of settingWarnings(changes)) log.warn(warning);
 }
