@@ -82,6 +82,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
             throw error;
         });
     const recordAndEncodeOutputs = (outs: NodeOutputs): RawObject => {
+        run.rememberOutputs({ ...outs }, { isResult: true });
         run.program.recordApplied(outs);
         return load.state().encodeOutputs(outs);
     };

@@ -3,6 +3,7 @@ export type { MkeControllerNodeArgs, MkeWorkerNodeArgs, NodeArgs, PoolArgs } fro
 export type {
     BackupArgs,
     DrainArgs,
+    DrainRuleArgs,
     FileArgs,
     HookArgs,
     K0sArgs,
@@ -45,6 +46,7 @@ export type {
     BackupInputs,
     DirectConnection,
     DrainInputs,
+    DrainRule,
     HookInputs,
     HostFile,
     K0sSource,

@@ -41,7 +41,8 @@ export interface K0sArgs {
 /** How the node is drained before a removal, an upgrade or maintenance. A change applies to later operations. */
 export interface DrainArgs {
     /**
-     * What stops the removal of a healthy node. `strict` (recommended): anything that would lose a volume or a Ready replica.
+     * What stops the removal of a healthy node. `strict` (recommended): a lost volume, or a workload that does not recover,
+     * except for anti-affine replicas that outnumber the remaining nodes.
      * `standard`: the same in a replacement, with exceptions; a shrink mostly warns. `none`: nothing, so data may be erased with only a
      * warning. Default `standard`.
      */
@@ -62,12 +63,12 @@ export interface DrainArgs {
     onFailure?: Input<"continue" | "fail">;
     /**
      * Maximum number of nodes draining at once in the cluster, including those of other stacks. Must be at least 1.
-     * A removal with `deleteLocalData` uses 1. Default 1.
+     * A removal that may move or recreate volumes uses 1. Default 1.
      */
     concurrency?: Input<number>;
     /**
-     * Label selector, as in `kubectl drain --pod-selector`. Pods that do not match keep running until k0s or the host stops. Default:
-     * all pods are evicted.
+     * Label selector, as in `kubectl drain --pod-selector`. Pods that do not match keep running until k0s or the host stops, and count
+     * as losses in a removal. Default: all pods are evicted.
      */
     podSelector?: Input<string>;
     /**
@@ -85,9 +86,39 @@ export interface DrainArgs {
      * Lets a removal give up the persistent volumes that exist only on the old host, which loses their data. For applications that
      * resynchronise from their peers: all other replicas must be Ready. `recreate` deletes each claim and its pod after the drain, and
      * erases the node once the replica is Ready elsewhere. `true` erases the node first, and leaves the claim for you to delete.
-     * Default false.
+     * It covers every application on the node, so prefer `rules`. Default false.
      */
     deleteLocalData?: Input<boolean | "recreate">;
+    /**
+     * How each application's pods and local volumes leave the node. For each field, the first matching rule that sets it decides.
+     * `[{ volumes: "move" }]` copies every local volume to a remaining node. Default: none.
+     */
+    rules?: Input<readonly Input<DrainRuleArgs>[]>;
+}
+
+/** How a drain treats the pods and local volumes of one application. */
+export interface DrainRuleArgs {
+    /** Namespace of the pods. Default: all namespaces. */
+    namespace?: Input<string>;
+    /** Label selector for the pods. A claim that no pod uses is matched by its own labels. Default: all. */
+    selector?: Input<string>;
+    /**
+     * `evict` evicts the pod and awaits a new one. `release` evicts it and awaits none. `wait` waits until it has finished. `skip`
+     * leaves it running until the node stops. Default `evict`.
+     */
+    pods?: Input<"evict" | "wait" | "skip" | "release">;
+    /** Pods leave in groups of ascending order. Must be a whole number. Default 0. */
+    order?: Input<number>;
+    /**
+     * What happens to a local volume when its node is erased. `move` copies it to a remaining node. `recreate` deletes the replica's
+     * claims, for its peers to restore, and requires `synced`. `discard` deletes its claim and loses its data. Default: it is a loss.
+     */
+    volumes?: Input<"move" | "recreate" | "discard">;
+    /**
+     * What proves that a replica has all data. `ready` trusts its readiness probe. Commands run as root on a controller for each Ready
+     * replica, with `NAMESPACE`, `POD` and `NODE` in their environment, and also gate reboots and upgrades. Default: none.
+     */
+    synced?: Input<"ready" | readonly Input<string>[]>;
 }
 
 /**

@@ -247,7 +247,9 @@ function checkRegistryCredentials({ username, password }: RawObject, report: Rep
 }
 
 function checkDrainSettings(drain: RawObject, report: ReportProblem): void {
-    const { deleteBlockedPodsAfter: deleteAfter, timeout, enabled, recreateClaims } = drain;
+    const { deleteBlockedPodsAfter: deleteAfter, timeout, enabled, recreateClaims, rules } = drain;
+    if (Array.isArray(rules) && rules.length > 0 && enabled === false)
+        report("drain.rules", "cannot be combined with drain.enabled: false");
     if (recreateClaims === true && enabled === false)
         report("drain.deleteLocalData", 'cannot be "recreate" with drain.enabled: false');
     if (typeof deleteAfter === "number" && typeof timeout === "number" && deleteAfter >= timeout)

@@ -5,6 +5,7 @@
  * value. The second argument of `object` maps commonly mistaken field names to error messages.
  */
 import { DEFAULT_DRAIN_SECONDS } from "../model/inputs";
+import { drainRules } from "./drain-rules";
 import { deleteLocalData, withStoredLocalData } from "./local-data";
 import type { NodeKind } from "../model/inputs";
 import { NODE_NAME_PATTERN } from "../model/node-name";
@@ -88,6 +89,7 @@ const drainFields = object({
     deleteBlockedPodsAfter: { shape: seconds },
     evictTaint: { shape: text(validateTaint) },
     deleteLocalData: { shape: deleteLocalData },
+    rules: { shape: drainRules },
     protection: { shape: oneOf("strict", "standard", "none") },
 });
 const drain = withStoredLocalData(drainFields);

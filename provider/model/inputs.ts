@@ -122,6 +122,24 @@ export interface DrainInputs {
     readonly recreateClaims?: true;
     /** Default `standard`. */
     readonly protection?: Protection;
+    /** For each field, the first matching rule that sets it decides. */
+    readonly rules?: readonly DrainRule[];
+}
+
+/** How a drain treats the pods and local volumes of one application. */
+export interface DrainRule {
+    /** Default: all namespaces. */
+    readonly namespace?: string;
+    /** Label selector. Default: all pods and claims. */
+    readonly selector?: string;
+    /** Default `evict`. */
+    readonly pods?: "evict" | "wait" | "skip" | "release";
+    /** Pods leave in groups of ascending order. Default 0. */
+    readonly order?: number;
+    /** What happens to a local volume when its node is erased. By default, it is a loss. */
+    readonly volumes?: "move" | "recreate" | "discard";
+    /** What proves that a replica has all data: its readiness probe, or commands on a controller. */
+    readonly synced?: "ready" | readonly string[];
 }
 
 /** A group of workers with a limit on how many may be unavailable at once. */

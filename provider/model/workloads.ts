@@ -1,4 +1,5 @@
 /** Applications and their volumes, as far as a drain affects them. */
+import type { RawObject } from "./raw-object";
 import type { SelectorRequirement } from "./selector";
 import type { Toleration } from "./system-pods";
 
@@ -51,6 +52,25 @@ export interface GracePeriod {
     readonly endsAt: number;
 }
 
+/** Amounts by resource name, in cores, bytes or pieces. */
+export type Resources = Readonly<Record<string, number>>;
+
+/** What a pod requires of its Node. */
+export interface Placement {
+    /** A Node must meet all requirements of one term. The key `metadata.name` is a field. */
+    readonly nodeTerms: readonly (readonly SelectorRequirement[])[];
+    readonly antiAffinity: readonly {
+        readonly topologyKey: string;
+        readonly selector: readonly SelectorRequirement[];
+    }[];
+    /** Of each container. */
+    readonly requests: readonly Resources[];
+}
+
+export function hasFinished({ phase }: { readonly phase: string }): boolean {
+    return phase === "Succeeded" || phase === "Failed";
+}
+
 export interface WorkloadPod extends ObjectName {
     readonly uid: string;
     readonly owner: WorkloadOwner | undefined;
@@ -87,6 +107,13 @@ export interface WorkloadPod extends ObjectName {
     /** Claims that are deleted with the pod. */
     readonly ephemeralClaims: readonly string[];
     readonly writesHostPath: boolean;
+    readonly placement: Placement;
+    /** A hash of its containers' names, image repositories, commands and arguments. */
+    readonly containers: string;
+    /** One of its containers or init containers has run. */
+    readonly hasStarted: boolean;
+    /** In milliseconds since 1970; 0 if unknown. */
+    readonly createdAt: number;
 }
 
 /** A workload before a drain. */
@@ -98,6 +125,12 @@ export interface RecordedWorkload extends WorkloadOwner {
      * or that runs several pods for each replica.
      */
     readonly isScalable: boolean;
+    /** The labels of one of its pods on the Node, so that `drain.rules` apply after that pod is gone. */
+    readonly podLabels?: Readonly<Record<string, string>> | undefined;
+    /** The UIDs of its pods on the Node whose restart policy lets them finish. */
+    readonly finishingUids?: readonly string[] | undefined;
+    /** Its pods on the Node can finish, and have neither a readiness check nor a claim. */
+    readonly mayBeBatch?: true | undefined;
 }
 
 /** A workload as it is now. */
@@ -133,8 +166,9 @@ export interface DrainRecord {
     readonly workloads: readonly RecordedWorkload[];
     /** The PersistentVolumeClaims, as `namespace/name`, whose volumes are lost when the node is removed. */
     readonly lostClaims: readonly string[];
-    /** The claims that `drain.deleteLocalData: "recreate"` deletes. They are recorded before the first is deleted. */
+    /** The claims that the drain deletes. They are recorded before the first is deleted. */
     readonly claimsToRecreate?: readonly ClaimToRecreate[];
+    readonly movedClaims?: readonly ReplicaClaim[];
     /**
      * The record has outlived its drain, because the owner of its one workload created no new pod. `nodeName` then
      * holds the workload's name, so that the record belongs to no Node.
@@ -142,19 +176,25 @@ export interface DrainRecord {
     readonly isUnrecovered?: true;
 }
 
-/** What the drains of one run share. */
-export interface DrainMemory {
-    /** The Ready pods that each drained workload is expected to have, by `workloadName`. */
-    readonly baselines: Map<string, number>;
-    /** The run has tainted departing Nodes. */
-    hasTaintedNodes?: true;
+/** A claim on a leaving Node, and what must be remembered about its pod after the eviction. */
+export interface ReplicaClaim extends ObjectName {
+    readonly uid: string;
+    /** The pod that uses the claim, or "". All claims of one pod leave together. */
+    readonly podName: string;
+    readonly workload: RecordedWorkload | undefined;
+    /** The labels that `drain.rules` are matched against. */
+    readonly labels?: Readonly<Record<string, string>> | undefined;
+    /** See `WorkloadPod`. */
+    readonly containers?: string | undefined;
+    /** Names the workload, or the custom resource that owns it. Its replicas leave a Node one at a time. */
+    readonly application?: string | undefined;
 }
 
-export interface ClaimToRecreate extends ObjectName {
-    readonly uid: string;
-    /** The pod that uses the claim. All claims of one pod are deleted together. */
-    readonly podName: string;
-    readonly workload: RecordedWorkload;
+export interface ClaimToRecreate extends ReplicaClaim {
+    /** A rule gives the data up, so no peer is required. */
+    readonly isDiscarded?: true;
+    /** The claim to create after the deletion, if no controller would. */
+    readonly replacement?: RawObject;
 }
 
 /**
@@ -193,6 +233,11 @@ export interface Claim {
     readonly volumeName: string | undefined;
     /** It is being deleted, or a pod owns it and it will be deleted with that pod. */
     readonly isDisposable: boolean;
+    readonly isOwnedByPod: boolean;
+    readonly owner: WorkloadOwner | undefined;
+    readonly labels: Readonly<Record<string, string>>;
+    readonly requestedBytes: number;
+    readonly raw: RawObject;
 }
 
 export interface PersistentVolume {
@@ -205,4 +250,8 @@ export interface PersistentVolume {
     readonly nodeSelectorTerms: readonly (readonly SelectorRequirement[])[];
     /** The claim that it is bound to, as `namespace/name`. */
     readonly claim?: string;
+    readonly storageClass?: string;
+    readonly isBlock?: true;
+    /** Its capacity. Absent unless a new claim can bind to it. */
+    readonly availableBytes?: number;
 }

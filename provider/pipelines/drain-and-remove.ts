@@ -17,9 +17,11 @@ import type { KubeletWatch } from "../stages/node/kubelet-watch";
 import type { HostContext, Operation } from "../stages/operation";
 import { undoRemovalRecord } from "../stages/record-operation";
 import { action } from "../stages/stage";
+import { settleMovesBeforeRemoval } from "../stages/volumes/settle-moves";
 import { deleteDrainRecord } from "../stages/workloads/drain-records";
 import { awaitWorkloadsAfterDrain, awaitWorkloadsAfterRemoval } from "../stages/workloads/recovery";
-import { evictPods } from "./drain";
+import { awaitSynced } from "../stages/workloads/synced";
+import { evictPods, listDrainTitles } from "./drain";
 import { runOn, runSteps, step, type Steps, titlesOf } from "./pipeline";
 import { type Removal, runRemovalPhaseChecks } from "./removal-checks";
 import { RemovalSlots } from "./removal-slots";
@@ -60,6 +62,7 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
     const slots = new RemovalSlots(operation);
     let phase: RemovalProgress = "checking";
     try {
+        await settleMovesBeforeRemoval(operation);
         await runRemovalPhaseChecks(operation, removal, "cluster");
         if (operation.kind === "worker" && removal.node !== undefined) await slots.takePoolSlot();
         const drainSlot = sequence.shouldDrain && inputs.drain.enabled ? await slots.takeDrainSlot() : undefined;
@@ -73,6 +76,7 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
         // Some workloads can recover only after the Node is deleted, for example under a topology spread constraint. The
         // removal then keeps its slots to the end, so that the next node's drain waits for those workloads.
         const needsNodeDeletion = drainRecord !== undefined && (await awaitWorkloadsAfterDrain(operation, drainRecord));
+        await awaitSynced(operation, drainRecord);
         // With a record, keep the slot for now: the next drain would disturb the workloads that are checked below.
         if (drainRecord === undefined) await slots.releaseDrainSlot();
 
@@ -103,16 +107,20 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
 /** The stages of `removeNode` that run whatever pods the Node has, for the dry run. */
 function listTitles(operation: Operation, removal: Removal, sequence: RemovalSequence): string[] {
     const drains = sequence.shouldDrain && operation.inputs.drain.enabled;
-    return titlesOf(operation, [
-        step(runRemovalPhaseChecks, removal, "cluster"),
-        step(runRemovalPhaseChecks, removal, "drain"),
-        sequence.begin,
-        drains && step(evictPods, { drainSlot: operation.heldLock }, false),
-        runOn(sequence.hostToStop, runBeforeStop),
-        step(runRemovalPhaseChecks, removal, "erase"),
-        sequence.leave,
-        sequence.finish,
-    ]);
+    return [
+        ...titlesOf(operation, [
+            step(runRemovalPhaseChecks, removal, "cluster"),
+            step(runRemovalPhaseChecks, removal, "drain"),
+            sequence.begin,
+        ]),
+        ...(drains ? listDrainTitles(operation, { drainSlot: operation.heldLock }, { isRemoval: true }) : []),
+        ...titlesOf(operation, [
+            runOn(sequence.hostToStop, runBeforeStop),
+            step(runRemovalPhaseChecks, removal, "erase"),
+            sequence.leave,
+            sequence.finish,
+        ]),
+    ];
 }
 
 /** Undoes what is still reversible in the phase that failed, and returns the error to throw. */

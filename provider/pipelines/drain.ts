@@ -4,17 +4,25 @@
  * Pulumi changes nodes in parallel, so two semaphores limit the disruption. A permit is called a "slot". A drain slot
  * counts against `drain.concurrency`. A pool slot counts against a worker pool's `pool.maxUnavailable`.
  */
+import { hasVolumeRule, ordersOf, treatmentOf } from "../decide/workloads/rules";
+import { findNodeByName } from "../model/node-lookup";
+import type { DrainRecord } from "../model/workloads";
+import type { PodFilter } from "../stages/node/drain-round";
 import { waitForVolumeDetach } from "../stages/node/volumes";
 import { cordonNode, drainNode, type DrainConditions } from "../stages/node/drain-node";
 import { applyEvictTaint } from "../stages/node/evict-taint";
 import { taintDepartingNodes } from "../stages/node/departing-taint";
 import type { Operation } from "../stages/operation";
 import { around, runSteps, pipeline, step, type Steps, titlesOf } from "./pipeline";
+import { copyVolumes, verifyCopies } from "../stages/volumes/copy-volumes";
+import { switchVolumes } from "../stages/volumes/switch-volumes";
+import { awaitSynced } from "../stages/workloads/synced";
 import { action } from "../stages/stage";
 import { checkLossesOfUpdate } from "../stages/workloads/check-losses";
 import { deleteClaims } from "../stages/workloads/recreate-claims";
 import { moveReplicas } from "../stages/workloads/move-replicas";
-import { recordWorkloads, waitForStartingPods } from "../stages/workloads/record-workloads";
+import { recordWorkloads, waitForStartingPods, forgetSucceeded } from "../stages/workloads/record-workloads";
+import { copyVolumesAhead, relocateReplicas } from "./relocate-replicas";
 import { returnToServiceOnError } from "./return-to-service";
 
 /** Waits for a pool slot, and holds the slot until `run` has finished (safety.md 21). */
@@ -28,14 +36,18 @@ export function holdPoolSlot(operation: Operation, run: () => Promise<void>): Pr
  */
 export const evictPods = action(
     async (operation: Operation, conditions: DrainConditions, awaitsWorkloads: boolean) => {
-        const { handover, progress } = operation;
-        if (awaitsWorkloads && handover) await waitForStartingPods(operation);
-        const drainRecord = await recordWorkloads(operation, awaitsWorkloads);
-        if (drainRecord && handover && handover.kind !== "delete-first") await taintDepartingNodes(operation);
+        const { clusterFacts, handover, nodeName, progress } = operation;
+        if (awaitsWorkloads && handover) {
+            await copyVolumesAhead(operation);
+            await waitForStartingPods(operation);
+        }
+        const recorded = await recordWorkloads(operation, awaitsWorkloads);
+        // On a cordoned Node, an earlier attempt may have evicted the replica that the commands would wait for.
+        if (findNodeByName(clusterFacts.nodes, nodeName)?.unschedulable !== true)
+            await awaitSynced(operation, recorded);
+        if (recorded && handover && handover.kind !== "delete-first") await taintDepartingNodes(operation);
         await cordonNode(operation);
-        // If all Ready pods of a workload are on this Node, move a replica away first.
-        if (drainRecord) await moveReplicas(operation, drainRecord, conditions);
-        await drainNode(operation, conditions);
+        const drainRecord = await evictInOrder(operation, conditions, recorded);
         await waitForVolumeDetach(operation, conditions);
         // Before `drain.evictTaint`, which may remove the provisioner's pod.
         if (progress.claimsToRecreate?.length) await deleteClaims(operation, progress.claimsToRecreate, conditions);
@@ -43,12 +55,49 @@ export const evictPods = action(
         progress.isDrained = true;
         return drainRecord;
     },
-    (operation, conditions) =>
-        titlesOf(operation, [
-            [step(recordWorkloads, false), cordonNode],
-            [step(drainNode, conditions), step(waitForVolumeDetach, conditions), applyEvictTaint],
-        ]),
+    (operation, conditions) => listDrainTitles(operation, conditions, { isRemoval: false }),
 );
+
+/** The stages of `evictPods` for a dry run, including those that the rules permit for a removal's volumes. */
+export function listDrainTitles(
+    operation: Operation,
+    conditions: DrainConditions,
+    { isRemoval }: { readonly isRemoval: boolean },
+): string[] {
+    const { drain } = operation.inputs;
+    const move = { source: operation.nodeName, target: "", phase: "switching", volumes: [], claims: [] } as const;
+    const moves = isRemoval && hasVolumeRule(drain, "move");
+    return titlesOf(operation, [
+        moves && step(copyVolumes, move),
+        [step(recordWorkloads, false), cordonNode, step(drainNode, conditions)],
+        moves && [step(verifyCopies, move), step(switchVolumes, move)],
+        step(waitForVolumeDetach, conditions),
+        isRemoval && hasVolumeRule(drain, "recreate", "discard") && step(deleteClaims, [], conditions),
+        applyEvictTaint,
+    ]);
+}
+
+/** Evicts the pods in groups of ascending `order`. Returns the record without the workloads that have finished. */
+async function evictInOrder(
+    operation: Operation,
+    conditions: DrainConditions,
+    recorded: DrainRecord | undefined,
+): Promise<DrainRecord | undefined> {
+    const { drain } = operation.inputs;
+    let record = recorded;
+    const onSucceeded = async (uids: readonly string[]): Promise<void> => {
+        record &&= await forgetSucceeded(operation, record, uids);
+    };
+    for (const order of ordersOf(drain)) {
+        const selects: PodFilter = (pod) => treatmentOf(drain, pod).order <= order;
+        const group = { ...conditions, selects, onSucceeded };
+        if (recorded) await relocateReplicas(operation, () => record ?? recorded, group, order);
+        // If all Ready pods of a workload are on this Node, move a replica away first.
+        if (record) await moveReplicas(operation, record, group);
+        await drainNode(operation, group);
+    }
+    return record;
+}
 
 /** Drains the Node while holding a drain slot, unless `drain.enabled` is false. */
 export const drainInSlot = pipeline(({ inputs, heldLock }: Operation, { isUpdate }: { readonly isUpdate: boolean }) => {

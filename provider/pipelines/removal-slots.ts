@@ -2,6 +2,7 @@
  * Pulumi removes nodes in parallel, so two semaphores limit the disruption. A permit is called a "slot". A drain slot
  * counts against `drain.concurrency`, and a pool slot against `pool.maxUnavailable`.
  */
+import { hasVolumeRule } from "../decide/workloads/rules";
 import type { HeldLock } from "../lock";
 import type { Operation } from "../stages/operation";
 
@@ -21,8 +22,9 @@ export class RemovalSlots {
 
     async takeDrainSlot(): Promise<Pick<HeldLock, "assertHeld">> {
         const { inputs, withDrainSlot } = this.operation;
-        // Two nodes that give up local volumes at once could each count the other's replica as a copy.
-        const concurrency = inputs.drain.deleteLocalData === true ? 1 : inputs.drain.concurrency;
+        // Two nodes that give up local volumes at once could each count the other's replica as a copy. Two that
+        // move volumes could each count on the same free space.
+        const concurrency = hasVolumeRule(inputs.drain, "move", "recreate", "abandon") ? 1 : inputs.drain.concurrency;
         const { held, release } = await hold<Pick<HeldLock, "assertHeld">>((run) => withDrainSlot(run, concurrency));
         this.releaseDrain = release;
         return held;

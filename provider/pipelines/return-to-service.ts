@@ -7,6 +7,7 @@ import { hasWorkingKubelet } from "../decide/state/readiness";
 import { runAfterStart } from "../stages/hooks";
 import { removeOwnCordon } from "../stages/node/drain-node";
 import type { HostContext, Operation } from "../stages/operation";
+import { undoMoves } from "../stages/volumes/settle-moves";
 import { runOn, pipeline, type Steps } from "./pipeline";
 import { CORDON_ANNOTATION } from "../decide/host/names";
 
@@ -24,7 +25,7 @@ export interface OutOfServiceState {
 
 export const returnToService = pipeline((_: Operation, { stoppedHost, isDrained, clearRecord }: OutOfServiceState) => [
     runOn(stoppedHost, runAfterStart),
-    isDrained && removeOwnCordon,
+    isDrained && [undoMoves, removeOwnCordon],
     clearRecord,
 ]);
 
@@ -43,6 +44,7 @@ export async function returnToServiceOnError(
         await heldLock.assertHeld();
         const node = outOfService.isDrained ? await cluster.kube.node(nodeName) : undefined;
         if (node !== undefined && !hasWorkingKubelet(node)) {
+            await undoMoves(operation);
             await returnToService(operation, { stoppedHost: outOfService.stoppedHost, isDrained: false });
             return error.withAddedAdvice(`Node ${nodeName} stays cordoned, because it is NotReady.`);
         }

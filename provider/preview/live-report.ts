@@ -11,6 +11,7 @@ import type { DrainInputs, NodeInputs } from "../model/inputs";
 import { PROBE_STAGE } from "../operations/reconcile/target";
 import type { Run } from "../run/run";
 import { forecastBlockingBudgets } from "../stages/node/drain-forecast";
+import { describeUnmatchedRules } from "../stages/workloads/unmatched-rules";
 import type { EarlierSteps } from "./live-steps";
 import { findLossesOfUpdate } from "../stages/workloads/check-losses";
 import { describeLosses } from "../stages/workloads/refuse-losses";
@@ -136,7 +137,9 @@ export class LiveReport {
                 `pods whose volumes no other Node can use are down until Node ${nodeName} returns: ${shortList(pods)}`,
             );
         if (settings?.enabled === false) return;
-        // A removal's losses are among its checks.
+        // A removal's rules and losses are among its checks.
+        if (!isRemoval && settings)
+            for (const warning of await describeUnmatchedRules(kube, settings)) this.warn(warning);
         for (const loss of isRemoval || settings === undefined
             ? []
             : await findLossesOfUpdate(kube, nodeName, settings))

@@ -5,10 +5,18 @@
  */
 import { omitUndefined } from "../basics/omit-undefined";
 import { toStoredDrain } from "../model/stored-drain";
-import type { DrainInputs, Protection } from "../model/inputs";
+import type { DrainInputs, Protection, DrainRule } from "../model/inputs";
 import { containsUnknown, isMissing, type RawObject } from "../model/raw-object";
 
-const CURRENT_SETTINGS = ["enabled", "timeout", "onFailure", "deleteBlockedPodsAfter", "deleteLocalData", "protection"];
+const CURRENT_SETTINGS = [
+    "enabled",
+    "timeout",
+    "onFailure",
+    "deleteBlockedPodsAfter",
+    "deleteLocalData",
+    "protection",
+    "rules",
+];
 const BY_STRICTNESS: readonly Protection[] = ["none", "standard", "strict"];
 
 /**
@@ -24,14 +32,20 @@ export function mergeDrainSettings(
     isFromNodeResource: boolean,
 ): DrainInputs {
     const current = knownSettingsOf(programDrain);
-    const { deleteLocalData, recreateClaims, protection, ...otherSettings } = stored;
+    const { deleteLocalData, recreateClaims, protection, rules, ...otherSettings } = stored;
     const keepsLocalDataSetting = !isFromNodeResource && recreateClaims === undefined;
     return {
         ...otherSettings,
         ...(keepsLocalDataSetting && omitUndefined({ deleteLocalData })),
         ...(protection !== undefined && protection !== "none" && { protection }),
+        ...(rules && { rules: rules.map(withoutPermissions) }),
         ...current,
     };
+}
+
+/** Keeps what loses nothing. For example, the revert of a replacement can then move its volumes back. */
+function withoutPermissions({ pods, volumes, ...rule }: DrainRule): DrainRule {
+    return { ...rule, ...((pods === "wait" || pods === "evict") && { pods }), ...(volumes === "move" && { volumes }) };
 }
 
 /**

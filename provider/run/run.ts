@@ -1,8 +1,8 @@
 import type { RunBackups } from "../model/backups";
+import type { DrainMemory } from "../model/drain-memory";
 import type { RemovalContext } from "../model/manifest";
 import type { KnownNode } from "../model/outputs";
 import { isMissing, type RawObject } from "../model/raw-object";
-import type { DrainMemory } from "../model/workloads";
 import { ControllerStates } from "./controller-states";
 import { mergeDrainSettings, withRemainingSettings } from "./drain-settings";
 import { FailureLog } from "./failures";
@@ -77,6 +77,8 @@ export class Run {
      * over SSH. The deletes at the end of a `pulumi up` can use them, because Pulumi has passed them to `diff` by then.
      */
     private readonly workers = new Map<string, RawObject>();
+    /** Like `workers`, with controllers and with the nodes that this run has created or updated. Volumes move to these. */
+    private readonly latestOutputs = new Map<string, RawObject>();
 
     /**
      * Returns the inputs for removing a node. Pulumi passes only the stored state to `delete`. But the user may have
@@ -181,12 +183,24 @@ export class Run {
         return this.workers.get(`${clusterId} ${machineId}`);
     }
 
+    findNodeOutputs(clusterId: string, machineId: string): RawObject | undefined {
+        return this.latestOutputs.get(`${clusterId} ${machineId}`);
+    }
+
+    /** The result of a create or update has the current credentials, so stored outputs never replace it. */
+    rememberOutputs(outputs: RawObject, { isResult }: { readonly isResult: boolean }): void {
+        const key = `${String(outputs["clusterId"])} ${String(outputs["machineId"])}`;
+        if (isResult || !this.latestOutputs.has(key)) this.latestOutputs.set(key, outputs);
+    }
+
     /** Indexes the inputs or outputs that Pulumi passes to this process. */
     remember(...resources: readonly RawObject[]): void {
         for (const properties of resources) {
             const { role, clusterId, machineId, token } = properties;
             this.controllers.remember(properties);
             if (typeof token === "string") this.tokens.add(token);
+            if (role !== undefined && typeof machineId === "string")
+                this.rememberOutputs(properties, { isResult: false });
             if (role === "worker" && typeof machineId === "string")
                 this.workers.set(`${String(clusterId)} ${machineId}`, properties);
         }

@@ -1,8 +1,10 @@
 import type { Host, HostView } from "../adapters/host";
+import type { HostVolumes } from "../adapters/host/host-volumes";
 import type { NodeInCluster } from "../decide/state/unfinished-update";
 import type { RunBackups } from "../model/backups";
 import type { ClusterFacts, NodeObject } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
+import type { DrainMemory } from "../model/drain-memory";
 import type { NodeHealth } from "../model/health";
 import type { Directories, HostFacts, HostMarker, OperationRecord, Origin, CreatedOnHost } from "../model/host";
 import type { HookInputs, NodeInputs, NodeKind } from "../model/inputs";
@@ -12,7 +14,7 @@ import type { RemovalContext } from "../model/manifest";
 import type { HeldLock } from "../lock";
 import type { Log } from "../basics/log";
 import type { KnownNode } from "../model/outputs";
-import type { ClaimToRecreate, DrainMemory } from "../model/workloads";
+import type { ClaimToRecreate } from "../model/workloads";
 import type { Handover } from "../model/handover";
 
 /**
@@ -83,6 +85,8 @@ export interface Operation {
     /** The fixed settings that the user permits this run to change. */
     readonly permittedSettings?: readonly string[];
     readonly peers?: Peers | undefined;
+    /** The volumes on the host of this or another Node, if this run has its credentials. */
+    readonly volumesOf?: ((node: NodeObject) => HostVolumes | undefined) | undefined;
     /**
      * The hosts and Node names in the environment variable `PULUMI_MKE_ACCEPT_DEGRADED`, whose health checks need not
      * pass.

@@ -71,6 +71,36 @@ describe("pulumi-mke inspect", function () {
         assert.deepEqual([changes, events.filter(({ kind }) => /write/.test(kind))], [[], []]);
     });
 
+    it("lists each local volume's fate, the steps that rules add, and a rule that matches nothing", async () => {
+        const apps = ["db", "cache"].map((name) =>
+            sim.cluster.apps.add({ name, kind: "StatefulSet", volume: "local", on: ["w1"] }),
+        );
+        const rules = [
+            { selector: "app=typo", pods: "wait" },
+            { selector: "app=cache", volumes: "discard" },
+            { volumes: "move" },
+        ];
+        const workers = entries("w1", "w2").map((entry) => ({ ...entry, drain: { rules } }));
+        const { stdout, stderr } = await pulumiMke([
+            "inspect",
+            "--steps",
+            folder.write(sim, { controllers: entries(...CONTROLLERS), workers }),
+        ]);
+        for (const app of apps) {
+            app.delete();
+            app.deleteClaim(`data-${app.options.name}-0`);
+        }
+        const text = (stdout + stderr).replace(/\s+/g, " ");
+        for (const part of [
+            /data-db-0 would be moved/,
+            /data-cache-0 would be deleted/,
+            /rules\[0\]` matches no pod/,
+            /copying volumes.*deleting local claims/,
+        ])
+            assert.match(text, part);
+        assert.doesNotMatch(text, /rules\[[12]/);
+    });
+
     it("reads the state of a stack, and ends with 2 where a node has drifted", async () => {
         sim.world.runAtomically(() =>
             sim.cluster.store.update(RESOURCES.nodes, "w1", ({ metadata }) => (metadata.labels = {})),

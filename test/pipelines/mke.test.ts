@@ -94,6 +94,7 @@ describe("removing a worker whose host is blank already", () => {
         const steps = { ...HAPPY_WORKER, drain: false, hostCleanup: "none" as const };
         await removeWorker(world.operation, { steps, node: undefined, host: world.operation });
         assert.deepEqual(callsStartingWith(world.calls, "w1", "kube", "mke patch"), [
+            "kube leases kube-system pulumi-mke/move=true",
             "mke patchConfig 10 remove /spec/hosts/1",
             "w1 removeMarker",
         ]);

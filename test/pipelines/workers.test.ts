@@ -108,6 +108,7 @@ describe("removing a worker", () => {
         const world = workerScene();
         await remove(world);
         assert.deepEqual(world.calls, [
+            "kube leases kube-system pulumi-mke/move=true",
             "mke plans",
             "lock record remove",
             "w1 writeMarker worker remove",

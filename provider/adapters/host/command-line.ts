@@ -8,11 +8,15 @@ import { SCRIPT_HEADER_PREFIX } from "./script-protocol";
 /**
  * What the host does:
  * - `program`: runs the shell script that arrives on standard input.
+ * - `stream`: runs the script on the first line of standard input, and leaves the rest to that script.
  * - `send` (a download): prints the file at `path`.
  * - `take` (an upload): writes standard input to the file at `path`. An earlier script must have created the file. If a
  *   different machine has taken over the address since then, the file is missing and the upload fails.
  */
-export type RemoteTask = { readonly kind: "program" } | { readonly kind: "send" | "take"; readonly path: string };
+export type RemoteTask =
+    | { readonly kind: "program" }
+    | { readonly kind: "stream" }
+    | { readonly kind: "send" | "take"; readonly path: string };
 
 export type RootAccess = "root" | "sudo" | "sudo-with-password";
 
@@ -62,6 +66,7 @@ export function buildCommandLine(task: RemoteTask, access: RootAccess, nonce: st
 
 function innerCommand(task: RemoteTask): string {
     if (task.kind === "program") return "exec sh -s";
+    if (task.kind === "stream") return 'read -r line && script=$(printf %s "$line" | base64 -d) && eval "$script"';
     const { kind, path } = task;
     if (!isShellSafePath(path))
         throw new Error(`a path in a command line must not contain special characters: ${path}`);

@@ -6,6 +6,7 @@ import type { NodeKind } from "../../model/inputs";
 import type { HttpProxy } from "../../model/proxy";
 import type { BackupManifest } from "../../model/restore";
 import type { HostAssets, PathPermissions } from "./host-assets";
+import type { HostVolumes } from "./host-volumes";
 import type { MachineIdentity } from "./machine-guard";
 import type { ResetReport } from "./reset-report";
 
@@ -68,6 +69,7 @@ export interface HostView {
 export interface Host extends HostView {
     /** Manages what a node needs besides k0s, such as configuration files, their owners and SELinux labels. */
     readonly assets: HostAssets;
+    readonly volumes: HostVolumes;
 
     /** Writes atomically, creating parent directories (0755). The content may be secret. */
     writeFile(path: string, content: string | Buffer, mode: number, deadline: Deadline): Promise<void>;
@@ -123,7 +125,11 @@ export interface Host extends HostView {
     /** `k0s install controller|worker <flags>`; fails if the unit exists. `flags` hold no secrets. */
     installService(k0sPath: string, role: NodeKind, flags: readonly string[], deadline: Deadline): Promise<void>;
     /** Runs a user-supplied shell command as root. Returns "busy" instead while another such command is running. */
-    runCommand(command: string, deadline: Deadline): Promise<CommandResult | "busy">;
+    runCommand(
+        command: string,
+        deadline: Deadline,
+        environment?: Readonly<Record<string, string>>,
+    ): Promise<CommandResult | "busy">;
     /** Whether the operating system requires a reboot. Undefined if no supported tool can determine that. */
     isRebootRequired(deadline: Deadline): Promise<boolean | undefined>;
     /** Starts a reboot, which may close the connection before this returns. */

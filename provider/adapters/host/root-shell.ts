@@ -8,8 +8,16 @@ import { formatMiB } from "../../basics/text";
 import type { SshEndpoint } from "../ssh/endpoint";
 import { AbortPromise, StreamTail, type ExitStatus } from "../ssh/remote-command";
 import { buildCommandLine, type CommandLine, type RemoteTask, type RootAccess } from "./command-line";
+import type { ScriptStream } from "./relay";
 import { diagnoseRootFailure } from "./root-failure";
-import { decodeResult, encodeScript, hasScriptStarted, type ScriptName, type ScriptVariables } from "./script-protocol";
+import {
+    decodeResult,
+    encodeScript,
+    hasScriptStarted,
+    type ScriptName,
+    type ScriptVariables,
+    encodeStreamScript,
+} from "./script-protocol";
 import { buildScriptBody } from "./scripts";
 
 /** No script prints this much, so more output indicates a broken host. */
@@ -84,6 +92,23 @@ export class RootShell {
             throw this.rootFailureError(stage, status, task.stderr.toString(), output.toString());
         }
         throw this.interruptedError(stage, status);
+    }
+
+    /** Starts a script from `scripts/` whose standard input and output carry data. */
+    async open(name: ScriptName, values: ScriptVariables, stage: string, deadline: Deadline): Promise<ScriptStream> {
+        const task = await this.start({ kind: "stream" }, stage, deadline);
+        const { channel } = task;
+        channel.write(encodeStreamScript(name, values, buildScriptBody(name)));
+        const success = this.awaitUnlessAborted(task, task.exit).then((status) => {
+            if (status.code === 0) return;
+            if (status.code === undefined) throw this.interruptedError(stage, status);
+            const output = withoutHeartbeats(task.stderr.toString());
+            throw new CommandError({ stage, host: this.host, what: "failed", exitCode: status.code, output });
+        });
+        // The script may fail before the caller awaits it.
+        success.catch(() => undefined);
+        // A channel closes only once all of its output has been read.
+        return { channel, success, close: () => channel.unpipe().resume().close() };
     }
 
     /** Streams a file from the host. The stream fails unless exactly `size` bytes arrive. */

@@ -59,6 +59,10 @@ export const SCRIPT_NAMES = [
     "release-pod-addresses",
     "delete-pod-routes",
     "reject-connections",
+    "volume-describe",
+    "volume-copy",
+    "volume-send",
+    "volume-receive",
 ] as const;
 
 export type ScriptName = (typeof SCRIPT_NAMES)[number];
@@ -88,6 +92,7 @@ const READ_ONLY_SCRIPTS: ReadonlySet<ScriptName> = new Set([
     "resolve",
     "check-reset",
     "reboot-required",
+    "volume-describe",
 ] as const);
 
 export function isReadOnlyScript(name: ScriptName): boolean {
@@ -124,14 +129,7 @@ const HEARTBEAT =
  */
 export function encodeScript(name: string, values: ScriptVariables, body: string, limitSeconds?: number): string {
     return [
-        `${SCRIPT_HEADER_PREFIX}${name}`,
-        ...Object.entries(values).map(([key, value]) => formatAssignment(key, value)),
-        END_OF_VALUES + "PATH=${PATH:+$PATH:}/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C",
-        "export PATH LC_ALL",
-        "umask 022",
-        "pulumi_mke_program() {",
-        body,
-        "}",
+        ...definitionLines(name, values, body),
         ...(limitSeconds === undefined ? [] : [watchdogCommand(limitSeconds)]),
         HEARTBEAT,
         "printf '===== pulumi-mke begin\\n'",
@@ -142,6 +140,34 @@ export function encodeScript(name: string, values: ScriptVariables, body: string
         "exit 0",
         "",
     ].join("\n");
+}
+
+/**
+ * Encodes a script whose standard streams carry data, as one line that precedes its input. Its exit code is that of
+ * the SSH command. A heartbeat that cannot be written terminates the script, because the channel has closed.
+ */
+export function encodeStreamScript(name: string, values: ScriptVariables, body: string): string {
+    const lines = [
+        ...definitionLines(name, values, body),
+        `(trap '' PIPE; while sleep 3 2>/dev/null && kill -0 $$; do printf '\\000' >&2 || kill -TERM 0; done) </dev/null >/dev/null &`,
+        "pulumi_mke_heartbeat=$!",
+        "(set -eu; pulumi_mke_program)",
+        'pulumi_mke_code=$?; kill "$pulumi_mke_heartbeat" 2>/dev/null; exit "$pulumi_mke_code"',
+    ];
+    return `${Buffer.from(lines.join("\n")).toString("base64")}\n`;
+}
+
+function definitionLines(name: string, values: ScriptVariables, body: string): string[] {
+    return [
+        `${SCRIPT_HEADER_PREFIX}${name}`,
+        ...Object.entries(values).map(([key, value]) => formatAssignment(key, value)),
+        END_OF_VALUES + "PATH=${PATH:+$PATH:}/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C",
+        "export PATH LC_ALL",
+        "umask 022",
+        "pulumi_mke_program() {",
+        body,
+        "}",
+    ];
 }
 
 /** Returns undefined if the end delimiter is missing, which means that the script did not complete. */

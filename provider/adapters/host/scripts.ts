@@ -9,6 +9,10 @@ const LIBRARIES: Partial<Record<ScriptName, readonly string[]>> = {
     "check-reset": RESET_LIBRARIES,
     reset: RESET_LIBRARIES,
     "clean-up": RESET_LIBRARIES,
+    "volume-describe": ["lib-volume"],
+    "volume-copy": ["lib-volume"],
+    "volume-send": ["lib-volume"],
+    "volume-receive": ["lib-volume"],
 };
 
 const cache = new Map<string, string>();

@@ -2,6 +2,7 @@ import type { Readable } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
 import { InputError, messageOf } from "../../basics/errors";
 import type { HostMarker } from "../../model/host";
+import { HostVolumes } from "./host-volumes";
 import { MARKER_PATH } from "./probe";
 import type { NodeKind } from "../../model/inputs";
 import { KUBE_ROUTER_BRIDGE } from "../../model/pod-network";
@@ -49,6 +50,7 @@ export class UnboundSshHost extends SshHostView {
  */
 class SshHost extends SshHostView implements Host {
     readonly assets: SshHostAssets;
+    readonly volumes: HostVolumes;
     private readonly guard: MachineGuard;
 
     constructor(address: string, endpoint: SshEndpoint, shell: RootShell, machine: MachineIdentity) {
@@ -56,6 +58,11 @@ class SshHost extends SshHostView implements Host {
         this.machineId = machine.machineId;
         this.guard = new MachineGuard(machine);
         this.assets = new SshHostAssets(address, (...request) => this.runGuarded(...request));
+        this.volumes = new HostVolumes(
+            address,
+            (name, values, stage, deadline) => this.runGuarded(name, values, stage, "failed", deadline),
+            (name, values, ...rest) => shell.open(name, { ...values, ...this.guard.scriptVariables }, ...rest),
+        );
     }
 
     bindToMachine(machine: MachineIdentity): Host {
@@ -194,9 +201,14 @@ class SshHost extends SshHostView implements Host {
     }
 
     /** Returns "busy", and runs nothing, while another user-supplied command is running on the host. */
-    async runCommand(command: string, deadline: Deadline): Promise<CommandResult | "busy"> {
+    async runCommand(
+        command: string,
+        deadline: Deadline,
+        environment?: ScriptVariables,
+    ): Promise<CommandResult | "busy"> {
         const stage = "running a command";
-        const values = { COMMAND: command, LOCK_FILE: COMMAND_LOCK_PATH };
+        const exported = environment && { ...environment, EXPORTED: Object.keys(environment).join(" ") };
+        const values = { ...exported, COMMAND: command, LOCK_FILE: COMMAND_LOCK_PATH };
         const stdout = (await this.runGuarded("run-command", values, stage, "failed", deadline)).toString();
         return stdout === "busy" ? stdout : this.parseCommandResult(stage, stdout);
     }

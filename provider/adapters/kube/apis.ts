@@ -67,6 +67,13 @@ async function sendWithTransport(transport: Transport, context: RequestContext):
         headers: context.getHeaders(),
         body: context.getBody() as string | undefined,
     };
+    return sendOrThrow(transport, request);
+}
+
+export async function sendOrThrow(
+    transport: Transport,
+    request: Parameters<Transport["send"]>[0],
+): Promise<HttpResponse> {
     const response = await transport.send(request);
     if (response.status < 200 || response.status > 299) throw errorFromResponse(transport.address, request, response);
     return response;

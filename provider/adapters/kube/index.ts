@@ -21,6 +21,7 @@ import type {
     PersistentVolume,
     WorkloadOwner,
     WorkloadPod,
+    Resources,
 } from "../../model/workloads";
 
 export type { BudgetStatus, DisruptionBudget } from "../../model/workloads";
@@ -125,6 +126,17 @@ export interface KubeStorage {
     /** Does nothing if the claim is missing or has another UID. */
     deleteClaim(claim: ObjectName & { readonly uid: string }): Promise<void>;
     volumes(): Promise<readonly PersistentVolume[]>;
+    /** Does nothing if a claim of that name exists. */
+    createClaim(namespace: string, manifest: RawObject): Promise<void>;
+    /** Does nothing if the claim is missing. */
+    annotateClaim(claim: ObjectName, annotations: Annotations): Promise<void>;
+    volume(name: string): Promise<(PersistentVolume & { readonly raw: RawObject }) | undefined>;
+    /** Does nothing if a volume of that name exists. */
+    createVolume(manifest: RawObject): Promise<void>;
+    /** Deletes a PersistentVolume even if it is bound, and keeps its data. Does nothing if it is missing. */
+    deleteVolumeObject(name: string): Promise<void>;
+    /** Undefined if the storage class does not exist. */
+    provisionerOf(storageClass: string): Promise<string | undefined>;
 }
 
 /** Read-only. */
@@ -137,6 +149,9 @@ export interface KubeWorkloads {
     findOwner(owner: WorkloadOwner): Promise<OwnerObject | undefined>;
     /** The StatefulSets in the namespace that `controller` owns. */
     statefulSetsOf(controller: WorkloadOwner): Promise<readonly WorkloadOwner[]>;
+    allocatableOn(nodeName: string): Promise<Resources>;
+    /** True if a pod or a claim matches. Without a namespace, all are searched. */
+    hasMatch(namespace: string | undefined, selector: readonly SelectorRequirement[]): Promise<boolean>;
 }
 
 export interface VolumeAttachment {

@@ -1,6 +1,6 @@
 import { omitUndefined } from "../../basics/omit-undefined";
 import { ApiError, MkeError } from "../../basics/errors";
-import { type Apis, createApis } from "./apis";
+import { type Apis, createApis, sendOrThrow } from "./apis";
 import { KubeError } from "./errors";
 import { PAGE_SIZE } from "./index";
 import { JsonReader, MalformedResponseError } from "./json-reader";
@@ -100,6 +100,12 @@ export class KubeRequester {
             return parseListPage(json, parse);
         });
         return { items, resourceVersion };
+    }
+
+    /** Creates or merge-patches an object as raw JSON, which keeps the fields that client-node's models lack. */
+    async writeRaw(method: "POST" | "PATCH", path: string, content: unknown): Promise<void> {
+        const headers = { "Content-Type": method === "POST" ? "application/json" : "application/merge-patch+json" };
+        await sendOrThrow(this.transport, { method, path, headers, body: JSON.stringify(content) });
     }
 
     /** Passes each line of a successful response to `onLine` as it arrives, until `onLine` returns true. */

@@ -1,13 +1,16 @@
-import { parseRequirement, parseSelectorRequirements } from "./budgets";
+import type { RawObject } from "../../model/raw-object";
 import { Collection } from "./collection";
+import { parseControllingOwner } from "./owners";
+import { parseNodeTerms, parseResources } from "./placement";
 import { ignoringStatuses, type KubeRequester, withPreconditions } from "./requester";
 import { JsonReader } from "./json-reader";
-import type { KubeStorage, VolumeAttachment } from "./index";
+import type { KubeStorage, VolumeAttachment, Annotations } from "./index";
 import type { Claim, ObjectName, PersistentVolume } from "../../model/workloads";
 
 const VOLUMES_PATH = "/api/v1/persistentvolumes";
 const ATTACHMENTS_PATH = "/apis/storage.k8s.io/v1/volumeattachments";
 const NOT_FOUND = 404;
+const CONFLICT = 409;
 
 interface NodeAttachment {
     readonly node: string;
@@ -30,8 +33,7 @@ export class StorageClient implements KubeStorage {
     }
 
     claim({ namespace, name }: ObjectName): Promise<Claim | undefined> {
-        const path = [namespace, "persistentvolumeclaims", name].map(encodeURIComponent).join("/");
-        return this.requester.find(async ({ get }) => parseClaim(JSON.parse(await get(`/api/v1/namespaces/${path}`))));
+        return this.find(`${claimsPath(namespace)}/${encodeURIComponent(name)}`, parseClaim);
     }
 
     async deleteClaim({ namespace, name, uid }: ObjectName & { readonly uid: string }): Promise<void> {
@@ -42,6 +44,56 @@ export class StorageClient implements KubeStorage {
     volumes(): Promise<readonly PersistentVolume[]> {
         return this.allVolumes.read();
     }
+
+    async createClaim(namespace: string, manifest: RawObject): Promise<void> {
+        await ignoringStatuses([CONFLICT], this.requester.writeRaw("POST", claimsPath(namespace), manifest));
+    }
+
+    annotateClaim({ namespace, name }: ObjectName, annotations: Annotations): Promise<void> {
+        return this.patch(`${claimsPath(namespace)}/${encodeURIComponent(name)}`, { metadata: { annotations } });
+    }
+
+    volume(name: string): ReturnType<KubeStorage["volume"]> {
+        return this.find(volumePath(name), (json) => ({ ...parseVolume(json), raw: json as RawObject }));
+    }
+
+    async createVolume(manifest: RawObject): Promise<void> {
+        await ignoringStatuses([CONFLICT], this.requester.writeRaw("POST", VOLUMES_PATH, manifest));
+    }
+
+    async deleteVolumeObject(name: string): Promise<void> {
+        const uid = await this.find(volumePath(name), (json) =>
+            JsonReader.of(json).object("metadata").requiredString("uid"),
+        );
+        if (uid === undefined) return;
+        await this.patch(volumePath(name), { metadata: { uid }, spec: { persistentVolumeReclaimPolicy: "Retain" } });
+        await this.requester.remove(({ core }) =>
+            core.deletePersistentVolume({ name, body: withPreconditions({ uid }) }),
+        );
+        // Kubernetes restores the finalizer of a volume that is not yet being deleted.
+        await this.patch(volumePath(name), { metadata: { uid, finalizers: null } });
+    }
+
+    provisionerOf(storageClass: string): Promise<string | undefined> {
+        const path = `/apis/storage.k8s.io/v1/storageclasses/${encodeURIComponent(storageClass)}`;
+        return this.find(path, (json) => JsonReader.of(json).requiredString("provisioner"));
+    }
+
+    private find<T>(path: string, parse: (json: unknown) => T): Promise<T | undefined> {
+        return this.requester.find(async ({ get }) => parse(JSON.parse(await get(path))));
+    }
+
+    private async patch(path: string, change: RawObject): Promise<void> {
+        await ignoringStatuses([NOT_FOUND], this.requester.writeRaw("PATCH", path, change));
+    }
+}
+
+function claimsPath(namespace: string): string {
+    return `/api/v1/namespaces/${encodeURIComponent(namespace)}/persistentvolumeclaims`;
+}
+
+function volumePath(name: string): string {
+    return `${VOLUMES_PATH}/${encodeURIComponent(name)}`;
 }
 
 function parseClaim(json: unknown): Claim {
@@ -51,6 +103,12 @@ function parseClaim(json: unknown): Claim {
         uid: metadata.requiredString("uid"),
         volumeName: JsonReader.of(json).object("spec").string("volumeName") || undefined,
         isDisposable: isOwnedByPod || metadata.has("deletionTimestamp"),
+        isOwnedByPod,
+        owner: parseControllingOwner(metadata),
+        labels: metadata.stringMap("labels"),
+        requestedBytes:
+            parseResources(JsonReader.of(json).object("spec").object("resources"), "requests")["storage"] ?? 0,
+        raw: json as RawObject,
     };
 }
 
@@ -59,15 +117,16 @@ export function parseVolume(json: unknown): PersistentVolume {
     const [metadata, spec] = [volume.object("metadata"), volume.object("spec")];
     const claim = spec.object("claimRef");
     const isBound = spec.has("claimRef") && volume.object("status").string("phase") === "Bound";
+    const isAvailable = volume.object("status").string("phase") === "Available";
+    const storageClass = spec.string("storageClassName");
     const hostSource = ["local", "hostPath"].find((source) => spec.has(source));
     return {
         name: metadata.requiredString("name"),
         createdAt: Date.parse(metadata.time("creationTimestamp") ?? "") || 0,
-        nodeSelectorTerms: spec
-            .object("nodeAffinity")
-            .object("required")
-            .list("nodeSelectorTerms")
-            .map((term) => [...parseSelectorRequirements(term), ...term.list("matchFields").map(parseRequirement)]),
+        nodeSelectorTerms: parseNodeTerms(spec.object("nodeAffinity").object("required")),
+        ...(storageClass && { storageClass }),
+        ...(spec.string("volumeMode") === "Block" && { isBlock: true }),
+        ...(isAvailable && { availableBytes: parseResources(spec, "capacity")["storage"] ?? 0 }),
         ...(hostSource && { hostPath: spec.object(hostSource).string("path") ?? "" }),
         ...(isBound && { claim: `${claim.requiredString("namespace")}/${claim.requiredString("name")}` }),
     };

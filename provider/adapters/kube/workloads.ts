@@ -1,14 +1,13 @@
+import { createHash } from "node:crypto";
 import { formatSelector, matchesSelector, type SelectorRequirement } from "../../model/selector";
-import type { OwnerObject, WorkloadOwner, WorkloadPod } from "../../model/workloads";
-import { parseSelectorRequirements } from "./budgets";
+import type { OwnerObject, WorkloadOwner, WorkloadPod, Resources } from "../../model/workloads";
+import { parsePlacement, parseResources } from "./placement";
 import type { KubeRequester } from "./requester";
 import { JsonReader } from "./json-reader";
 import type { KubeWorkloads } from "./index";
 import { OwnerClient, parseControllingOwner } from "./owners";
 import { findCondition, parsePod } from "./parse";
 import { findPodFault } from "./system";
-
-const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
 
 /** Reads pods and their owners. */
 export class WorkloadClient implements KubeWorkloads {
@@ -39,6 +38,28 @@ export class WorkloadClient implements KubeWorkloads {
     statefulSetsOf(controller: WorkloadOwner): Promise<readonly WorkloadOwner[]> {
         return this.owners.statefulSetsOf(controller);
     }
+
+    allocatableOn(nodeName: string): Promise<Resources> {
+        return this.requester.request(async ({ get }) => {
+            const node = JsonReader.of(JSON.parse(await get(`/api/v1/nodes/${encodeURIComponent(nodeName)}`)));
+            return parseResources(node.object("status"), "allocatable");
+        });
+    }
+
+    hasMatch(namespace: string | undefined, selector: readonly SelectorRequirement[]): Promise<boolean> {
+        const scope = namespace === undefined ? "" : `/namespaces/${encodeURIComponent(namespace)}`;
+        const query = new URLSearchParams({
+            limit: "1",
+            ...(selector.length > 0 && { labelSelector: formatSelector(selector) }),
+        });
+        return this.requester.request(async ({ get }) => {
+            const hasAny = async (plural: string): Promise<boolean> =>
+                JsonReader.of(JSON.parse(await get(`/api/v1${scope}/${plural}?${query.toString()}`))).requiredArray(
+                    "items",
+                ).length > 0;
+            return (await hasAny("pods")) || hasAny("persistentvolumeclaims");
+        });
+    }
 }
 
 function podsPath(namespace: string): string {
@@ -61,6 +82,8 @@ export function parseWorkloadPod(json: unknown): WorkloadPod {
         .list("topologySpreadConstraints")
         .filter((constraint) => constraint.string("whenUnsatisfiable") === "DoNotSchedule")
         .map((constraint) => constraint.requiredString("topologyKey"));
+    const placement = parsePlacement(pod);
+    const owner = parseControllingOwner(pod.object("metadata"));
     return {
         namespace,
         name,
@@ -74,7 +97,11 @@ export function parseWorkloadPod(json: unknown): WorkloadPod {
         nodeName,
         claims,
         tolerations,
-        owner: parseControllingOwner(pod.object("metadata")),
+        owner,
+        placement,
+        containers: hashContainers(spec, [name, owner?.name ?? name]),
+        hasStarted: [...status.list("initContainerStatuses"), ...status.list("containerStatuses")].some(hasRun),
+        createdAt: Date.parse(pod.object("metadata").time("creationTimestamp") ?? "") || 0,
         state: hasEnded ? "ended" : liveState,
         problem: fault
             ? [fault.reason, fault.message].filter(Boolean).join(": ")
@@ -86,14 +113,13 @@ export function parseWorkloadPod(json: unknown): WorkloadPod {
         hasReadinessCheck:
             spec.list("readinessGates").length > 0 ||
             spec.list("containers").some((container) => container.has("readinessProbe")),
-        antiAffinityKeys: spec
-            .object("affinity")
-            .object("podAntiAffinity")
-            .list(REQUIRED)
-            .filter((term) => term.has("labelSelector"))
-            .filter((term) => matchesSelector(labels, parseSelectorRequirements(term.object("labelSelector"))))
-            .map((term) => term.requiredString("topologyKey")),
-        nodeLabelKeys: [...parseNodeLabelKeys(spec), ...spreadKeys],
+        antiAffinityKeys: placement.antiAffinity
+            .filter(({ selector }) => matchesSelector(labels, selector))
+            .map(({ topologyKey }) => topologyKey),
+        nodeLabelKeys: [
+            ...placement.nodeTerms.flat().flatMap(({ key }) => (key === "metadata.name" ? [] : key)),
+            ...spreadKeys,
+        ],
         ephemeralClaims: volumesOfType("ephemeral", spec).map((volume) => `${name}-${volume.requiredString("name")}`),
         writesHostPath: volumesOfType("hostPath", spec).some((volume) => isWritable(volume, spec)),
     };
@@ -108,10 +134,23 @@ function parseRunningSince(status: JsonReader): number | undefined {
     return Number.isFinite(latest) ? latest : undefined;
 }
 
-function parseNodeLabelKeys(spec: JsonReader): string[] {
-    const terms = spec.object("affinity").object("nodeAffinity").object(REQUIRED).list("nodeSelectorTerms");
-    const requirements = terms.flatMap(parseSelectorRequirements);
-    return [...Object.keys(spec.stringMap("nodeSelector")), ...requirements.map(({ key }) => key)];
+function hasRun(container: JsonReader): boolean {
+    return [container.object("state"), container.object("lastState")].some(
+        (state) => state.has("running") || state.has("terminated"),
+    );
+}
+
+/** Omits what differs between replicas: their `ownNames` in arguments, and image tags during an update. */
+function hashContainers(spec: JsonReader, ownNames: readonly string[]): string {
+    const withoutNames = (word: string): string => ownNames.reduce((text, name) => text.replaceAll(name, ""), word);
+    const containers = spec
+        .list("containers")
+        .map((container) => [
+            container.string("name"),
+            container.string("image")?.replace(/[:@][^/]*$/, ""),
+            [...container.strings("command"), ...container.strings("args")].map(withoutNames),
+        ]);
+    return createHash("sha256").update(JSON.stringify(containers)).digest("hex").slice(0, 8);
 }
 
 function volumesOfType(source: string, spec: JsonReader): JsonReader[] {

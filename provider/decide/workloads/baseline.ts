@@ -2,6 +2,7 @@
  * Which pods must be Ready again after a drain, and how many. A workload's "baseline" is its number of Ready pods before
  * the run changed anything. It is saved in a `DrainRecord`, so that an earlier drain or attempt cannot lower it.
  */
+import { omitUndefined } from "../../basics/omit-undefined";
 import type { NodeObject } from "../../model/cluster";
 import { matchesSelector } from "../../model/selector";
 import {
@@ -11,8 +12,13 @@ import {
     type RecordedWorkload,
     workloadName,
     type WorkloadPod,
+    isBuiltIn,
+    type ObservedWorkload,
 } from "../../model/workloads";
+import { isPinned } from "./placement";
 
+/** Kubernetes truncates timestamps to seconds. */
+const CLOCK_PRECISION_MS = 1000;
 const HOUR_MS = 3_600_000;
 /** After this time, a lower count may be unrelated to the drain or the join that was recorded. */
 const RECORD_TTL_MS = 24 * HOUR_MS;
@@ -35,6 +41,43 @@ export function shouldAwaitReplacement(pod: WorkloadPod, budgets: readonly Disru
     if (state !== "ready" || owner === undefined || owner.kind === "Job") return false;
     if (restartPolicy === "Always" || hasReadinessCheck || !FINISHING_OWNER_KIND.test(owner.kind)) return true;
     return budgets.some((budget) => selectsPod(budget, pod));
+}
+
+/**
+ * True for a pod that an operator runs for this Node alone, such as Longhorn's instance manager. A pinned Deployment,
+ * or a pod with a claim, is an application that the Node's removal would take down.
+ */
+export function belongsToNode(pod: WorkloadPod): boolean {
+    return pod.owner !== undefined && !isBuiltIn(pod.owner) && pod.claims.length === 0 && isPinned(pod);
+}
+
+/** Adds what must be remembered of the workload's `awaited` pods, and takes its `released` pods off the baseline. */
+export function withLeavingPods(
+    workload: ObservedWorkload,
+    awaited: readonly WorkloadPod[],
+    released: readonly WorkloadPod[],
+): ObservedWorkload {
+    const isOwn = ({ uid }: WorkloadPod): boolean =>
+        workload.pods.some((pod) => pod.uid === uid && pod.state === "ready");
+    const pods = awaited.filter(isOwn);
+    const finishing = pods.filter(({ restartPolicy }) => restartPolicy !== "Always");
+    const mayBeBatch = pods.every(
+        (pod) => finishing.includes(pod) && !pod.hasReadinessCheck && pod.claims.length === 0,
+    );
+    return {
+        ...workload,
+        ready: workload.ready - released.filter(isOwn).length,
+        podLabels: pods[0]?.labels,
+        ...(finishing.length > 0 && {
+            finishingUids: finishing.map(({ uid }) => uid),
+            ...(mayBeBatch && { mayBeBatch }),
+        }),
+    };
+}
+
+/** True if an owner that created no pod after a drain has since created one that works. */
+export function hasResumed({ pods }: ObservedWorkload, { writtenAt }: DrainRecord): boolean {
+    return pods.some(({ state, createdAt }) => state === "ready" && createdAt >= writtenAt - CLOCK_PRECISION_MS);
 }
 
 export function isExpired({ writtenAt }: { readonly writtenAt: number }, now: number): boolean {
@@ -80,15 +123,17 @@ export function workloadsToRecord(
 }
 
 /** Omits the pods and other current values of an `ObservedWorkload`. */
-export function toRecorded({
-    apiVersion,
-    kind,
-    namespace,
-    name,
-    ready,
-    isScalable,
-}: RecordedWorkload): RecordedWorkload {
-    return { apiVersion, kind, namespace, name, ready, isScalable };
+export function toRecorded(workload: RecordedWorkload): RecordedWorkload {
+    const { apiVersion, kind, namespace, name, ready, isScalable, podLabels, finishingUids, mayBeBatch } = workload;
+    return {
+        apiVersion,
+        kind,
+        namespace,
+        name,
+        ready,
+        isScalable,
+        ...omitUndefined({ podLabels, finishingUids, mayBeBatch }),
+    };
 }
 
 /** True if the record belongs to a replacement that is still going on, so that another join must not overwrite it. */

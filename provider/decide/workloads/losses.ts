@@ -4,7 +4,6 @@
  */
 import { shortList } from "../../basics/text";
 import { POD_CHECK_PREFIX } from "../../model/health";
-import type { DrainInputs } from "../../model/inputs";
 import { PROBE_POD_NAME } from "../../model/system-pods";
 import {
     type ObservedWorkload,
@@ -17,12 +16,19 @@ import { describeFault, podHealth, type SystemPodFacts } from "../state/system-p
 import type { Loss, Policy } from "./protection";
 import { byOrdinal, describePod, type DrainContext, findShortfall, readyPods } from "./recovery";
 import type { PeerStatus } from "./replicas";
+import { type RuleSettings, type RuleSubject, treatmentOf } from "./rules";
 import type { StrandedVolume } from "./volumes";
 
 /** Each part is optional, because it can be known only at some points of a removal. */
 export interface Evidence {
     readonly nodeName: string;
-    readonly drain: Pick<DrainInputs, "deleteLocalData" | "recreateClaims">;
+    readonly drain: RuleSettings;
+    /** No drain follows that could move or recreate a volume. */
+    readonly isFinal?: boolean;
+    /** Before the drain: the claims that have been deleted, and that a running pod still holds. */
+    readonly deletedClaims?: readonly { readonly claim: string; readonly pod: WorkloadPod }[];
+    /** Before a removal's drain: the running pods that `drain.podSelector` or a rule leaves on the Node. */
+    readonly stayingPods?: readonly WorkloadPod[];
     readonly volumes?: readonly VolumeEvidence[];
     /** Before the drain: the pods that it will evict. */
     readonly evictablePods?: readonly WorkloadPod[];
@@ -46,6 +52,20 @@ export interface VolumeEvidence extends StrandedVolume {
     readonly podName: string;
     readonly workload: ObservedWorkload | undefined;
     readonly peers: PeerStatus;
+    /** What `drain.rules` are matched against. */
+    readonly subject: RuleSubject;
+    /** Of its pod; see `WorkloadPod`. */
+    readonly containers?: string | undefined;
+    /** Nothing in the PersistentVolume rules a move out. */
+    readonly isMovable?: boolean;
+    /** Why its rule cannot be carried out. */
+    readonly obstacle?: Obstacle | undefined;
+}
+
+export interface Obstacle {
+    readonly what: string;
+    readonly advice?: string;
+    readonly isTransient?: boolean;
 }
 
 export interface VolumeLoss extends Loss {
@@ -58,14 +78,16 @@ export function isVolumeLoss(loss: Loss): loss is VolumeLoss {
 
 export function losses(evidence: Evidence): Loss[] {
     const { nodeName, volumes = [], evictablePods = [], workloads = [], unrecovered = [] } = evidence;
-    const { remainingPods = [], evicted, systemPods } = evidence;
+    const { drain, deletedClaims = [], stayingPods = [], remainingPods = [], evicted, systemPods } = evidence;
     return [
         ...volumes.map((volume) => volumeLoss(volume, evidence)),
-        ...evictablePods.filter(isBare).map(bareLoss),
+        ...evictablePods.filter((pod) => isBare(pod) && treatmentOf(drain, pod).pods === "evict").map(bareLoss),
         ...workloads.flatMap((workload) => orderedSetLoss(workload, nodeName) ?? []),
         ...workloads.flatMap((workload) => lastReplicaLoss(workload, nodeName, evidence.remainingNames ?? []) ?? []),
         ...unrecovered.flatMap((workload) => nextPodLoss(workload, nodeName) ?? []),
-        ...remainingPods.map(remainingPodLoss),
+        ...deletedClaims.flatMap(({ claim, pod }) => deletedClaimLoss(claim, pod, drain) ?? []),
+        ...stayingPods.flatMap((pod) => stayingPodLoss(pod, drain) ?? []),
+        ...remainingPods.map((pod) => remainingPodLoss(pod, drain)),
         ...(evicted?.workloads.flatMap((workload) => findShortfall(workload, evicted.context) ?? []) ?? []),
         ...(systemPods ? daemonSetLosses(systemPods.here, systemPods.elsewhere) : []),
     ];
@@ -77,17 +99,49 @@ export function isCertain({ kind }: Policy, loss: Loss): boolean {
     return loss.isTransient !== true && !mayAttachToNewNode;
 }
 
-function volumeLoss(volume: VolumeEvidence, { nodeName, drain }: Evidence): VolumeLoss {
-    const { pod, isLocal, peers, nodeSelectorTerms } = volume;
+const PEER_PROBLEMS: Readonly<Record<Exclude<PeerStatus, "ready">, string>> = {
+    degraded: "its peers are missing or not Ready",
+    none: "no other Node has a replica with the same containers",
+    unproven: "its peers have no readiness probe that could prove a complete copy",
+};
+
+function volumeLoss(volume: VolumeEvidence, { nodeName, drain, isFinal = false }: Evidence): VolumeLoss {
+    const { pod, isLocal, peers, nodeSelectorTerms, obstacle, podName } = volume;
     const what = describeVolume(volume, nodeName);
     if (pod === undefined && (!isLocal || nodeSelectorTerms.length === 0))
         return { kind: "unused-volume", what, volume };
-    if (!isLocal || drain.deleteLocalData !== true) return { kind: "volume", what, volume };
-    if (peers === "ready") return { kind: "replicated-volume", what, volume };
-    const unreplicated = { what: `${what}, and its peers are missing or not Ready`, volume };
-    return drain.recreateClaims
-        ? { ...unreplicated, kind: "no-copy", isTransient: peers === "degraded" }
-        : { ...unreplicated, kind: "volume" };
+    const fate = isLocal ? treatmentOf(drain, volume.subject).volumes : undefined;
+    if (fate === undefined) return { kind: "volume", what, volume };
+    if (fate === "discard") return { kind: "discarded-volume", what, volume };
+    if (fate !== "abandon" && isFinal) return { kind: "no-copy", what, volume };
+    if (fate !== "move" && peers !== "ready") {
+        const unreplicated = {
+            what: `${what}, and ${podName === "" ? "no pod uses it" : PEER_PROBLEMS[peers]}`,
+            volume,
+        };
+        return fate === "recreate"
+            ? { ...unreplicated, kind: "no-copy", isTransient: peers === "degraded" }
+            : { ...unreplicated, kind: "volume" };
+    }
+    if (obstacle === undefined) return { kind: fate === "move" ? "moved-volume" : "replicated-volume", what, volume };
+    const { isTransient = false } = obstacle;
+    return { kind: "no-copy", what: `${what}, and cannot be ${fate}d: ${obstacle.what}`, volume, isTransient };
+}
+
+function deletedClaimLoss(claim: string, pod: WorkloadPod, drain: RuleSettings): Loss | undefined {
+    const what = `claim ${claim} has been deleted, and its volume is released as soon as ${pod.name} stops`;
+    return treatmentOf(drain, pod).volumes === "discard" ? undefined : { kind: "deleted-claim", what };
+}
+
+/** The pod's persistent volumes are losses of their own. */
+function stayingPodLoss(pod: WorkloadPod, drain: RuleSettings): Loss | undefined {
+    const { pods, volumes } = treatmentOf(drain, pod);
+    const what = `${qualifiedName(pod)} is not evicted`;
+    if (pod.writesHostPath && volumes !== "discard")
+        return { kind: "pod-with-data", what: `${what}, and writes to a hostPath`, subject: pod };
+    return pods === "skip"
+        ? undefined
+        : { kind: "pod", what: `${what} (\`drain.podSelector\`), and stops with the node`, subject: pod };
 }
 
 export function describeVolume(
@@ -109,7 +163,7 @@ function isBare({ owner, state, restartPolicy, hasReadinessCheck, name }: Worklo
 }
 
 function bareLoss(pod: WorkloadPod): Loss {
-    return { kind: "bare-pod", what: `pod ${qualifiedName(pod)} has no owner that would recreate it` };
+    return { kind: "bare-pod", what: `pod ${qualifiedName(pod)} has no owner that would recreate it`, subject: pod };
 }
 
 /** For example, db-1 is Ready on this Node. If db-0 is not Ready, Kubernetes would not recreate db-1. */
@@ -156,12 +210,15 @@ function nextPodLoss(workload: ObservedWorkload, nodeName: string): Loss | undef
     if (shortfall === undefined || pod === undefined) return undefined;
     return {
         kind: "next-pod",
+        subject: pod,
         what: `${shortfall.what} since an earlier drain, and would lose ${pod.name} too`,
         isTransient: shortfall.kind !== "no-pod",
     };
 }
 
-function remainingPodLoss(pod: WorkloadPod & { readonly hasLocalVolume: boolean }): Loss {
+function remainingPodLoss(pod: WorkloadPod & { readonly hasLocalVolume: boolean }, drain: RuleSettings): Loss {
+    if (treatmentOf(drain, pod).pods === "wait")
+        return { kind: "unfinished-pod", what: `${qualifiedName(pod)} has not finished` };
     return pod.writesHostPath || pod.hasLocalVolume
         ? { kind: "pod-with-data", what: `it holds data of ${qualifiedName(pod)}` }
         : { kind: "pod", what: `it still runs ${qualifiedName(pod)}` };

@@ -4,6 +4,7 @@
  */
 import type { Handover } from "../../model/handover";
 import type { Protection } from "../../model/inputs";
+import type { RuleSubject } from "./rules";
 
 /** Whether the loss stops: any removal under "strict", a replacement under "standard", a shrink under "standard". */
 type Row = readonly [strict: boolean, replacement: boolean, shrink: boolean];
@@ -16,9 +17,17 @@ const TABLE = {
     volume: [STOP, STOP, WARN],
     /** No pod uses the volume, and it is not known to be on this host. */
     "unused-volume": [STOP, WARN, WARN],
-    /** `drain.deleteLocalData` gives the volume up, and its peers are Ready. */
+    /** A rule leaves the volume to be restored by its peers, and they are Ready. */
     "replicated-volume": [WARN, WARN, WARN],
-    /** `drain.deleteLocalData: "recreate"` cannot make a copy yet, or the copy is not Ready. */
+    /** A rule moves the volume, and a Node can take it. */
+    "moved-volume": [WARN, WARN, WARN],
+    /** A rule gives the volume up. */
+    "discarded-volume": [WARN, WARN, WARN],
+    /** A claim has been deleted, and only its running pod keeps the volume. */
+    "deleted-claim": [STOP, STOP, WARN],
+    /** A rule waits for a pod, which has not finished. */
+    "unfinished-pod": [STOP, STOP, STOP],
+    /** A volume cannot be moved or recreated as its rule demands, or the copy is not Ready. */
     "no-copy": [STOP, STOP, STOP],
     /** A pod is still on the Node after the drain, and has data on the host. */
     "pod-with-data": [STOP, STOP, STOP],
@@ -47,7 +56,7 @@ const TABLE = {
     /** Only their own anti-affinity keeps replicas Pending. One replica is Ready, and the disruption budget holds. */
     "anti-affinity": [WARN, WARN, WARN],
     /** The same, in a replacement that leaves fewer Nodes than before. */
-    "anti-affinity-fewer-nodes": [WARN, STOP, WARN],
+    "anti-affinity-fewer-nodes": [STOP, STOP, WARN],
     /** No Node remains for the cluster's own pods, such as CoreDNS, which then have nothing to serve. */
     "no-nodes": [WARN, WARN, WARN],
     /** A DaemonSet works on this Node, and fails on every Node that would take over. */
@@ -55,6 +64,7 @@ const TABLE = {
 } as const satisfies Record<string, Row>;
 
 export type LossKind = keyof typeof TABLE;
+export const LOSS_KINDS = Object.keys(TABLE) as readonly LossKind[];
 
 export interface Loss {
     readonly kind: LossKind;
@@ -62,6 +72,8 @@ export interface Loss {
     readonly what: string;
     /** The loss may go away by itself, for example once a starting pod is Ready. */
     readonly isTransient?: boolean;
+    /** The pod for which a rule could resolve the loss. */
+    readonly subject?: RuleSubject | undefined;
 }
 
 export interface Policy {

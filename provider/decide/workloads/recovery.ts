@@ -28,7 +28,10 @@ export interface Shortfall extends Loss {
     readonly workload: string;
 }
 
-export interface DrainContext extends Pick<DrainRecord, "nodeName" | "lostClaims" | "claimsToRecreate"> {
+export interface DrainContext extends Pick<
+    DrainRecord,
+    "nodeName" | "lostClaims" | "claimsToRecreate" | "movedClaims"
+> {
     readonly nodes: readonly NodeObject[];
     /** The Node is being removed, so its pods do not count. */
     readonly isRemoval?: boolean;
@@ -81,11 +84,18 @@ export function findShortfall(workload: ObservedWorkload, drain: DrainContext): 
     if (pod?.state === "unschedulable" && ready >= (drain.removal?.preJoin?.ready[name] ?? Infinity)) return undefined;
     const blamed = pod ?? workload.jobPod;
     const what = `${name} has ${ready} of ${needed} Ready pods (${blamed ? describePod(blamed) : "no new pod exists"})`;
-    return { workload: name, kind: classifyShortfall(workload, pod, drain), what, isTransient: true };
+    const subject = workload.podLabels && { namespace: workload.namespace, labels: workload.podLabels };
+    return {
+        workload: name,
+        kind: classifyShortfall(workload, pod, drain),
+        what,
+        isTransient: true,
+        ...(subject && { subject }),
+    };
 }
 
 function classifyShortfall(workload: ObservedWorkload, pod: WorkloadPod | undefined, drain: DrainContext): LossKind {
-    const { removal, claimsToRecreate = [] } = drain;
+    const { removal, claimsToRecreate = [], movedClaims = [] } = drain;
     const causeWithoutPod = isBuiltIn(workload) ? "starting" : "no-pod";
     const cause = pod === undefined ? causeWithoutPod : causeOf(pod, drain);
     if (cause === "unschedulable" && removal !== undefined) {
@@ -94,8 +104,9 @@ function classifyShortfall(workload: ObservedWorkload, pod: WorkloadPod | undefi
         if (isHeldByAntiAffinity(workload, removal))
             return hasFewerNodes ? "anti-affinity-fewer-nodes" : "anti-affinity";
     }
-    const isRecreated = claimsToRecreate.some((claim) => workloadName(claim.workload) === workloadName(workload));
-    return isRecreated && cause !== "spread" ? "no-copy" : cause;
+    const copies = [...movedClaims, ...claimsToRecreate.filter(({ isDiscarded }) => !isDiscarded)];
+    const isCopied = copies.some((claim) => claim.workload && workloadName(claim.workload) === workloadName(workload));
+    return isCopied && cause !== "spread" ? "no-copy" : cause;
 }
 
 /**

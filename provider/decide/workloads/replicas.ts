@@ -72,9 +72,9 @@ export function sharesClaim({ pods }: ObservedWorkload): boolean {
 
 /**
  * The replicas that could restore a lost volume. `ready`: they exist, and all are Ready. `degraded`: some are missing
- * or not Ready. `none`: the workload has no replica elsewhere.
+ * or not Ready. `none`: the workload has no replica elsewhere. `unproven`: they are Ready, but have no readiness check.
  */
-export type PeerStatus = "ready" | "degraded" | "none";
+export type PeerStatus = "ready" | "degraded" | "none" | "unproven";
 
 /** A claim on the leaving Node, with the replica that uses it. That replica's pod may not exist at the moment. */
 export interface LostClaim {
@@ -88,8 +88,23 @@ export function belongsTo(group: readonly WorkloadOwner[], { workload }: Pick<Lo
     return workload !== undefined && group.map(workloadName).includes(workloadName(workload));
 }
 
-/** `group` holds a workload and, if an operator runs each replica as a StatefulSet of its own, its siblings. */
-export function peerStatus(group: readonly ObservedWorkload[], allLostClaims: readonly LostClaim[]): PeerStatus {
+/** The replica whose volume is to be restored. */
+export interface Replica extends Pick<LostClaim, "workload"> {
+    /** See `WorkloadPod`. If unknown, no sibling counts. */
+    readonly containers?: string | undefined;
+    /** Commands will check the peers, so they need no readiness check. */
+    readonly hasSyncCommands: boolean;
+}
+
+/** `family` holds a workload and, if an operator runs each replica as a StatefulSet of its own, its siblings. */
+export function peerStatus(
+    family: readonly ObservedWorkload[],
+    allLostClaims: readonly LostClaim[],
+    replica: Replica,
+): PeerStatus {
+    const isAlike = ({ containers }: WorkloadPod): boolean => containers === replica.containers;
+    // A sibling without a pod may be a replica, and then counts as missing.
+    const group = family.filter((workload) => belongsTo([workload], replica) || workload.pods.every(isAlike));
     const lostClaims = allLostClaims.filter((lost) => belongsTo(group, lost));
     const pods = group.flatMap((workload) => workload.pods);
     const lostPods = pods.filter((pod) => lostClaims.some(({ claim }) => claimsOf(pod).includes(claim)));
@@ -99,9 +114,14 @@ export function peerStatus(group: readonly ObservedWorkload[], allLostClaims: re
     if (wantedPeers <= 0) return "none";
     if (readyPeers.length < wantedPeers) return "degraded";
     // A custom resource may also own proxies without claims, or other components with owners of their own.
-    const hasCopy = ({ claims, owner }: WorkloadPod): boolean =>
-        claims.length > 0 && (group.every(isBuiltIn) || lostPods.every((pod) => pod.owner?.name === owner?.name));
-    return readyPeers.some(hasCopy) ? "ready" : "none";
+    const isSameComponent = (peer: WorkloadPod): boolean =>
+        (replica.containers === undefined || isAlike(peer)) &&
+        lostPods.every((pod) => pod.owner?.name === peer.owner?.name);
+    const copies = readyPeers.filter(
+        (peer) => peer.claims.length > 0 && (group.every(isBuiltIn) || isSameComponent(peer)),
+    );
+    if (copies.length === 0) return "none";
+    return replica.hasSyncCommands || copies.every(({ hasReadinessCheck }) => hasReadinessCheck) ? "ready" : "unproven";
 }
 
 function wantedPods({ replicas, ready, pods }: ObservedWorkload): number {

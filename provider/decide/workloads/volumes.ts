@@ -7,6 +7,20 @@ import { tolerates } from "../../model/system-pods";
 /** Topology keys that name a place with many Nodes, such as `topology.ebs.csi.aws.com/zone`. */
 const SHARED_TOPOLOGY_KEY = /(zone|region|location|datacenter|rack)$/i;
 
+export const HOSTNAME_LABEL = "kubernetes.io/hostname";
+
+/** As `stat -f` names them. FUSE is missing, because it can be either. */
+const NETWORK_FILE_SYSTEMS = ["nfs", "cifs", "smb", "smb2", "ceph", "lustre", "gpfs", "fhgfs", "panfs"];
+
+export function isNetworkFileSystem(type: string): boolean {
+    return NETWORK_FILE_SYSTEMS.includes(type);
+}
+
+/** True if `path` is `directory`, or is below it. */
+export function isWithin(path: string, directory: string): boolean {
+    return `${path}/`.startsWith(directory.replace(/\/*$/, "/"));
+}
+
 type NodePlacement = Pick<NodeObject, "name" | "labels" | "taints" | "createdAt">;
 
 export interface StrandedVolume extends PersistentVolume {
@@ -25,7 +39,7 @@ export function claimsOf({ namespace, claims }: Pick<WorkloadPod, "namespace" | 
 /** Cached, because each of a thousand volumes may be matched against the same Node. */
 const selectableByNode = new WeakMap<NodePlacement, Readonly<Record<string, string>>>();
 
-function fieldsAndLabelsOf(node: NodePlacement): Readonly<Record<string, string>> {
+export function fieldsAndLabelsOf(node: NodePlacement): Readonly<Record<string, string>> {
     const selectable = selectableByNode.get(node) ?? { ...node.labels, "metadata.name": node.name };
     selectableByNode.set(node, selectable);
     return selectable;
@@ -66,10 +80,19 @@ export interface VolumeFacts {
     readonly others: readonly NodePlacement[];
     /** The Nodes that stay in the cluster. */
     readonly remaining: readonly NodePlacement[];
+    /** The paths of volumes that the host has on a network file system. */
+    readonly networkPaths?: readonly string[];
 }
 
 /** Lists the bound volumes that `node` can use, except network volumes that a remaining Node can attach. */
-export function strandedVolumes({ node, pods, volumes, others, remaining }: VolumeFacts): StrandedVolume[] {
+export function strandedVolumes({
+    node,
+    pods,
+    volumes,
+    others,
+    remaining,
+    networkPaths = [],
+}: VolumeFacts): StrandedVolume[] {
     // Ephemeral claims and the claims of DaemonSets are not meant to outlive their pod or Node.
     const disposableClaims = pods.flatMap((pod) =>
         claimsOf(pod.owner?.kind === "DaemonSet" ? pod : { ...pod, claims: pod.ephemeralClaims }),
@@ -82,7 +105,9 @@ export function strandedVolumes({ node, pods, volumes, others, remaining }: Volu
         const pod = podsByClaim.get(claim);
         const isUsedHere = pod !== undefined && nodeSelectorTerms.length > 0;
         if (!isUsedHere && !mayBeOn(node, volume)) return [];
-        const isLocal = isLocalTo(node, volume, others);
+        const isOnNetwork = networkPaths.includes(volume.hostPath ?? "");
+        if (isOnNetwork && nodeSelectorTerms.length === 0) return [];
+        const isLocal = !isOnNetwork && isLocalTo(node, volume, others);
         const canAttach = (other: NodePlacement): boolean =>
             matchesVolumeAffinity(other, volume) && areTaintsTolerated(other, pod);
         return isLocal || !remaining.some(canAttach) ? [{ ...volume, claim, pod, isLocal }] : [];
@@ -96,7 +121,7 @@ export function isServedElsewhere(volume: StrandedVolume, pod: WorkloadPod | und
 }
 
 /** Ignores `node.kubernetes.io/` taints, which Kubernetes removes automatically. */
-function areTaintsTolerated({ taints }: NodePlacement, pod: WorkloadPod | undefined): boolean {
+export function areTaintsTolerated({ taints }: NodePlacement, pod: WorkloadPod | undefined): boolean {
     const lastingTaints = taints.filter(
         ({ key, effect }) => effect !== "PreferNoSchedule" && !key.startsWith("node.kubernetes.io/"),
     );
@@ -108,7 +133,7 @@ function areTaintsTolerated({ taints }: NodePlacement, pod: WorkloadPod | undefi
  * `erasedDirectories`.
  */
 export function survivesReinstall({ hostPath }: PersistentVolume, erasedDirectories: readonly string[]): boolean {
-    return !erasedDirectories.some((directory) => `${hostPath ?? ""}/`.startsWith(`${directory}/`));
+    return !erasedDirectories.some((directory) => isWithin(hostPath ?? "", directory));
 }
 
 /** CSI drivers such as TopoLVM put a finalizer on each Node, and delete its volumes when the Node is deleted. */

@@ -19,6 +19,7 @@ import { hasPartialChanges, ownHostOf } from "../../decide/tasks/facts";
 import { haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type PoolInputs } from "../../model/inputs";
+import type { RawObject } from "../../model/raw-object";
 import { acceptedDegradedFromEnv } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import { type HostOperation, newProgress, type Operation } from "../../stages/operation";
@@ -101,9 +102,12 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
         withPoolSlot: (action) => withPoolSlot(round, action, hasStartedChanges),
         departures: () => run.departures(cluster.helperControllerFacts.clusterId),
         // Another worker's host can be opened only if this run has seen that worker's state, with its SSH credentials.
-        hostOf: ({ name, machineId }) => {
-            const state = run.findWorkerOutputs(cluster.helperControllerFacts.clusterId, machineId);
-            return state?.["nodeName"] === name ? openTarget({ inputs: inputsFromOutputs(state), state }) : undefined;
+        hostOf: ({ name, machineId }) =>
+            openNode(name, run.findWorkerOutputs(cluster.helperControllerFacts.clusterId, machineId)),
+        volumesOf: ({ name, machineId }) => {
+            const state = run.findNodeOutputs(cluster.helperControllerFacts.clusterId, machineId);
+            const host = name === facts.nodeName ? ownHostOf(facts) && session.target : openNode(name, state);
+            return host?.bindToMachine({ machineId }).volumes;
         },
         component: run.program.lifecycleOf(inputs).component,
         permittedSettings: readEnvList(ALLOW_SETTINGS_ENV),
@@ -111,6 +115,10 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
         hasSecretCommands: run.program.hasSecretCommands(inputs),
     };
     return { ...operation, peers: peersOf(run, operation) };
+}
+
+function openNode(nodeName: string, state: RawObject | undefined): HostView | undefined {
+    return state?.["nodeName"] === nodeName ? openTarget({ inputs: inputsFromOutputs(state), state }) : undefined;
 }
 
 /** Builds a `HostOperation` from a round whose plan includes the facts of a reachable host. */

@@ -4,6 +4,7 @@
  */
 import type { DisruptionBudget, Kube, PodObject } from "../../adapters/kube";
 import { shortList } from "../../basics/text";
+import { treatmentOf } from "../../decide/workloads/rules";
 import type { DrainInputs } from "../../model/inputs";
 import { selectsPod } from "../../decide/workloads/baseline";
 import { podsToEvict } from "./drain-round";
@@ -24,7 +25,9 @@ export async function forecastBlockingBudgets(
     nodeName: string,
     settings: Partial<DrainInputs> = {},
 ): Promise<BlockingBudget[]> {
-    const pods = podsToEvict(await kube.podsOn(nodeName), settings).filter((pod) => !pod.deleting);
+    const pods = podsToEvict(await kube.podsOn(nodeName), settings).filter(
+        (pod) => !pod.deleting && treatmentOf(settings, pod).pods !== "wait",
+    );
     return pods.length === 0 ? [] : findBlockingBudgets(pods, await kube.disruptionBudgets());
 }
 

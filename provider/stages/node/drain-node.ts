@@ -7,7 +7,7 @@ import { findNodeByName } from "../../model/node-lookup";
 import type { KubeletWatch } from "./kubelet-watch";
 import { type Operation, runsWorkloads } from "../operation";
 import { withDrainPolicy } from "./drain-policy";
-import { Drain } from "./drain-round";
+import { Drain, type DrainScope } from "./drain-round";
 import { removeDrainTaints } from "./evict-taint";
 import { allowGracePeriods } from "./grace-periods";
 import { timeoutAdvice } from "../workloads/overrides";
@@ -91,7 +91,7 @@ async function makeSchedulable({ cluster, nodeName }: Operation): Promise<void> 
     await cluster.kube.setUnschedulable(nodeName, false, { [CORDON_ANNOTATION]: null });
 }
 
-export interface DrainConditions {
+export interface DrainConditions extends DrainScope {
     /** The drain slot: the lock that limits how many nodes drain at once. */
     readonly drainSlot: Pick<HeldLock, "assertHeld">;
     /** If set, the drain ends when the kubelet stops. */
@@ -107,12 +107,12 @@ export const drainNode = loggedStage(
     DRAIN_STAGE,
     ({ drain }) => drain.timeout,
     (operation: Operation, conditions: DrainConditions, deadline: Deadline) =>
-        withDrainPolicy(operation, () => evictAll(operation, conditions, deadline)),
+        withDrainPolicy(operation, () => evictAll(operation, conditions, deadline), conditions.selects),
 );
 
 async function evictAll(
     operation: Operation,
-    { drainSlot, watch }: DrainConditions,
+    { drainSlot, watch, ...scope }: DrainConditions,
     deadline: Deadline,
 ): Promise<Outcome> {
     const { cluster, nodeName, inputs, heldLock } = operation;
@@ -120,7 +120,7 @@ async function evictAll(
         await heldLock.assertHeld();
         await drainSlot.assertHeld();
     };
-    const drain = new Drain(cluster.kube, nodeName, inputs.drain, assertHeld);
+    const drain = new Drain(cluster.kube, nodeName, inputs.drain, assertHeld, scope);
     return waitFor<Outcome>({
         stage: DRAIN_STAGE,
         host: nodeName,

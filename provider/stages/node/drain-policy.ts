@@ -6,19 +6,24 @@ import { type Outcome, withWarning } from "../stage";
 import { describeLosses } from "../workloads/refuse-losses";
 import { readRemainingPods } from "../workloads/evidence";
 import { erasurePolicyOf, overrideCommand } from "../workloads/overrides";
+import type { PodFilter } from "./drain-round";
 
 /**
  * Runs `wait`, a step of a node's drain. If the step times out, the operation fails if `drain.onFailure` is "fail", or
  * if `drain.protection` forbids erasing what is left on the Node. Otherwise the timeout becomes a warning.
  */
-export async function withDrainPolicy(operation: Operation, wait: () => Promise<Outcome>): Promise<Outcome> {
+export async function withDrainPolicy(
+    operation: Operation,
+    wait: () => Promise<Outcome>,
+    selects?: PodFilter,
+): Promise<Outcome> {
     try {
         return await wait();
     } catch (error) {
         const { inputs, nodeName } = operation;
         if (!(error instanceof TimeoutError) || inputs.drain.onFailure === "fail") throw error;
         const policy = erasurePolicyOf(operation);
-        const remainingPods = policy.protection === "none" ? [] : await readRemainingPods(operation);
+        const remainingPods = policy.protection === "none" ? [] : await readRemainingPods(operation, selects);
         const stopping = losses({ nodeName, drain: inputs.drain, remainingPods }).filter((loss) => stops(policy, loss));
         // The step may also have been waiting for a volume to detach, or for a DaemonSet's pod.
         if (stopping.length === 0 && !stops(policy, { kind: "pod" }))

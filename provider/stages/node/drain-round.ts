@@ -4,8 +4,9 @@ import { isBrieflyNotReady } from "../../decide/state/cluster-health";
 import { LockError, MkeError } from "../../basics/errors";
 import { formatCount, shortList } from "../../basics/text";
 import { hasWorkingKubelet } from "../../decide/state/readiness";
+import { type RuleSettings, staysOnNode, treatmentOf } from "../../decide/workloads/rules";
 import type { DrainInputs } from "../../model/inputs";
-import { matchesSelector, parseSelector } from "../../model/selector";
+import { hasFinished } from "../../model/workloads";
 import { type Outcome, withWarning } from "../stage";
 
 /**
@@ -16,6 +17,15 @@ const EVICTION_BATCH = 50;
 interface EvictionAttempt {
     readonly pod: PodObject;
     readonly eviction: EvictionResult;
+}
+
+export type PodFilter = (pod: Pick<PodObject, "namespace" | "labels" | "claims">) => boolean;
+
+export interface DrainScope {
+    /** Limits this step of the drain to some pods. */
+    readonly selects?: PodFilter | undefined;
+    /** Called with the pods that have succeeded by themselves, before they are deleted. */
+    readonly onSucceeded?: (uids: readonly string[]) => Promise<void>;
 }
 
 /** The state of one drain. Each round evicts the remaining pods and reports what blocks them. */
@@ -36,19 +46,37 @@ export class Drain {
         private readonly settings: DrainInputs,
         /** Throws if the operation has lost its lock or its drain slot (the lock that limits concurrent drains). */
         private readonly assertHeld: () => Promise<void>,
+        private readonly scope: DrainScope = {},
     ) {}
 
     async runRound(): Promise<PollResult<Outcome>> {
         const podsOnNode = await this.kube.podsOn(this.nodeName);
-        const { pods, recreatedPods } = this.selectPods(podsToEvict(podsOnNode, this.settings));
+        const { selects = () => true, onSucceeded } = this.scope;
+        const { pods, recreatedPods } = this.selectPods(podsToEvict(podsOnNode, this.settings).filter(selects));
+        await onSucceeded?.(
+            podsOnNode.filter(({ phase, deleting }) => phase === "Succeeded" && !deleting).map(({ uid }) => uid),
+        );
         const stuckPods = await this.findStuckPods(pods);
         this.remainingPods = pods.filter((pod) => !stuckPods.includes(pod));
         if (pods.length === stuckPods.length) return { done: this.summarize(stuckPods, recreatedPods) };
-        const attempts = await this.evictEach(pods.filter((pod) => !pod.deleting));
+        const attempts = await this.evictEach(pods.filter((pod) => !pod.deleting && !this.isLeftToFinish(pod)));
+        const unfinished = pods
+            .filter((pod) => this.isLeftToFinish(pod))
+            .map((pod) => ({ pod, what: "left to finish" }));
         const mirrors = podsOnNode
             .filter(({ mirror }) => mirror)
             .map((pod) => ({ pod, what: "mirror pods, left alone" }));
-        return { pendingReason: describeRemainingPods(pods, [...listBlockers(pods, stuckPods, attempts), ...mirrors]) };
+        return {
+            pendingReason: describeRemainingPods(pods, [
+                ...listBlockers(pods, stuckPods, attempts),
+                ...unfinished,
+                ...mirrors,
+            ]),
+        };
+    }
+
+    private isLeftToFinish(pod: PodObject): boolean {
+        return !pod.deleting && !hasFinished(pod) && treatmentOf(this.settings, pod).pods === "wait";
     }
 
     /**
@@ -89,7 +117,7 @@ export class Drain {
      * they would remain until the Node is deleted. Compare kubectl's `--skip-wait-for-delete-timeout`.
      */
     private async findStuckPods(pods: readonly PodObject[]): Promise<readonly PodObject[]> {
-        const terminating = pods.filter((pod) => pod.deleting);
+        const terminating = pods.filter((pod) => pod.deleting || this.isLeftToFinish(pod));
         if (terminating.length === 0) return [];
         const node = await this.kube.node(this.nodeName);
         const isKubeletDown =
@@ -131,14 +159,10 @@ export function gracePeriodOf({ gracePeriod }: DrainInputs): number | undefined 
     return gracePeriod < 0 ? undefined : gracePeriod;
 }
 
-type EvictionCandidate = Pick<PodObject, "mirror" | "ownerKind" | "phase" | "labels">;
+type EvictionCandidate = Pick<PodObject, "mirror" | "ownerKind" | "phase" | "namespace" | "labels">;
 
-export function podsToEvict<Pod extends EvictionCandidate>(
-    pods: readonly Pod[],
-    { podSelector }: Pick<DrainInputs, "podSelector">,
-): Pod[] {
-    const selector = podSelector === undefined ? [] : (parseSelector(podSelector) ?? []);
-    return pods.filter((pod) => isEvictable(pod) && matchesSelector(pod.labels ?? {}, selector));
+export function podsToEvict<Pod extends EvictionCandidate>(pods: readonly Pod[], settings: RuleSettings): Pod[] {
+    return pods.filter((pod) => isEvictable(pod) && !staysOnNode(settings, pod));
 }
 
 /**
@@ -146,8 +170,7 @@ export function podsToEvict<Pod extends EvictionCandidate>(
  * once.
  */
 function isEvictable({ mirror, ownerKind, phase }: EvictionCandidate): boolean {
-    const hasEnded = phase === "Succeeded" || phase === "Failed";
-    return !mirror && (ownerKind !== "DaemonSet" || hasEnded);
+    return !mirror && (ownerKind !== "DaemonSet" || hasFinished({ phase }));
 }
 
 /** What keeps a pod on the Node. `why` has the server's message or the finalizers. */

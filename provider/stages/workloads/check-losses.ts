@@ -3,51 +3,94 @@
  * drain, for what is already certain, and again before its first irreversible step.
  */
 import type { Kube } from "../../adapters/kube";
-import { toRecorded } from "../../decide/workloads/baseline";
 import { type Evidence, isVolumeLoss, losses, type VolumeEvidence } from "../../decide/workloads/losses";
-import { awaitsNodeDeletion, type Loss, protectsWorkloads } from "../../decide/workloads/protection";
+import { awaitsNodeDeletion, type Loss, protectsWorkloads, type LossKind } from "../../decide/workloads/protection";
 import { applyMinReadyTime } from "../../decide/workloads/recovery";
+import { treatmentOf } from "../../decide/workloads/rules";
 import { mayBeDeletedWithNode, survivesReinstall } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import type { DrainInputs } from "../../model/inputs";
-import { type ClaimToRecreate, type DrainRecord, parseQualifiedName } from "../../model/workloads";
+import { type DrainRecord, qualifiedName } from "../../model/workloads";
 import type { Operation } from "../operation";
-import { readDrainContext, readEvictionEvidence, readRemainingPods, readSystemPods } from "./evidence";
+import { planMoves } from "../volumes/plan-moves";
+import {
+    readDrainContext,
+    readEvictionEvidence,
+    readRemainingPods,
+    readSystemPods,
+    listEvictablePods,
+    readDeletedClaims,
+} from "./evidence";
 import { leavingNamesOf, remainingOf } from "./leaving-nodes";
 import { erasurePolicyOf, policyOf } from "./overrides";
+import { planDeletions } from "./plan-deletions";
 import { WorkloadReader } from "./reader";
 import { describeWarning, isUndecided, lossCheck, requireNoStoppingLoss, type Subject } from "./refuse-losses";
+import { describeUnmatchedRules } from "./unmatched-rules";
 import { findStrandedVolumes, readPeers } from "./volume-evidence";
 
-/** Refuses a removal before its drain. Warns about the losses that do not stop it, and plans `deleteLocalData`. */
+/** What a dry run reports for the volumes that a rule takes care of. */
+const FATES: Partial<Record<LossKind, string>> = {
+    "moved-volume": "moved to another Node",
+    "replicated-volume": "deleted and recreated",
+    "discarded-volume": "deleted, and its data lost",
+};
+
+/** Refuses a removal before its drain. Warns about the losses that do not stop it, and plans the moves and deletions. */
 export const checkLossesBeforeDrain = lossCheck(async (operation: Subject, node: NodeObject) => {
-    const { cluster, handover, inputs, nodeName, progress, log, isDryRun = false } = operation;
+    const { cluster, handover, inputs, nodeName, progress, drainMemory, log, isDryRun = false } = operation;
     const policy = erasurePolicyOf(operation);
     const isProtected = policy.protection !== "none";
     // `inspect` does not know the kind of the removal, so it refuses nothing and lists every loss.
     const checksEvictions = inputs.drain.enabled && (isProtected || (isDryRun && handover === undefined));
-    const found = await requireNoStoppingLoss(operation, policy, async () => {
+    const appliesRules = inputs.drain.enabled && (protectsWorkloads(handover) || (isDryRun && handover === undefined));
+    if (isDryRun) for (const warning of await describeUnmatchedRules(cluster.kube, inputs.drain)) log.warn(warning);
+    const {
+        losses: found,
+        moves,
+        deletions,
+    } = await requireNoStoppingLoss(operation, policy, async () => {
         const { volumes, otherAffectedNodes } = await readVolumes(operation, node);
+        const ruled = volumes.filter(({ isLocal }) => isLocal && appliesRules);
+        const moving = await planMoves(
+            operation,
+            ruled.filter(({ subject }) => treatmentOf(inputs.drain, subject).volumes === "move"),
+        );
+        const deleting = await planDeletions(operation, ruled);
+        const obstacles = new Map([...moving.obstacles, ...deleting.obstacles]);
         const evidence: Evidence = {
             nodeName,
-            volumes,
+            volumes: volumes.map((volume) => ({ ...volume, obstacle: obstacles.get(volume.name) })),
             drain: inputs.drain,
+            isFinal: !appliesRules,
+            ...(isProtected &&
+                !checksEvictions && {
+                    deletedClaims: await readDeletedClaims(
+                        cluster.kube,
+                        await listEvictablePods(cluster.kube, nodeName, {}),
+                    ),
+                }),
             remainingNames: remainingOf(operation, operation.clusterFacts.nodes).map(({ name }) => name),
             ...(checksEvictions &&
                 (await readEvictionEvidence(cluster.kube, nodeName, inputs.drain, { isRemoval: true }))),
             // In a replacement, the successors must pass all health checks, and those include the DaemonSets.
             systemPods: isProtected && policy.kind === "shrink" ? await readSystemPods(operation, node) : undefined,
         };
-        return { losses: losses(evidence), otherAffectedNodes };
+        return { losses: losses(evidence), otherAffectedNodes, moves: moving.moves, deletions: deleting.claims };
     });
-    const recreatesClaims = inputs.drain.recreateClaims === true && protectsWorkloads(handover);
-    const recreated = found.filter(isVolumeLoss).filter(({ kind }) => recreatesClaims && kind === "replicated-volume");
-    const accepted = found.filter((loss) => !(recreated as Loss[]).includes(loss));
+    const handled = found
+        .filter(isVolumeLoss)
+        .filter(({ kind, volume }) => kind === "moved-volume" || (kind in FATES && deletions.has(volume.name)));
+    const accepted = found.filter((loss) => !(handled as Loss[]).includes(loss));
     for (const loss of accepted) log.warn(describeWarning(operation, loss));
-    if (isDryRun) for (const { volume } of recreated) log.warn(`claim ${volume.claim} would be deleted and recreated`);
+    for (const { kind, volume } of isDryRun ? handled : [])
+        for (const claim of deletions.get(volume.name)?.map(qualifiedName) ?? [volume.claim])
+            log.warn(`claim ${claim} would be ${FATES[kind] ?? ""}`);
     progress.hasUndecidedLoss = accepted.some((loss) => isUndecided(operation, loss));
     progress.lostClaims = accepted.filter(isVolumeLoss).map(({ volume }) => volume.claim);
-    progress.claimsToRecreate = recreated.flatMap(({ volume }) => toClaimToRecreate(volume));
+    const claims = handled.flatMap(({ volume }) => deletions.get(volume.name) ?? []);
+    progress.claimsToRecreate = [...new Map(claims.map((claim) => [claim.uid, claim])).values()];
+    if (drainMemory && !isDryRun) (drainMemory.plannedMoves ??= new Map()).set(nodeName, moves);
 });
 
 /** Asks again after the drain and `hooks.beforeStop`, which may have taken long. */
@@ -63,8 +106,8 @@ export const checkLossesBeforeErasure = lossCheck(
             const evidence: Evidence = {
                 nodeName,
                 volumes: (await readVolumes(operation, node)).volumes,
-                // A claim that was to be recreated must be gone by now.
-                drain: inputs.drain.recreateClaims ? {} : inputs.drain,
+                drain: inputs.drain,
+                isFinal: true,
                 remainingPods: wasUncordoned ? await readRemainingPods(operation) : [],
                 evicted: drainRecord && {
                     workloads,
@@ -79,7 +122,7 @@ export const checkLossesBeforeErasure = lossCheck(
 /** Refuses the drain of an update, such as a reboot, if an evicted pod would not return. */
 export const checkLossesOfUpdate = lossCheck(async (operation: Subject) => {
     const { cluster, inputs, nodeName, log } = operation;
-    const found = await requireNoStoppingLoss(operation, policyOf(operation), async () => ({
+    const { losses: found } = await requireNoStoppingLoss(operation, policyOf(operation), async () => ({
         losses: await findLossesOfUpdate(cluster.kube, nodeName, inputs.drain),
     }));
     for (const loss of found) log.warn(describeWarning(operation, loss));
@@ -105,6 +148,7 @@ async function readVolumes(
         cluster.kube,
         node.name,
         leavingNamesOf(operation),
+        operation.volumesOf?.(node),
     );
     // A delete-first replacement may yet join in the right zone for a network volume.
     const atRisk = stranded.filter(({ isLocal }) => isLocal || handover?.kind !== "delete-first");
@@ -119,8 +163,4 @@ async function readVolumes(
     progress.keepsNode = kept.some((volume) => mayBeDeletedWithNode(volume, node));
     const lost = atRisk.filter((volume) => !kept.includes(volume));
     return { volumes: await readPeers(operation, lost), otherAffectedNodes };
-}
-
-function toClaimToRecreate({ claim, claimUid, podName, workload }: VolumeEvidence): ClaimToRecreate[] {
-    return workload ? [{ ...parseQualifiedName(claim), uid: claimUid, podName, workload: toRecorded(workload) }] : [];
 }

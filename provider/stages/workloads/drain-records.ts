@@ -3,11 +3,10 @@
  * Each record is stored in a Lease without a holder, because it must outlive both the Node and its host.
  */
 import { createHash } from "node:crypto";
-import type { Kube, LeaseObject } from "../../adapters/kube";
-import { ApiError } from "../../basics/errors";
+import type { Kube } from "../../adapters/kube";
 import { LOCK_NAMESPACE } from "../../lock";
-import { objectOrEmpty } from "../../model/raw-object";
 import type { DrainRecord } from "../../model/workloads";
+import { readLeaseRecords, writeLeaseRecord } from "./lease-records";
 
 /** The key of both the label that selects the Leases and the annotation that holds the record. */
 const DRAIN_RECORD_ANNOTATION = "pulumi-mke/workloads";
@@ -16,28 +15,21 @@ const UNRECOVERED_LABEL = "pulumi-mke/unrecovered";
 export const UNRECOVERED_SELECTOR = `${UNRECOVERED_LABEL}=true`;
 
 export async function readDrainRecords(kube: Kube): Promise<DrainRecord[]> {
-    return (await kube.leases(LOCK_NAMESPACE, `${DRAIN_RECORD_ANNOTATION}=true`)).flatMap(
-        (lease) => parseDrainRecord(lease) ?? [],
-    );
+    const records = await readLeaseRecords(kube, DRAIN_RECORD_ANNOTATION);
+    return records.filter(
+        ({ workloads, lostClaims }) => Array.isArray(workloads) && Array.isArray(lostClaims),
+    ) as unknown as DrainRecord[];
 }
 
-export async function writeDrainRecord(kube: Kube, record: DrainRecord): Promise<void> {
-    const namespace = LOCK_NAMESPACE;
-    const name = leaseName(record.nodeName);
-    const content = {
-        labels: { [DRAIN_RECORD_ANNOTATION]: "true", ...(record.isUnrecovered && { [UNRECOVERED_LABEL]: "true" }) },
-        annotations: { [DRAIN_RECORD_ANNOTATION]: JSON.stringify(record) },
-    };
-    const existing = await kube.lease(namespace, name);
-    const savedLease = await (existing
-        ? kube.replaceLease({ ...existing, ...content })
-        : kube.createLease({ namespace, name, holder: "", durationSeconds: 1, ...content }));
-    if (savedLease !== undefined) return;
-    throw new ApiError({
+export function writeDrainRecord(kube: Kube, record: DrainRecord): Promise<void> {
+    const labels = record.isUnrecovered && { [UNRECOVERED_LABEL]: "true" };
+    const lease = {
+        key: DRAIN_RECORD_ANNOTATION,
+        name: leaseName(record.nodeName),
+        labels,
         stage: "noting the workloads",
-        what: `another client modified the Lease ${name}`,
-        retryable: true,
-    });
+    };
+    return writeLeaseRecord(kube, lease, record);
 }
 
 export async function deleteDrainRecord(kube: Kube, { nodeName }: Pick<DrainRecord, "nodeName">): Promise<void> {
@@ -51,14 +43,4 @@ function leaseName(nodeName: string): string {
 /** Hashes any text to a string that is valid in a Kubernetes name. */
 export function shortHash(text: string): string {
     return createHash("sha256").update(text).digest("hex").slice(0, 16);
-}
-
-function parseDrainRecord({ annotations }: LeaseObject): DrainRecord | undefined {
-    try {
-        const record: unknown = JSON.parse(annotations[DRAIN_RECORD_ANNOTATION] ?? "");
-        const { workloads, lostClaims } = objectOrEmpty(record);
-        return Array.isArray(workloads) && Array.isArray(lostClaims) ? (record as DrainRecord) : undefined;
-    } catch {
-        return undefined;
-    }
 }

@@ -1,16 +1,32 @@
 /** Reads what is on a Node, for `losses`. Nothing here writes, so that a dry run can use it. */
 import type { Kube } from "../../adapters/kube";
+import { parseTaint } from "../../decide/host/taints";
 import type { SystemPodFacts } from "../../decide/state/system-pods";
-import { isExpired, shouldAwaitReplacement } from "../../decide/workloads/baseline";
+import {
+    isExpired,
+    shouldAwaitReplacement,
+    belongsToNode,
+    hasResumed,
+    withLeavingPods,
+} from "../../decide/workloads/baseline";
 import { type Evidence, isMeantFor, workingDaemonSets } from "../../decide/workloads/losses";
-import type { DrainContext } from "../../decide/workloads/recovery";
+import { type DrainContext, findShortfall } from "../../decide/workloads/recovery";
+import { isStillAwaited, staysOnNode, treatmentOf, type RuleSettings } from "../../decide/workloads/rules";
 import { claimsOf, isLocalTo } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import type { DrainInputs } from "../../model/inputs";
 import { findNodeByName } from "../../model/node-lookup";
-import type { DrainRecord, ObservedWorkload, PersistentVolume, WorkloadPod } from "../../model/workloads";
+import { tolerates } from "../../model/system-pods";
+import {
+    type DrainRecord,
+    type ObservedWorkload,
+    type PersistentVolume,
+    type WorkloadPod,
+    hasFinished,
+    parseQualifiedName,
+} from "../../model/workloads";
 import { readSystemFacts } from "../health/measure";
-import { podsToEvict } from "../node/drain-round";
+import { podsToEvict, type PodFilter } from "../node/drain-round";
 import type { Operation } from "../operation";
 import { readDrainRecords } from "./drain-records";
 import { remainingOf, takersAmong, takersOf } from "./leaving-nodes";
@@ -19,18 +35,59 @@ import { WorkloadReader } from "./reader";
 import { withClaimsOf } from "./volume-evidence";
 
 /** The pods that a drain would evict now. */
-export async function listEvictablePods(kube: Kube, nodeName: string, settings: DrainInputs): Promise<WorkloadPod[]> {
+export async function listEvictablePods(kube: Kube, nodeName: string, settings: RuleSettings): Promise<WorkloadPod[]> {
     return podsToEvict(await kube.workloads.podsOn(nodeName), settings);
 }
 
 /** The workloads that must recover if these pods are evicted. */
-export async function readAwaitedWorkloads(kube: Kube, pods: readonly WorkloadPod[]): Promise<ObservedWorkload[]> {
+export async function readAwaitedWorkloads(
+    kube: Kube,
+    pods: readonly WorkloadPod[],
+    settings: DrainInputs,
+    { isRemoval }: { readonly isRemoval: boolean },
+): Promise<ObservedWorkload[]> {
     const mayNeedBudgets = pods.some(
         ({ restartPolicy, ownerKind }) => restartPolicy !== "Always" && ownerKind !== "Job",
     );
     const budgets = mayNeedBudgets ? await kube.disruptionBudgets() : [];
-    const awaitedPods = pods.filter((pod) => shouldAwaitReplacement(pod, budgets));
-    return new WorkloadReader(kube.workloads).observeWorkloadsOf(awaitedPods);
+    const released = pods.filter(
+        (pod) => treatmentOf(settings, pod).pods !== "evict" || (isRemoval && belongsToNode(pod)),
+    );
+    const awaited = pods.filter((pod) => !released.includes(pod) && shouldAwaitReplacement(pod, budgets));
+    const workloads = await new WorkloadReader(kube.workloads).observeWorkloadsOf(awaited);
+    return workloads.map((workload) => withLeavingPods(workload, awaited, released));
+}
+
+/** The workloads of a record with `isUnrecovered` whose owner has still not replaced the evicted pod. */
+export async function readUnrecovered(kube: Kube, record: DrainRecord): Promise<ObservedWorkload[]> {
+    if (!record.isUnrecovered || isExpired(record, kube.now())) return [];
+    const workloads = await new WorkloadReader(kube.workloads).observe(record.workloads);
+    return workloads.filter(
+        (workload) => findShortfall(workload, { ...record, nodes: [] }) !== undefined && !hasResumed(workload, record),
+    );
+}
+
+/** The deleted claims that only these pods keep in existence. */
+export async function readDeletedClaims(
+    kube: Kube,
+    pods: readonly WorkloadPod[],
+): Promise<NonNullable<Evidence["deletedClaims"]>> {
+    const deleted: { claim: string; pod: WorkloadPod }[] = [];
+    for (const pod of pods.filter(({ state }) => state !== "ended"))
+        for (const claim of claimsOf(pod)) {
+            const object = await kube.storage.claim(parseQualifiedName(claim));
+            if (object?.isDisposable === true && !object.isOwnedByPod) deleted.push({ claim, pod });
+        }
+    return deleted;
+}
+
+/** The pods that the settings leave running until the node stops. */
+function selectStayingPods(pods: readonly WorkloadPod[], settings: DrainInputs): WorkloadPod[] {
+    const taint = settings.evictTaint === undefined ? undefined : parseTaint(settings.evictTaint);
+    // The taint ignores disruption budgets, so it does not make a pod's data safe.
+    const isRemovedByTaint = (pod: WorkloadPod): boolean =>
+        taint?.effect === "NoExecute" && !tolerates(pod.tolerations, taint) && !pod.writesHostPath;
+    return pods.filter((pod) => pod.state !== "ended" && staysOnNode(settings, pod) && !isRemovedByTaint(pod));
 }
 
 /** What is certain about the evictions before the drain. An update needs only the workloads that are StatefulSets. */
@@ -39,30 +96,31 @@ export async function readEvictionEvidence(
     nodeName: string,
     settings: DrainInputs,
     { isRemoval }: { readonly isRemoval: boolean },
-): Promise<Pick<Evidence, "evictablePods" | "workloads" | "unrecovered">> {
-    const [evictablePods, records] = await Promise.all([
-        listEvictablePods(kube, nodeName, settings),
-        readDrainRecords(kube),
-    ]);
+): Promise<Pick<Evidence, "evictablePods" | "workloads" | "unrecovered" | "stayingPods" | "deletedClaims">> {
+    const [pods, records] = await Promise.all([listEvictablePods(kube, nodeName, {}), readDrainRecords(kube)]);
+    const evictablePods = podsToEvict(pods, settings);
     // If an earlier attempt has begun this drain, the pods that it evicted may be waiting for this Node.
     const isResumed =
         records.some((record) => record.nodeName === nodeName) && (await kube.node(nodeName))?.unschedulable;
     const checkedPods =
         isResumed === true ? [] : evictablePods.filter(({ ownerKind }) => isRemoval || ownerKind === "StatefulSet");
-    const unrecovered = records.filter((record) => record.isUnrecovered && !isExpired(record, kube.now()));
+    const unrecovered = (await Promise.all(records.map((record) => readUnrecovered(kube, record)))).flat();
     return {
         evictablePods,
-        workloads: await readAwaitedWorkloads(kube, checkedPods),
-        unrecovered: await new WorkloadReader(kube.workloads).observe(
-            unrecovered.flatMap(({ workloads }) => workloads),
-        ),
+        stayingPods: isRemoval ? selectStayingPods(pods, settings) : [],
+        deletedClaims: await readDeletedClaims(kube, isRemoval ? pods : evictablePods),
+        workloads: await readAwaitedWorkloads(kube, checkedPods, settings, { isRemoval }),
+        unrecovered: unrecovered.filter((workload) => isStillAwaited(settings, workload)),
     };
 }
 
-export async function readRemainingPods(operation: Operation): Promise<NonNullable<Evidence["remainingPods"]>> {
+export async function readRemainingPods(
+    operation: Operation,
+    selects: PodFilter = () => true,
+): Promise<NonNullable<Evidence["remainingPods"]>> {
     const { cluster, clusterFacts, inputs, nodeName } = operation;
     const pods = (await listEvictablePods(cluster.kube, nodeName, inputs.drain)).filter(
-        ({ phase }) => phase !== "Succeeded" && phase !== "Failed",
+        (pod) => !hasFinished(pod) && selects(pod),
     );
     const allVolumes = pods.some(({ claims }) => claims.length > 0) ? await cluster.kube.storage.volumes() : [];
     const volumes = await withClaimsOf(cluster.kube, pods, allVolumes);

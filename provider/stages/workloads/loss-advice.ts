@@ -2,7 +2,9 @@
 import { shortList } from "../../basics/text";
 import { isVolumeLoss, type VolumeEvidence } from "../../decide/workloads/losses";
 import type { Loss, LossKind } from "../../decide/workloads/protection";
+import { formatRule, hasVolumeRule, treatmentOf } from "../../decide/workloads/rules";
 import { LOCK_NAMESPACE } from "../../lock";
+import { parseQualifiedName } from "../../model/workloads";
 import type { Operation } from "../operation";
 import { UNRECOVERED_SELECTOR } from "./drain-records";
 import { overrideCommand, timeoutAdvice } from "./overrides";
@@ -11,10 +13,48 @@ const FIXES: Partial<Record<LossKind, string>> = {
     "bare-pod": "Delete the pod, or run it from a Deployment.",
     "cannot-return": "Fix the pod that is not Ready first.",
     "daemon-set": "Fix the DaemonSet on the remaining nodes, or revert the change.",
+    "deleted-claim":
+        "A claim's deletion cannot be revoked: back up the data from the running pod, and then delete the pod.",
     "next-pod":
         "Check why its operator creates no pod. If the workload is meant to have fewer pods now, run " +
         `\`kubectl -n ${LOCK_NAMESPACE} delete lease -l ${UNRECOVERED_SELECTOR}\`.`,
 };
+
+const RELEASE = ["If the pod need not return", 'pods: "release"'] as const;
+
+/** The rules that resolve a loss of a pod, each with the condition under which it is right. */
+const POD_RULES: Partial<Record<LossKind, readonly (readonly [condition: string, fields: string])[]>> = {
+    "bare-pod": [RELEASE],
+    "no-pod": [RELEASE],
+    "next-pod": [RELEASE],
+    pod: [
+        ["If the pod will finish", 'pods: "wait"'],
+        ["If it belongs to the node", 'pods: "skip"'],
+    ],
+    "pod-with-data": [
+        ["To evict the pod once its disruption budget allows it", 'pods: "release"'],
+        ["If its data on the host is not needed", 'pods: "skip", volumes: "discard"'],
+    ],
+};
+
+export function podRuleAdvice(operation: Operation, found: readonly Loss[]): string[] {
+    const sentences = found.flatMap(({ kind, subject }) =>
+        subject
+            ? (POD_RULES[kind] ?? []).map(([condition, fields]) =>
+                  ruleAdvice(operation, condition, [formatRule(subject, fields)]),
+              )
+            : [],
+    );
+    return [...new Set(sentences)];
+}
+
+function ruleAdvice({ handover, inputs }: Operation, condition: string, rules: readonly string[]): string {
+    const edit = `put ${[...new Set(rules)].join(", ")} first in \`drain.rules\`${inputs.drain.enabled ? "" : ", with the drain enabled"}`;
+    // A node that is no longer in the program has only its stored settings.
+    return handover?.isStillDeclared === false
+        ? `${condition}, revert the change, ${edit}, store that with \`pulumi up\`, and repeat the change.`
+        : `${condition}, ${edit}.`;
+}
 
 export function adviceFor(
     operation: Operation,
@@ -23,39 +63,74 @@ export function adviceFor(
 ): string[] {
     const volumes = stopping.filter(isVolumeLoss).map(({ volume }) => volume);
     const otherLosses = stopping.filter((loss) => !isVolumeLoss(loss));
-    const fixes = new Set(otherLosses.map(({ kind }) => FIXES[kind] ?? "Fix these pods, and run `pulumi up` again."));
-    const waitAdvice = operation.inputs.drain.recreateClaims
+    const { drain } = operation.inputs;
+    const fixes = new Set([
+        ...otherLosses.flatMap(
+            ({ kind, subject }) =>
+                FIXES[kind] ?? (subject && kind in POD_RULES ? [] : "Fix these pods, and run `pulumi up` again."),
+        ),
+        ...podRuleAdvice(operation, otherLosses),
+    ]);
+    const waitAdvice = hasVolumeRule(drain, "recreate")
         ? `, or ${timeoutAdvice(operation)} to wait for a resynchronisation`
         : "";
     // The volumes here may be the last copies of a database, so no command is offered to give them up.
     if (volumes.some(({ peers }) => peers === "degraded"))
         return [
+            ...moveAdvice(operation, volumes),
             "This node may hold the last good copy. Get the other replicas Ready first: if one has lost its Node, delete its claim and " +
                 `its pod. Then run \`pulumi up\` again${waitAdvice}.`,
             ...fixes,
         ];
     if (volumes.length === 0) return [...fixes, `To continue regardless, run ${overrideCommand(operation)}.`];
-    // With `deleteLocalData`, waiving the other nodes would also give up the databases that it could have moved.
-    const nodeNames = [operation.nodeName, ...(operation.inputs.drain.deleteLocalData ? [] : otherAffectedNodes)];
+    // With a rule, waiving the other nodes would also give up the databases that it could have moved.
+    const nodeNames = [
+        operation.nodeName,
+        ...(hasVolumeRule(drain, "move", "recreate", "abandon") ? [] : otherAffectedNodes),
+    ];
     return [
-        volumeAdvice(operation, volumes),
+        ...volumeAdvice(operation, volumes),
         ...fixes,
         `Only if their data is no longer needed, give up the volumes of ${shortList(nodeNames)} with ${overrideCommand(operation, nodeNames)}.`,
     ];
 }
 
-/** Suggests `drain.deleteLocalData` only if it would permit the removal, which it does not for a single replica. */
-function volumeAdvice({ handover }: Operation, volumes: readonly VolumeEvidence[]): string {
-    if (volumes.every(({ isLocal }) => !isLocal))
-        return "Add a node that the volume can attach to, or revert the change.";
+function isWorthMoving({ inputs }: Operation, { isLocal, isMovable, subject }: VolumeEvidence): boolean {
+    return isLocal && isMovable === true && treatmentOf(inputs.drain, subject).volumes !== "move";
+}
+
+function moveAdvice(operation: Operation, volumes: readonly VolumeEvidence[]): string[] {
+    const rules = volumes
+        .filter((volume) => isWorthMoving(operation, volume))
+        .map(({ subject }) => formatRule(subject, 'volumes: "move"'));
+    return [
+        ...(rules.length === 0 ? [] : [ruleAdvice(operation, "To copy the data to another node", rules)]),
+        ...new Set(volumes.flatMap(({ obstacle }) => obstacle?.advice ?? [])),
+    ];
+}
+
+/** Suggests "recreate" only for a volume that cannot be copied, because it is wrong for many applications. */
+function volumeAdvice(operation: Operation, volumes: readonly VolumeEvidence[]): string[] {
+    const advice = moveAdvice(operation, volumes);
+    const immovable = volumes.filter(
+        (volume) => volume.isLocal && !isWorthMoving(operation, volume) && volume.obstacle?.advice === undefined,
+    );
+    const rules = immovable
+        .filter(({ peers }) => peers === "ready")
+        .map(({ subject }) => formatRule(subject, 'volumes: "recreate", synced: "ready"'));
+    if (immovable.length > 0) advice.push("Move the data and delete the claim, or revert the change.");
+    if (rules.length > 0)
+        advice.push(
+            ruleAdvice(operation, "Only if an empty replica gets all data from its peers before it is Ready", rules),
+        );
     if (volumes.some(({ isLocal }) => !isLocal))
-        return "Move the local data, delete its claim and add a node that the other volumes can attach to, or revert the change.";
-    if (volumes.some(({ peers }) => peers !== "ready"))
-        return "Move the data and delete the claim, or revert the change.";
-    // A node that is no longer in the program has only its stored settings.
-    const how =
-        handover?.isStillDeclared === true
-            ? 'set `drain.deleteLocalData: "recreate"`'
-            : 'revert the change, store `drain.deleteLocalData: "recreate"` for this node with `pulumi up`, and repeat the change';
-    return `If the application resynchronises from its peers, ${how}: that moves one replica at a time. Otherwise move the data and delete the claim, or revert the change.`;
+        advice.push("Add a node that the volume can attach to, or revert the change.");
+    const unused = volumes.find(({ podName, isLocal }) => isLocal && podName === "");
+    if (unused !== undefined) {
+        const { namespace, name } = parseQualifiedName(unused.claim);
+        advice.push(
+            `If a claim without a pod is no longer needed, delete it: \`kubectl -n ${namespace} delete pvc ${name}\`.`,
+        );
+    }
+    return advice;
 }

@@ -12,6 +12,7 @@ import { shortList } from "../../basics/text";
 import { stops } from "../../decide/workloads/protection";
 import { applyMinReadyTime, findShortfall, readyPods } from "../../decide/workloads/recovery";
 import { lastServingPod, type MoveContext, sharesClaim } from "../../decide/workloads/replicas";
+import { treatmentOf } from "../../decide/workloads/rules";
 import { type DrainRecord, type ObservedWorkload, workloadName } from "../../model/workloads";
 import type { DrainConditions } from "../node/drain-node";
 import { gracePeriodOf, podsToEvict } from "../node/drain-round";
@@ -45,11 +46,13 @@ export const moveReplicas = stage(STAGE, ({ drain }) => drain.timeout, evictAndA
 async function evictAndAwaitReplicas(
     operation: Operation,
     drainRecord: DrainRecord,
-    { drainSlot, watch }: DrainConditions,
+    { drainSlot, watch, selects = () => true }: DrainConditions,
     deadline: Deadline,
 ): Promise<Outcome> {
     const { cluster, inputs, nodeName, handover } = operation;
-    const evictablePods = podsToEvict(await cluster.kube.podsOn(nodeName), inputs.drain);
+    const evictablePods = podsToEvict(await cluster.kube.podsOn(nodeName), inputs.drain).filter(
+        (pod) => selects(pod) && treatmentOf(inputs.drain, pod).pods !== "wait",
+    );
     const reader = new WorkloadReader(cluster.kube.workloads);
     const move = planMove(operation, drainRecord, drainSlot, evictablePods);
     let workloadsAtRisk = drainRecord.workloads;

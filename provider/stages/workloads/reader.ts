@@ -45,6 +45,14 @@ export class WorkloadReader {
         return [workload, ...(await this.observeOwners(siblings))];
     }
 
+    /** Like `observe`, with the siblings of each workload. Lists each workload once. */
+    async observeWithSiblings(workloads: readonly RecordedWorkload[]): Promise<ObservedWorkload[]> {
+        const groups = await Promise.all(
+            (await this.observe(workloads)).map((workload) => this.withSiblings(workload)),
+        );
+        return [...new Map(groups.flat().map((workload) => [workloadName(workload), workload])).values()];
+    }
+
     private async observeOwners(owners: readonly WorkloadOwner[]): Promise<ObservedWorkload[]> {
         const observed = await this.observe(owners.map((owner) => ({ ...owner, ready: 0, isScalable: true })));
         return observed.map((workload) => {

@@ -1,17 +1,17 @@
 /** Before a drain, saves the baseline of each workload on the Node in a "drain record". recovery.ts waits for them. */
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { formatCount, shortList } from "../../basics/text";
-import { findEarlierAttempt, isExpired, workloadsToRecord } from "../../decide/workloads/baseline";
-import { findShortfall } from "../../decide/workloads/recovery";
+import { findEarlierAttempt, workloadsToRecord } from "../../decide/workloads/baseline";
 import { isAboutToServe } from "../../decide/workloads/replicas";
+import { isStillAwaited } from "../../decide/workloads/rules";
 import { findNodeByName } from "../../model/node-lookup";
-import { type DrainRecord, qualifiedName, workloadName } from "../../model/workloads";
+import type { PlannedMove } from "../../model/volume-moves";
+import { type DrainRecord, qualifiedName, workloadName, type ReplicaClaim } from "../../model/workloads";
 import type { Operation } from "../operation";
 import { stageValue, nothingToDo, stage } from "../stage";
 import { deleteDrainRecord, readDrainRecords, writeDrainRecord } from "./drain-records";
-import { listEvictablePods, readAwaitedWorkloads } from "./evidence";
+import { listEvictablePods, readAwaitedWorkloads, readUnrecovered } from "./evidence";
 import { policyOf } from "./overrides";
-import { WorkloadReader } from "./reader";
 
 const STARTING_STAGE = "waiting for starting pods";
 
@@ -48,26 +48,31 @@ export const recordWorkloads = stage(
         if (!shouldRecord) return stageValue(undefined, nothingToDo("none is awaited"));
         const { cluster, clusterFacts, drainMemory, handover, inputs, nodeName, progress } = operation;
         const { kube } = cluster;
-        const [pods, records] = await Promise.all([
+        const [pods, storedRecords] = await Promise.all([
             listEvictablePods(kube, nodeName, inputs.drain),
             readDrainRecords(kube),
         ]);
-        await forgetRecovered(operation, records);
-        const snapshot = { nodeName, workloads: await readAwaitedWorkloads(kube, pods), writtenAt: kube.now() };
+        const records = await forgetRecovered(operation, storedRecords);
+        const awaited = await readAwaitedWorkloads(kube, pods, inputs.drain, { isRemoval: handover !== undefined });
+        const snapshot = { nodeName, workloads: awaited, writtenAt: kube.now() };
         const isCordoned = findNodeByName(clusterFacts.nodes, nodeName)?.unschedulable;
         const earlier = {
             records,
             isUnfinished: handover !== undefined || isCordoned,
             runBaselines: drainMemory?.baselines,
         };
-        const workloads = workloadsToRecord(snapshot, earlier);
+        const workloads = workloadsToRecord(snapshot, earlier).filter((workload) =>
+            isStillAwaited(inputs.drain, workload),
+        );
         const { claimsToRecreate: plannedClaims = [], lostClaims = [] } = progress;
         // An earlier attempt may have deleted a claim and left its pod Pending.
-        const earlierClaims = findEarlierAttempt(nodeName, snapshot.writtenAt, earlier)?.claimsToRecreate ?? [];
-        const claimsToRecreate = [
-            ...new Map([...earlierClaims, ...plannedClaims].map((claim) => [claim.uid, claim])).values(),
-        ];
-        if (workloads.length + claimsToRecreate.length === 0) {
+        const attempt = findEarlierAttempt(nodeName, snapshot.writtenAt, earlier);
+        const claimsToRecreate = mergeClaims(attempt?.claimsToRecreate, plannedClaims);
+        const movedClaims = mergeClaims(
+            attempt?.movedClaims,
+            plannedMovesOf(operation).flatMap(({ claims }) => claims),
+        );
+        if (workloads.length + claimsToRecreate.length + movedClaims.length === 0) {
             if (records.some((record) => record.nodeName === nodeName)) await deleteDrainRecord(kube, snapshot);
             return stageValue(undefined, nothingToDo("none runs here"));
         }
@@ -76,6 +81,7 @@ export const recordWorkloads = stage(
             workloads,
             lostClaims,
             ...(claimsToRecreate.length > 0 && { claimsToRecreate }),
+            ...(movedClaims.length > 0 && { movedClaims }),
             // For "delete-first", name the successor's Pulumi resource (`owner`), so that its join finds this record.
             ...(handover?.pendingSuccessor && {
                 successor: handover.pendingSuccessor.owner,
@@ -89,13 +95,44 @@ export const recordWorkloads = stage(
     { retriesApi: true },
 );
 
-/** Deletes the records with `isUnrecovered` that have expired, or whose workload has recovered after all. */
-async function forgetRecovered({ cluster: { kube } }: Operation, records: readonly DrainRecord[]): Promise<void> {
-    for (const record of records.filter(({ isUnrecovered }) => isUnrecovered)) {
-        const workloads = isExpired(record, kube.now())
-            ? []
-            : await new WorkloadReader(kube.workloads).observe(record.workloads);
-        if (!workloads.some((workload) => findShortfall(workload, { ...record, nodes: [] })))
+/** The moves that `checkLossesBeforeDrain` has planned for this removal. */
+export function plannedMovesOf({ drainMemory, handover, nodeName }: Operation): readonly PlannedMove[] {
+    return (handover && drainMemory?.plannedMoves?.get(nodeName)) ?? [];
+}
+
+function mergeClaims<Claim extends ReplicaClaim>(
+    earlier: readonly Claim[] | undefined,
+    planned: readonly Claim[],
+): Claim[] {
+    return [...new Map([...(earlier ?? []), ...planned].map((claim) => [claim.uid, claim])).values()];
+}
+
+/** Deletes the records with `isUnrecovered` that no longer apply, and returns all others. */
+async function forgetRecovered(
+    { cluster: { kube } }: Operation,
+    records: readonly DrainRecord[],
+): Promise<DrainRecord[]> {
+    const kept: DrainRecord[] = [];
+    for (const record of records) {
+        if (record.isUnrecovered && (await readUnrecovered(kube, record)).length === 0)
             await deleteDrainRecord(kube, record);
+        else kept.push(record);
     }
+    return kept;
+}
+
+/** Takes the workloads of pods that have succeeded off the record, because no new pod follows those. */
+export async function forgetSucceeded(
+    { cluster, drainMemory }: Operation,
+    record: DrainRecord,
+    podUids: readonly string[],
+): Promise<DrainRecord> {
+    const finished = record.workloads.filter(({ finishingUids = [] }) =>
+        finishingUids.some((uid) => podUids.includes(uid)),
+    );
+    if (finished.length === 0) return record;
+    const updated = { ...record, workloads: record.workloads.filter((workload) => !finished.includes(workload)) };
+    await writeDrainRecord(cluster.kube, updated);
+    for (const workload of finished) drainMemory?.baselines.delete(workloadName(workload));
+    return updated;
 }

@@ -8,19 +8,23 @@
  */
 import type { Kube } from "../../adapters/kube";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import { TimeoutError } from "../../basics/errors";
 import { awaitsNodeDeletion, mayProceed, type Policy } from "../../decide/workloads/protection";
 import { applyMinReadyTime, findShortfall, type Shortfall } from "../../decide/workloads/recovery";
+import { isStillAwaited } from "../../decide/workloads/rules";
 import { inServiceNodeNames } from "../../decide/workloads/successors";
 import { findNodeByName } from "../../model/node-lookup";
 import { type DrainRecord, workloadName } from "../../model/workloads";
 import { type Operation, runsWorkloads } from "../operation";
 import { stageValue, loggedStage } from "../stage";
+import { podRuleAdvice } from "./loss-advice";
 import { describeLosses } from "./refuse-losses";
 import { deleteDrainRecord, readDrainRecords, writeDrainRecord } from "./drain-records";
 import { readDrainContext } from "./evidence";
 import { policyOf, recoveryAdvice } from "./overrides";
 import { WorkloadReader } from "./reader";
 import { deleteOrphanedPods } from "./recreate-claims";
+import { awaitSynced } from "./synced";
 
 const WAIT_STAGE = "waiting for workloads";
 const ONLY_WARN: Policy = { protection: "none", kind: undefined };
@@ -50,6 +54,7 @@ export async function awaitWorkloadsAfterRemoval(operation: Operation): Promise<
         if (handover.kind !== "destroy" && (handover.isServing || isResumed)) {
             const policy = handover.kind === "delete-first" ? ONLY_WARN : policyOf(operation);
             await waitForWorkloads(operation, nodeRecord, { policy });
+            if (policy !== ONLY_WARN) await awaitSynced(operation, nodeRecord);
         }
         await deleteDrainRecord(cluster.kube, nodeRecord);
     }
@@ -101,6 +106,7 @@ export async function awaitWorkloadsAfterStart(operation: Operation, isRequired:
         const isCordoned = (await kube.node(nodeName))?.unschedulable === true;
         const policy = isRequired && drainRecord.isWaived !== true ? policyOf(operation) : ONLY_WARN;
         if (inputs.drain.enabled) await waitForWorkloads(operation, drainRecord, { policy, isCordoned });
+        if (policy !== ONLY_WARN) await awaitSynced(operation, drainRecord);
         await deleteDrainRecord(kube, drainRecord);
     }
 }
@@ -135,7 +141,10 @@ const waitForWorkloads = loggedStage(
         const isAwaited = (shortfall: Shortfall): boolean => !isFirstWait || !awaitsNodeDeletion(policy, shortfall);
         const policyFor = ({ kind }: Shortfall): Policy =>
             isCordoned && (kind === "unschedulable" || kind === "spread") ? ONLY_WARN : policy;
-        let pendingWorkloads = drainRecord.workloads;
+        let pendingWorkloads = drainRecord.workloads.filter((workload) =>
+            isStillAwaited(operation.inputs.drain, workload),
+        );
+        let awaited: readonly Shortfall[] = [];
         // The patience for a shortfall that only warns restarts whenever the causes change.
         let lastChange = { causes: "", since: 0 };
         const poll = async (): Promise<PollResult<readonly Shortfall[]>> => {
@@ -148,7 +157,7 @@ const waitForWorkloads = loggedStage(
             const causes = shortfalls.map(({ kind }) => kind).join();
             if (causes !== lastChange.causes) lastChange = { causes, since: performance.now() };
             const waitedMs = deadline.expired ? Infinity : performance.now() - lastChange.since;
-            const awaited = shortfalls.filter(isAwaited);
+            awaited = shortfalls.filter(isAwaited);
             const isOver = awaited.every((shortfall) => mayProceed(policyFor(shortfall), shortfall, waitedMs));
             if (isOver || deadline.expired) await recordUnrecovered(kube, drainRecord, awaited);
             return isOver ? { done: shortfalls } : { pendingReason: describeLosses(operation, awaited) };
@@ -163,6 +172,9 @@ const waitForWorkloads = loggedStage(
             topic: "workloads",
             advice: recoveryAdvice(operation),
             isReversible: isFirstWait,
+        }).catch((error: unknown) => {
+            const advice = podRuleAdvice(operation, awaited).join(" ");
+            throw error instanceof TimeoutError && advice !== "" ? error.withAddedAdvice(advice) : error;
         });
         for (const shortfall of shortfalls.filter(isAwaited)) {
             operation.log.warn(
@@ -184,6 +196,7 @@ async function recordUnrecovered(
 ): Promise<void> {
     for (const { workload: name } of shortfalls.filter(({ kind }) => kind === "no-pod")) {
         const workloads = drainRecord.workloads.filter((workload) => workloadName(workload) === name);
+        if (workloads.some(({ mayBeBatch }) => mayBeBatch)) continue;
         await writeDrainRecord(kube, {
             nodeName: name,
             writtenAt: kube.now(),

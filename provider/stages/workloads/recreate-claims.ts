@@ -1,7 +1,7 @@
 /**
- * `drain.deleteLocalData: "recreate"`: after the drain, deletes the claims of replicas on local volumes, so that their
- * owner creates them again on another Node. The old node still runs, so its provisioner can clean up. The wait for the
- * workloads then covers the new replicas.
+ * `volumes: "recreate"` and `"discard"`: deletes the claims of evicted pods, so that their owner creates them again on
+ * another Node. The old node still runs, so its provisioner can clean up. The wait for the workloads then covers the new
+ * replicas.
  */
 import type { Kube } from "../../adapters/kube";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
@@ -9,16 +9,18 @@ import { TimeoutError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { applyMinReadyTime, byOrdinal } from "../../decide/workloads/recovery";
 import { belongsTo, peerStatus } from "../../decide/workloads/replicas";
+import { treatmentOf } from "../../decide/workloads/rules";
 import { type Claim, type ClaimToRecreate, qualifiedName, workloadName } from "../../model/workloads";
 import type { DrainConditions } from "../node/drain-node";
 import type { Operation } from "../operation";
 import { loggedStage, type Outcome, withWarning } from "../stage";
 import { erasurePolicyOf, timeoutAdvice } from "./overrides";
 import { WorkloadReader } from "./reader";
+import { findUnsynced } from "./synced";
 
 const STAGE = "deleting local claims";
 
-type ExistingClaim = ClaimToRecreate & Claim;
+type ExistingClaim = ClaimToRecreate & Pick<Claim, "isDisposable">;
 
 export const deleteClaims = loggedStage(
     STAGE,
@@ -29,10 +31,10 @@ export const deleteClaims = loggedStage(
         { drainSlot }: DrainConditions,
         deadline: Deadline,
     ): Promise<Outcome> => {
-        const { cluster, heldLock, nodeName } = operation;
+        const { cluster, heldLock, nodeName, log } = operation;
         const poll = async (): Promise<PollResult<Outcome>> => {
-            await deleteOrphanedPods(cluster.kube, claims);
             const existing = await readExistingClaims(cluster.kube, claims);
+            await deleteOrphanedPods(cluster.kube, claims);
             if (existing.length === 0) return { done: shortList(claims.map(qualifiedName)) };
             const reasons: string[] = [];
             for (const claim of existing) {
@@ -42,6 +44,8 @@ export const deleteClaims = loggedStage(
                 await heldLock.assertHeld();
                 await drainSlot.assertHeld();
                 await cluster.kube.storage.deleteClaim(claim);
+                const fate = claim.isDiscarded ? "and its data is lost" : "for its peers to restore";
+                log.warn(`claim ${qualifiedName(claim)} was deleted, ${fate}`);
             }
             // Before Ctrl-C can end the wait, so that no pod is left waiting for a deleted claim.
             await deleteOrphanedPods(cluster.kube, claims);
@@ -58,7 +62,9 @@ export const deleteClaims = loggedStage(
 
 async function readExistingClaims(kube: Kube, claims: readonly ClaimToRecreate[]): Promise<ExistingClaim[]> {
     const current = await Promise.all(claims.map((claim) => kube.storage.claim(claim)));
-    return claims.flatMap((claim, index) => (current[index]?.uid === claim.uid ? { ...claim, ...current[index] } : []));
+    return claims.flatMap((claim, index) =>
+        current[index]?.uid === claim.uid ? { ...claim, isDisposable: current[index].isDisposable } : [],
+    );
 }
 
 /**
@@ -66,29 +72,49 @@ async function readExistingClaims(kube: Kube, claims: readonly ClaimToRecreate[]
  * replicas must be Ready, except those whose claims still exist on this Node.
  */
 async function findObstacle(
-    { cluster: { kube }, nodeName }: Operation,
+    operation: Operation,
     claim: ExistingClaim,
     existing: readonly ExistingClaim[],
 ): Promise<string | undefined> {
-    if (claim.isDisposable) return undefined;
-    const reader = new WorkloadReader(kube.workloads);
-    const groups = await Promise.all((await reader.observe([claim.workload])).map((own) => reader.withSiblings(own)));
-    const group = groups.flat().map((workload) => applyMinReadyTime(workload, kube.now()));
-    const lost = existing.filter((other) => belongsTo(group, other));
-    const [next] = lost.map(({ podName }) => ({ name: podName })).sort(byOrdinal);
+    const {
+        cluster: { kube },
+        inputs,
+        nodeName,
+        progress,
+    } = operation;
+    if (claim.isDisposable || claim.isDiscarded) return undefined;
+    if (claim.workload === undefined) return "has no workload that could restore it";
+    const family = await new WorkloadReader(kube.workloads).observeWithSiblings([claim.workload]);
+    const group = family.map((workload) => applyMinReadyTime(workload, kube.now()));
+    const [next] = existing
+        .filter((other) => belongsTo(group, other))
+        .map(({ podName }) => ({ name: podName }))
+        .sort(byOrdinal);
     if (next?.name !== claim.podName) return `waits for the replica ${next?.name ?? ""}`;
     if (group.some(({ pods }) => pods.some((pod) => pod.nodeName === nodeName && pod.claims.includes(claim.name))))
         return "is still in use";
+    const lost = [...existing, ...(await readExistingClaims(kube, progress.claimsToRecreate ?? []))];
     const lostClaims = lost.map((other) => ({ ...other, claim: qualifiedName(other) }));
-    const isReplicated = peerStatus(group, lostClaims) === "ready";
-    return isReplicated ? undefined : `waits until the other replicas of ${workloadName(claim.workload)} are Ready`;
+    const hasSyncCommands = treatmentOf(inputs.drain, claim).syncCommands.length > 0;
+    if (peerStatus(group, lostClaims, { ...claim, hasSyncCommands }) !== "ready")
+        return `waits until the other replicas of ${workloadName(claim.workload)} are Ready`;
+    const failure = await findUnsynced(operation, group);
+    return failure && `waits, because ${failure}`;
 }
 
-/** Deletes the Pending pods whose claim has been deleted. Their owner creates a claim only together with a new pod. */
+/**
+ * Deletes the Pending pods whose claim has been deleted. Their owner creates a claim only together with a new pod. A
+ * claim that no owner would create is replaced instead.
+ */
 export async function deleteOrphanedPods(kube: Kube, claims: readonly ClaimToRecreate[]): Promise<void> {
     const namespaces = [...new Set(claims.map(({ namespace }) => namespace))];
     const unscheduledPods = (await Promise.all(namespaces.map((name) => kube.workloads.unscheduledPods(name)))).flat();
     for (const claim of claims) {
+        if (claim.replacement !== undefined) {
+            if ((await kube.storage.claim(claim)) === undefined)
+                await kube.storage.createClaim(claim.namespace, claim.replacement);
+            continue;
+        }
         const pendingPods = unscheduledPods.filter(
             ({ namespace, state, claims: names }) =>
                 namespace === claim.namespace && state !== "ended" && names.includes(claim.name),

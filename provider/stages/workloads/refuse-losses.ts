@@ -58,12 +58,12 @@ const awaitTransientLosses = stage(
     },
 );
 
-/** Returns the losses that do not stop the operation. Waits if all those that do may go away by themselves. */
-export async function requireNoStoppingLoss(
+/** Returns the findings if none of their losses stops the operation. Waits if all those that do may go away by themselves. */
+export async function requireNoStoppingLoss<Found extends Findings>(
     operation: Subject,
     policy: Policy,
-    read: () => Promise<Findings>,
-): Promise<readonly Loss[]> {
+    read: () => Promise<Found>,
+): Promise<Found> {
     const { inputs, isDryRun = false, progress, wasAlreadyChanged } = operation;
     const stoppingLosses = (findings: Findings): Loss[] =>
         findings.losses.filter((loss) => stops(policy, loss) && (!isDryRun || isCertain(policy, loss)));
@@ -74,7 +74,7 @@ export async function requireNoStoppingLoss(
     let findings = await readFindings(operation, read);
     if (transientLosses(findings).length > 0) findings = await awaitTransientLosses(operation, read, transientLosses);
     const stopping = stoppingLosses(findings);
-    if (stopping.length === 0) return findings.losses;
+    if (stopping.length === 0) return findings as Found;
     const verdict = operation.handover === undefined ? "it is not drained" : "it stays in the cluster";
     throw new RefusedError({
         stage: STAGE,

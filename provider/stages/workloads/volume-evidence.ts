@@ -1,25 +1,42 @@
 /** Reads the persistent volumes that depend on a Node, and the replicas that could restore them. */
+import type { HostVolumes } from "../../adapters/host/host-volumes";
 import type { Kube } from "../../adapters/kube";
+import { bestEffort } from "../../basics/best-effort";
+import { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { workloadsToRecord } from "../../decide/workloads/baseline";
+import { workloadsToRecord, toRecorded } from "../../decide/workloads/baseline";
 import type { VolumeEvidence } from "../../decide/workloads/losses";
+import { findVolumeObstacle } from "../../decide/workloads/move-targets";
 import { peerStatus } from "../../decide/workloads/replicas";
+import { treatmentOf } from "../../decide/workloads/rules";
 import {
     claimsOf,
     isServedElsewhere,
     mayBeOn,
     type StrandedVolume,
     strandedVolumes,
+    isNetworkFileSystem,
 } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
-import { parseQualifiedName, type PersistentVolume, workloadName, type WorkloadPod } from "../../model/workloads";
+import {
+    parseQualifiedName,
+    type PersistentVolume,
+    workloadName,
+    type WorkloadPod,
+    type ReplicaClaim,
+} from "../../model/workloads";
 import type { Operation } from "../operation";
 import { readDrainRecords } from "./drain-records";
 import { WorkloadReader } from "./reader";
 
+const FILE_SYSTEM_SECONDS = 20;
+
 export interface VolumeReport {
-    readonly stranded: readonly (StrandedVolume & { readonly claimUid: string })[];
+    readonly stranded: readonly (StrandedVolume & {
+        readonly claimUid: string;
+        readonly claimLabels: Readonly<Record<string, string>>;
+    })[];
     /** The other leaving Nodes that would lose only volumes of the same applications, so that one error can name all. */
     readonly otherAffectedNodes: readonly string[];
 }
@@ -29,6 +46,7 @@ export async function findStrandedVolumes(
     kube: Kube,
     nodeName: string,
     leavingNames: readonly string[] = [],
+    host?: HostVolumes,
 ): Promise<VolumeReport> {
     const pinnedVolumes = (await kube.storage.volumes()).filter(
         ({ hostPath, nodeSelectorTerms }) => hostPath !== undefined || nodeSelectorTerms.length > 0,
@@ -40,12 +58,18 @@ export async function findStrandedVolumes(
     const volumes = await withClaimsOf(kube, podsHere, pinnedVolumes);
     const goneNames = new Set([nodeName, ...leavingNames]);
     const remaining = nodes.filter(({ name }) => !goneNames.has(name));
+    // A volume that is pinned to this Node alone is stranded on any file system.
+    const sharedVolumes = volumes.filter(
+        (volume) => mayBeOn(node, volume) && remaining.some((other) => mayBeOn(other, volume)),
+    );
+    const networkPaths = host === undefined ? [] : await findNetworkPaths(host, sharedVolumes);
     const strandedOn = (subject: NodeObject, pods: readonly WorkloadPod[]): StrandedVolume[] =>
         strandedVolumes({
             node: subject,
             pods,
             volumes,
             remaining,
+            networkPaths,
             others: nodes.filter((other) => other !== subject),
         });
     const stranded: VolumeReport["stranded"][number][] = [];
@@ -58,7 +82,8 @@ export async function findStrandedVolumes(
         if (volume.pod === undefined && !podsByNamespace.has(namespace))
             podsByNamespace.set(namespace, servingFirst(await kube.workloads.podsInNamespace(namespace, [])));
         const pod = volume.pod ?? podsByNamespace.get(namespace)?.find((user) => claimsOf(user).includes(volume.claim));
-        if (!isServedElsewhere(volume, pod, nodeName)) stranded.push({ ...volume, pod, claimUid: claim.uid });
+        if (!isServedElsewhere(volume, pod, nodeName))
+            stranded.push({ ...volume, pod, claimUid: claim.uid, claimLabels: claim.labels });
     }
     const claimSets = stranded.map(({ claim }) => withoutOrdinal(claim));
     const siblingVolumes = volumes.filter(({ claim = "" }) => claimSets.includes(withoutOrdinal(claim)));
@@ -73,6 +98,17 @@ export async function findStrandedVolumes(
         stranded,
         otherAffectedNodes: stranded.length === 0 ? [] : nodes.filter(isAffected).map(({ name }) => name),
     };
+}
+
+/** A path that cannot be checked counts as local. */
+async function findNetworkPaths(host: HostVolumes, volumes: readonly PersistentVolume[]): Promise<string[]> {
+    const paths: string[] = [];
+    for (const { hostPath, claim } of volumes) {
+        if (hostPath === undefined || claim === undefined) continue;
+        const type = await bestEffort(host.fileSystemOf(hostPath, Deadline.afterSeconds(FILE_SYSTEM_SECONDS)));
+        if (isNetworkFileSystem(type ?? "")) paths.push(hostPath);
+    }
+    return paths;
 }
 
 function withoutOrdinal(claim: string): string {
@@ -101,19 +137,22 @@ function servingFirst(pods: readonly WorkloadPod[]): WorkloadPod[] {
 
 /** Adds to each volume its workload, and the state of the replicas that could restore it. */
 export async function readPeers(
-    { cluster: { kube }, inputs, nodeName, drainMemory }: Operation,
+    { cluster: { kube }, clusterFacts, inputs, nodeName, drainMemory }: Operation,
     stranded: VolumeReport["stranded"],
 ): Promise<VolumeEvidence[]> {
     if (stranded.length === 0) return [];
     const reader = new WorkloadReader(kube.workloads);
     const earlier = { records: await readDrainRecords(kube), runBaselines: drainMemory?.baselines };
-    const recordedClaims = earlier.records.flatMap(({ claimsToRecreate = [] }) => claimsToRecreate);
+    const recordedClaims = earlier.records.flatMap(({ claimsToRecreate = [], movedClaims = [] }) => [
+        ...claimsToRecreate,
+        ...movedClaims,
+    ]);
     const withWorkload = async (volume: VolumeReport["stranded"][number]): Promise<Omit<VolumeEvidence, "peers">> => {
         // Between an eviction and the creation of the next pod, only the record links the claim to its workload.
         const recorded = recordedClaims.find(({ uid }) => uid === volume.claimUid);
         const [current] = await (volume.pod
             ? reader.observeWorkloadsOf([volume.pod])
-            : reader.observe(recorded ? [recorded.workload] : []));
+            : reader.observe(recorded?.workload ? [recorded.workload] : []));
         const baselines = workloadsToRecord(
             { nodeName, writtenAt: kube.now(), workloads: current ? [current] : [] },
             earlier,
@@ -122,22 +161,44 @@ export async function readPeers(
             ...current,
             ...baselines.find((entry) => workloadName(entry) === workloadName(current)),
         };
-        return { ...volume, workload, podName: volume.pod?.name ?? recorded?.podName ?? "" };
+        const podName = volume.pod?.name ?? recorded?.podName ?? "";
+        const { labels = volume.claimLabels, containers } =
+            (podName === "" ? undefined : (volume.pod ?? recorded)) ?? {};
+        const subject = { namespace: parseQualifiedName(volume.claim).namespace, labels };
+        const isMovable =
+            findVolumeObstacle(
+                volume,
+                clusterFacts.nodes.filter(({ name }) => name !== nodeName),
+            ) === undefined;
+        return { ...volume, workload, podName, containers, subject, isMovable };
     };
     const volumes = await Promise.all(stranded.map(withWorkload));
     const withPeers = async (volume: Omit<VolumeEvidence, "peers">): Promise<VolumeEvidence> => {
         const { workload } = volume;
         if (workload === undefined || !volume.isLocal) return { ...volume, peers: "none" };
-        // With `deleteLocalData: true`, only the same workload counts.
-        const excludesSiblings = inputs.drain.deleteLocalData === true && !inputs.drain.recreateClaims;
-        const group = excludesSiblings ? [workload] : await reader.withSiblings(workload);
-        return {
-            ...volume,
-            peers: peerStatus(
-                group,
-                volumes.filter(({ isLocal }) => isLocal),
-            ),
-        };
+        const { volumes: fate, syncCommands } = treatmentOf(inputs.drain, volume.subject);
+        const family = fate === "abandon" ? [workload] : await reader.withSiblings(workload);
+        const lost = volumes.filter(({ isLocal }) => isLocal);
+        return { ...volume, peers: peerStatus(family, lost, { ...volume, hasSyncCommands: syncCommands.length > 0 }) };
     };
     return Promise.all(volumes.map(withPeers));
+}
+
+export function toReplicaClaim({
+    claim,
+    claimUid,
+    podName,
+    workload,
+    subject,
+    containers,
+}: VolumeEvidence): ReplicaClaim {
+    return {
+        ...parseQualifiedName(claim),
+        uid: claimUid,
+        podName,
+        containers,
+        labels: subject.labels,
+        workload: workload && toRecorded(workload),
+        application: workload && workloadName(workload.controller ?? workload),
+    };
 }

@@ -182,6 +182,7 @@ describe("the guard of an operation", () => {
             "resolve",
             "check-reset",
             "reboot-required",
+            "volume-describe",
         ]);
     });
 });

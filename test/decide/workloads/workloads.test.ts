@@ -159,7 +159,7 @@ describe("the table of what stops a removal", () => {
         ["no-pod", "stop warn warn warn"],
         ["next-pod", "stop stop warn warn"],
         ["anti-affinity", "warn warn warn warn"],
-        ["anti-affinity-fewer-nodes", "warn stop warn warn"],
+        ["anti-affinity-fewer-nodes", "stop stop warn warn"],
         ["daemon-set", "stop stop stop warn"],
     ];
     for (const [kind, expected] of rows) {

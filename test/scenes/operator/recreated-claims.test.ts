@@ -13,6 +13,7 @@ const DB: AppOptions = {
     kind: "StatefulSet",
     on: OLD,
     volume: "local",
+    readiness: "probe",
     antiAffinity: true,
     startSeconds: 20,
 };
@@ -37,7 +38,8 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
             async play(scene: Scene) {
                 const db = scene.apps.add(options);
                 await scene.up(REPLACED);
-                assert.deepEqual([db.nodes, db.serving, db.minServing, scene.warnings], [NEW, 3, 2, ""]);
+                assert.deepEqual([db.nodes, db.serving, db.minServing], [NEW, 3, 2]);
+                assert.match(scene.warnings, /^(.*claim \S+ was deleted, for its peers to restore\n?){3}$/);
                 assert.equal(scene.sim.events.filter(isClaimDeletion).length, 3);
             },
         },
@@ -117,7 +119,7 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
         start: { ...start, all: { drain: { deleteLocalData: "recreate" } } },
         async play(scene) {
             const db = scene.apps.add({ ...DB, on: ["w3"] });
-            assert.match(await scene.tryUp({ pools: { pool: "w1 w2" } }), /its peers are missing/);
+            assert.match(await scene.tryUp({ pools: { pool: "w1 w2" } }), /no other Node has a replica/);
             assert.deepEqual([scene.erased, db.minServing], [[], 1]);
         },
     },
@@ -129,7 +131,7 @@ describeScenes('drain.deleteLocalData: "recreate"', __filename, [
             const servingAtDeletions: number[] = [];
             scene.on((event) => isClaimDeletion(event) && servingAtDeletions.push(db.serving));
             await scene.up({ pools: { pool: "w4 w2 w3" } });
-            assert.deepEqual([servingAtDeletions, db.serving], [[1, 2], 3]);
+            assert.deepEqual([servingAtDeletions, db.serving, db.minServing], [[2, 2], 3, 2]);
         },
     },
     {

@@ -8,7 +8,7 @@ const start = { cp: "c1", pools: { pool: "w1 w2" }, all: { drain } };
 const REPLACED = { pools: { pool: "w3 w4" } };
 const SHRUNK = { pools: { pool: "w1" } };
 const DISCARDING = { ...REPLACED, all: { drain: { ...drain, deleteLocalData: true } } };
-const DB: AppOptions = { name: "db", kind: "StatefulSet", on: ["w1", "w2"], volume: "local" };
+const DB: AppOptions = { name: "db", kind: "StatefulSet", on: ["w1", "w2"], volume: "local", readiness: "probe" };
 const STORAGE: AppOptions = { ...DB, volume: "hostPath", budget: { minAvailable: 2 } };
 
 describeScenes("data on a node that leaves", __filename, [
@@ -49,11 +49,11 @@ describeScenes("data on a node that leaves", __filename, [
         },
     },
     {
-        title: "advises drain.deleteLocalData for a replicated application",
+        title: "advises a move for a replicated application",
         start,
         async play(scene) {
             scene.apps.add(DB);
-            assert.match(await scene.tryUp(REPLACED), /set `drain.deleteLocalData: "recreate"`/);
+            assert.match(await scene.tryUp(REPLACED), /selector: "app=db", volumes: "move"/);
         },
     },
     {
@@ -62,7 +62,7 @@ describeScenes("data on a node that leaves", __filename, [
         async play(scene) {
             scene.apps.add({ ...DB, replicas: 1 });
             const error = await scene.tryUp(REPLACED);
-            assert.match(error, /Move the data/);
+            assert.match(error, /volumes: "move"/);
             assert.doesNotMatch(error, /deleteLocalData/);
         },
     },
@@ -74,7 +74,7 @@ describeScenes("data on a node that leaves", __filename, [
             scene.apps.add(DB);
             scene.apps.add({ ...DB, name: "queue", volume: "zonal" });
             const error = await scene.tryUp(REPLACED);
-            assert.match(error, /Move the local data.* add a node/);
+            assert.match(error, /volumes: "move".* Add a node/);
             assert.doesNotMatch(error, /deleteLocalData/);
         },
     },
@@ -113,7 +113,7 @@ describeScenes("data on a node that leaves", __filename, [
         start,
         async play(scene) {
             scene.apps.add({ ...DB, on: ["w1", "w1"] });
-            assert.match(await scene.tryUp(DISCARDING), /its peers are missing/);
+            assert.match(await scene.tryUp(DISCARDING), /no other Node has a replica/);
         },
     },
     {

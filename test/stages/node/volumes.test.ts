@@ -39,7 +39,16 @@ function withVolume({
     });
     const storage: Partial<KubeStorage> = {
         attachmentsOn: async () => attachments,
-        claim: async ({ name }) => ({ uid: name, volumeName: `pv-${name}`, isDisposable: false }),
+        claim: async ({ name }) => ({
+            uid: name,
+            volumeName: `pv-${name}`,
+            isDisposable: false,
+            isOwnedByPod: false,
+            owner: undefined,
+            labels: {},
+            requestedBytes: 0,
+            raw: {},
+        }),
     };
     Object.assign(world.operation.cluster.kube.storage, storage);
     const running = { phase: "Running", mirror: false, deleting: false, finalizers: [], claims: ["data"] };

@@ -2,6 +2,7 @@
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import type { Host } from "../../../provider/adapters/host";
+import { HostVolumes } from "../../../provider/adapters/host/host-volumes";
 import type { HostFacts } from "../../../provider/model/host";
 import { blankHost } from "../../decide/build";
 import { type Calls, recordCalls } from "./fake-calls";
@@ -35,6 +36,7 @@ export function fakeHost(name: string, calls: Calls, options: FakeHostOptions = 
         keepOpen: () => () => undefined,
         bindToMachine: () => host,
         assets: fakeAssets(name, calls, files, options.assetState ?? emptyAssetState(), overrides.assets),
+        volumes: new HostVolumes("", noVolumes, noVolumes),
         hostKeyFingerprint: async () => "SHA256:key",
         forgetHostKey: () => undefined,
         probe: async () => facts,
@@ -108,4 +110,8 @@ export function fakeHost(name: string, calls: Calls, options: FakeHostOptions = 
     });
     // `bindToMachine` runs no command on the host, so it is not recorded.
     return Object.assign(host, { bindToMachine: () => host });
+}
+
+function noVolumes(): Promise<never> {
+    return Promise.reject(new Error("a fake host has no volumes"));
 }

@@ -74,6 +74,12 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
             attachmentsOn: async () => [],
             claim: async () => undefined,
             deleteClaim: noop,
+            createClaim: async () => undefined,
+            annotateClaim: async () => undefined,
+            volume: async () => undefined,
+            createVolume: async () => undefined,
+            deleteVolumeObject: async () => undefined,
+            provisionerOf: async () => undefined,
             volumes: async () => [],
         },
         workloads: {
@@ -81,6 +87,8 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
             podsInNamespace: async () => [],
             unscheduledPods: async () => [],
             findOwner: async () => undefined,
+            allocatableOn: async () => ({}),
+            hasMatch: async () => false,
             statefulSetsOf: async () => [],
         },
         system: {

@@ -1,6 +1,7 @@
 /** The host scripts that only read. Any other script may change the host. */
 export const READ_ONLY_SCRIPTS: ReadonlySet<string> = new Set([
     "probe",
+    "volume-describe",
     "read-files",
     "exists",
     "describe-files",

@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  COMMAND (supplied by the user), LOCK_FILE
+# in:  COMMAND (supplied by the user), LOCK_FILE, EXPORTED (optional: the names of further variables, for its environment)
 # out: its exit code on the first line, then the end of its output, without lines that look like secrets; or `busy`
 #
 # The command runs through `eval`, so that no process list shows it, and in a subshell, so that it may call `exit`. It must not be
@@ -14,6 +14,8 @@ if have flock && [ -w "${LOCK_FILE%/*}" ]; then
         exit 0
     fi
 fi
+
+for name in ${EXPORTED:-}; do export "${name?}"; done
 
 set +e
 said=$(

@@ -146,6 +146,7 @@ export class App {
             const pinnedNode = isInitial ? options.on?.[index] : undefined;
             if (nodeOf(pod.object) === undefined && isActive(pod.object)) this.schedulePod(pod, nodes, pinnedNode);
             pod.sync(options, startSeconds);
+            this.claims.write(pod);
         }
         if (options.hasStandby === true) this.electLeader(startSeconds);
         this.minServing = Math.min(this.minServing, this.serving);

@@ -6,7 +6,7 @@ import { App } from "./app";
 import { type AppOptions, type Labels, nodeOf } from "./manifests";
 import { NodeMetadata } from "./node-metadata";
 import type { AppPod } from "./pod";
-import { TOPOLVM_FINALIZER } from "./volume-kinds";
+import { TOPOLVM_FINALIZER, STORAGE_CLASS } from "./volume-kinds";
 
 /** The control loop starts when the first application or label is added. */
 export class Applications {
@@ -74,6 +74,8 @@ export class Applications {
     private start(): void {
         if (this.isStarted) return;
         this.isStarted = true;
+        const storageClass = { metadata: { name: STORAGE_CLASS }, provisioner: "example.com/simulated" };
+        this.cluster.store.create(RESOURCES.storageClasses, storageClass);
         this.cluster.watchers.push((resource, object, change) => this.onChange(resource, object, change));
         const resync = (): void => {
             this.reconcile();

@@ -15,6 +15,17 @@ export function deleteClaim(cluster: SimCluster, claim: KubeObject): void {
         cluster.store.update(RESOURCES.claims, name, ({ metadata }) => Object.assign(metadata, deletion), namespace);
 }
 
+/** A volume stays while it has a finalizer. Unless it is retained, its provisioner may delete the data at once. */
+export function deleteVolume(cluster: SimCluster, { metadata: { name, finalizers = [] }, spec }: KubeObject): void {
+    const { store, world } = cluster;
+    if (spec?.["persistentVolumeReclaimPolicy"] !== "Retain")
+        world.events.add("problem", `volume ${name} was deleted without the policy Retain`, {});
+    if (finalizers.length === 0) return store.delete(RESOURCES.volumes, name);
+    store.update(RESOURCES.volumes, name, ({ metadata }) =>
+        Object.assign(metadata, { deletionTimestamp: cluster.now() }),
+    );
+}
+
 /** Deletes a pod. An unscheduled or finished pod gets no grace period. Any other pod terminates only while its kubelet runs. */
 export function deletePod(cluster: SimCluster, pod: KubeObject, requestedGrace?: number): void {
     const { store, kubelets, world, apps } = cluster;

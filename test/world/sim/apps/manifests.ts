@@ -85,7 +85,8 @@ export function podSpec(options: AppOptions, claimName: string): Record<string, 
     const labelSelector = { matchLabels: { app: name } };
     const container = omitUndefined({
         name: "main",
-        image: name,
+        // Siblings such as `db-a` and `db-b` are replicas of one program.
+        image: options.parent ? name.replace(/-\w\d?$/, "") : name,
         resources: { requests: { cpu: `${cpu * 1000}m` } },
         volumeMounts: volume && [{ name: "data", mountPath: "/data" }],
         readinessProbe: readiness === "probe" ? { httpGet: { path: "/readyz", port: 8000 } } : undefined,

@@ -1,7 +1,9 @@
 /** The PersistentVolumes that each kind of provisioner creates. */
 import type { KubeObject } from "../model/store";
+import { directoryOf } from "./contents";
 import { type AppOptions, HOSTNAME, type Labels, ZONE } from "./manifests";
 
+export const STORAGE_CLASS = "simulated";
 export const TOPOLVM_FINALIZER = "topolvm.io/node";
 
 /** The properties of the volumes that one provisioner creates. */
@@ -51,9 +53,11 @@ export function volumeSpec(options: AppOptions, claim: KubeObject, affinity: Lab
             ? { matchFields: [{ key: "metadata.name", operator: "In", values: [value] }] }
             : { matchExpressions: [{ key, operator: "In", values: [value] }] },
     );
-    const source = driver === undefined ? { local: { path: `/mnt/${name}` } } : { csi: { driver, volumeHandle: name } };
+    const source =
+        driver === undefined ? { local: { path: directoryOf(name) } } : { csi: { driver, volumeHandle: name } };
     return {
         accessModes: ["ReadWriteOnce"],
+        storageClassName: STORAGE_CLASS,
         claimRef: { kind: "PersistentVolumeClaim", name, namespace, uid },
         persistentVolumeReclaimPolicy: options.reclaimPolicy ?? "Delete",
         ...source,

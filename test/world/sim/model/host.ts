@@ -109,6 +109,8 @@ export class SimHost {
     rejectedPorts: readonly number[] = [];
     runsCloudInit = false;
     hasCloudInitFailed = false;
+    /** The mount points of network file systems. */
+    readonly networkMounts: string[] = [];
     /** The free space of mounted volumes in MiB, by mount point. */
     readonly volumes = new Map<string, number>();
     /** If true, sshd_config has `AllowTcpForwarding no`. */

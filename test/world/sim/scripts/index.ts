@@ -11,12 +11,14 @@ import { checkReset } from "./preserve";
 import { probe } from "./probe";
 import { fence, restore } from "./restore";
 import { SERVICE_SCRIPTS } from "./service";
+import { VOLUME_SCRIPTS } from "./volumes";
 
 const HANDLERS: Readonly<Record<ScriptName, ScriptHandler>> = {
     ...FILE_SCRIPTS,
     ...K0S_SCRIPTS,
     ...MANAGED_FILE_SCRIPTS,
     ...SERVICE_SCRIPTS,
+    ...VOLUME_SCRIPTS,
     "check-reset": checkReset,
     probe,
     restore,

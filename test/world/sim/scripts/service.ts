@@ -112,6 +112,10 @@ export const SERVICE_SCRIPTS = {
             if (words[0] === "-I") closePorts(host, ports);
             if (words[0] === "-D") openPorts(host, ports);
         }
+        if (command === "test" && words[0] === "-e") {
+            const path = (words[1] ?? "").replace(/\$(\w+)/g, (_, name: string) => args.all[name] ?? "");
+            return [files.exists(path) ? "0" : "1", ""];
+        }
         if (command === "touch") files.write(operand, files.read(operand) ?? "", 0o644);
         return ["0", command === "echo" ? operand : ""];
     },

@@ -1,6 +1,7 @@
 /** Implements get, list, create, update, patch, delete and eviction for the simulated Kubernetes API. */
 import { randomUUID } from "node:crypto";
-import { deleteClaim, deletePod } from "../apps/deletion";
+import { isDeepStrictEqual } from "node:util";
+import { deleteClaim, deletePod, deleteVolume } from "../apps/deletion";
 import type { SimCluster } from "../k0s/cluster";
 import { apiVersionOf, type KubeObject, RESOURCES } from "../model/store";
 import { scaleOf } from "./api-discovery";
@@ -104,7 +105,11 @@ function create({ store }: SimCluster, { resource, namespace }: ApiTarget, objec
     if (store.get(resource, metadata.name, namespace) !== undefined)
         throw new StatusError(409, "AlreadyExists", `${resource.plural} "${metadata.name}" already exists`);
     if (namespace !== undefined) metadata.namespace = namespace;
-    return { status: 201, content: store.create(resource, { ...object, metadata }) };
+    const isStorage = resource === RESOURCES.volumes || resource === RESOURCES.claims;
+    return {
+        status: 201,
+        content: store.create(resource, { ...object, metadata, ...(isStorage && { status: { phase: "Pending" } }) }),
+    };
 }
 
 function update(cluster: SimCluster, target: ApiTarget, before: KubeObject, after: KubeObject): ApiResponse {
@@ -124,6 +129,14 @@ function update(cluster: SimCluster, target: ApiTarget, before: KubeObject, afte
     let content = after;
     if (subresource === "status") content = { ...structuredClone(before), status: after.status ?? {} };
     else if (hasStatusSubresource && before.status) content = { ...after, status: before.status };
+    if (resource === RESOURCES.volumes) {
+        if (!isDeepStrictEqual(before.spec?.["nodeAffinity"], after.spec?.["nodeAffinity"]))
+            throw new StatusError(422, "Invalid", "nodeAffinity: field is immutable");
+        if (before.metadata.deletionTimestamp !== undefined && !after.metadata.finalizers?.length) {
+            deleteVolume(cluster, after);
+            return { status: 200, content: after };
+        }
+    }
     cluster.admission?.(resource, before, content);
     return { status: 200, content: cluster.store.replace(resource, before, content) };
 }
@@ -153,6 +166,7 @@ function remove(cluster: SimCluster, target: ApiTarget, object: KubeObject, opti
         throw conflict(target, `Precondition failed: ResourceVersion in precondition: ${resourceVersion}`);
     if (target.resource === RESOURCES.pods) deletePod(cluster, object, options.gracePeriodSeconds);
     else if (target.resource === RESOURCES.claims) deleteClaim(cluster, object);
+    else if (target.resource === RESOURCES.volumes) deleteVolume(cluster, object);
     else cluster.store.delete(target.resource, metadata.name, metadata.namespace);
     return { status: 200, content: statusObject("Success") };
 }

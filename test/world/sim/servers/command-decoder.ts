@@ -6,7 +6,7 @@ import { buildCommandLine, type RemoteTask, type RootAccess } from "../../../../
 import { SCRIPT_HEADER_PREFIX, type ScriptVariables } from "../../../../provider/adapters/host/script-protocol";
 
 export interface DecodedCommand {
-    /** `program` runs a script from standard input, `send` prints a file, and `take` writes a file. */
+    /** `program` and `stream` run a script from standard input, `send` prints a file, and `take` writes a file. */
     readonly task: RemoteTask;
     readonly access: RootAccess;
     /** The line that the command prints once it runs as root. */
@@ -27,7 +27,12 @@ export function decodeCommand(line: string): DecodedCommand | undefined {
     if (passwordlessSudo !== undefined) access = "sudo";
     if (prompt !== undefined) access = "sudo-with-password";
     const path = /\/\S*$/.exec(taskCommand)?.[0] ?? "/";
-    const tasks: readonly RemoteTask[] = [{ kind: "program" }, { kind: "send", path }, { kind: "take", path }];
+    const tasks: readonly RemoteTask[] = [
+        { kind: "program" },
+        { kind: "stream" },
+        { kind: "send", path },
+        { kind: "take", path },
+    ];
     const task = tasks.find((candidate) => buildCommandLine(candidate, access, nonce).line === line);
     return task === undefined ? undefined : { task, access, ready, prompt };
 }

@@ -83,6 +83,7 @@ export class SshServer {
     private async run(channel: Channel, stdin: StandardInput, { task, ready }: DecodedCommand): Promise<void> {
         const { host } = this;
         if (ready !== undefined) channel.write(`${ready}\n`);
+        if (task.kind === "stream") return this.runStream(channel, stdin);
         if (task.kind === "program") {
             const text = (await stdin.readToEnd()).toString();
             // The client's deadline can expire between opening the channel and sending the script.
@@ -113,6 +114,24 @@ export class SshServer {
         if (content === undefined) channel.stderr.write(`cat: ${task.path}: No such file or directory\n`);
         else channel.write(content);
         exit(channel, content === undefined ? 1 : 0);
+    }
+
+    /** A script that reads its standard input gets it in the variable `CONTENT`. */
+    private async runStream(channel: Channel, stdin: StandardInput): Promise<void> {
+        const { host } = this;
+        const line = await stdin.readLine();
+        if (line === "") {
+            exit(channel, 1);
+            return;
+        }
+        const { name, values } = decodeScript(Buffer.from(line, "base64").toString());
+        if (isUnguarded({ name, values }))
+            host.world.events.add("problem", `${name} has no machine identity check`, { host: host.name });
+        const CONTENT = name === "volume-receive" ? (await stdin.readToEnd()).toString() : "";
+        const { exitCode, stdout, stderr } = await runScript(host, { name, values: { ...values, CONTENT } });
+        if (stderr !== "") channel.stderr.write(stderr);
+        if (stdout !== "") channel.write(stdout);
+        exit(channel, exitCode);
     }
 }
 

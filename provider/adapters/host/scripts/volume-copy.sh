@@ -1,0 +1,50 @@
+#!/bin/sh
+# in:  DIRECTORY, ID, ACTION (see `CopyAction` in host-volumes.ts, or `compare`)
+# out: for `compare`, `same` if the copy has the paths and contents of its last pass
+# shellcheck disable=SC2154 # lib-volume.sh sets `work` and `state`
+
+case $ACTION in
+reserve)
+    [ ! -e "$DIRECTORY" ] || is_empty || is_copy || fail "$DIRECTORY is not empty"
+    mkdir -p "$(dirname "$DIRECTORY")"
+    [ -d "$state" ] || mkdir -m 700 "$state"
+    touch "$state/index" "$state/source" "$state/reserved"
+    rm -f "$state/stale"
+    if [ ! -e "$DIRECTORY" ]; then
+        touch "$state/created"
+        mkdir -m 700 "$DIRECTORY"
+    fi
+    ;;
+checksum)
+    lock_copy
+    enter_volume
+    index_copy
+    ;;
+compare)
+    lock_copy
+    enter_volume
+    index_volume /dev/null
+    # Owners and modes do not count, because the kubelet applies `fsGroup` before any container starts.
+    cut -f 1,5 "$state/index" >"$work/expected"
+    cut -f 1,5 "$work/index" >"$work/actual"
+    [ "$(sha256_of "$work/expected")" != "$(sha256_of "$work/actual")" ] || printf same
+    ;;
+discard)
+    [ -e "$state/reserved" ] || exit 0
+    lock_copy
+    if [ -d "$DIRECTORY" ]; then
+        find "$DIRECTORY/" -mindepth 1 -maxdepth 1 ! \( -name lost+found -empty \) -exec rm -rf --one-file-system -- {} +
+        [ ! -e "$state/created" ] || rmdir "$DIRECTORY"
+    fi
+    rm -rf "$state"
+    ;;
+release)
+    rm -rf "$state"
+    ;;
+retire)
+    rm -rf "$state"
+    mkdir -m 700 "$state"
+    touch "$state/stale"
+    ;;
+*) fail "unknown action $ACTION" ;;
+esac

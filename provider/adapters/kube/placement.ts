@@ -1,0 +1,54 @@
+/** Parses what the scheduler requires of a pod's Node. */
+import type { SelectorRequirement } from "../../model/selector";
+import type { Placement, Resources } from "../../model/workloads";
+import { parseRequirement, parseSelectorRequirements } from "./budgets";
+import type { JsonReader } from "./json-reader";
+
+const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
+const EXPONENTS: Readonly<Record<string, number>> = { n: -3, u: -2, m: -1, k: 1, K: 1, M: 2, G: 3, T: 4, P: 5, E: 6 };
+
+/** Parses a Kubernetes quantity, such as `100m` or `2Gi`. */
+export function parseQuantity(text: string): number {
+    const [, digits = text, prefix = "", binary] = /^(.*\d)([numkKMGTPE])(i)?$/.exec(text) ?? [];
+    return Number(digits) * (binary === undefined ? 1000 : 1024) ** (EXPONENTS[prefix] ?? 0);
+}
+
+export function parseResources(parent: JsonReader, field: string): Resources {
+    return Object.fromEntries(parent.scalars(field).map(([name, quantity]) => [name, parseQuantity(quantity)]));
+}
+
+export function parseNodeTerms(nodeSelector: JsonReader): SelectorRequirement[][] {
+    return nodeSelector
+        .list("nodeSelectorTerms")
+        .map((term) => [...parseSelectorRequirements(term), ...term.list("matchFields").map(parseRequirement)]);
+}
+
+export function parsePlacement(pod: JsonReader): Placement {
+    const [metadata, spec] = [pod.object("metadata"), pod.object("spec")];
+    const affinity = spec.object("affinity");
+    // The scheduler's binding has no field manager, so a managed `nodeName` was set by the pod's creator.
+    const setsNodeName = metadata
+        .list("managedFields")
+        .some((entry) => entry.object("fieldsV1").object("f:spec").has("f:nodeName"));
+    const labels = {
+        ...spec.stringMap("nodeSelector"),
+        ...(setsNodeName && { "metadata.name": spec.string("nodeName") ?? "" }),
+    };
+    const always = Object.entries(labels).map(([key, value]) => ({ key, operator: "In", values: [value] }));
+    const terms = parseNodeTerms(affinity.object("nodeAffinity").object(REQUIRED));
+    const sidecars = spec.list("initContainers").filter((container) => container.has("restartPolicy"));
+    return {
+        nodeTerms: terms.length === 0 ? [always] : terms.map((term) => [...always, ...term]),
+        antiAffinity: affinity
+            .object("podAntiAffinity")
+            .list(REQUIRED)
+            .filter((term) => term.has("labelSelector"))
+            .map((term) => ({
+                topologyKey: term.requiredString("topologyKey"),
+                selector: parseSelectorRequirements(term.object("labelSelector")),
+            })),
+        requests: [...spec.list("containers"), ...sidecars].map((container) =>
+            parseResources(container.object("resources"), "requests"),
+        ),
+    };
+}

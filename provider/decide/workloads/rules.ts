@@ -1,0 +1,83 @@
+/** Applies `drain.rules`. `drain.podSelector` and `drain.deleteLocalData` become rules here, after the user's own. */
+import type { DrainInputs, DrainRule } from "../../model/inputs";
+import { matchesSelector, parseSelector } from "../../model/selector";
+import type { RecordedWorkload } from "../../model/workloads";
+
+export type RuleSettings = Pick<DrainInputs, "rules" | "podSelector" | "deleteLocalData" | "recreateClaims">;
+
+/** A pod, or a claim that no pod uses. */
+export interface RuleSubject {
+    readonly namespace: string;
+    readonly labels?: Readonly<Record<string, string>> | undefined;
+}
+
+export interface Treatment {
+    /** `spare`: `podSelector` leaves the pod running, although nothing declares that it belongs to the node. */
+    readonly pods: NonNullable<DrainRule["pods"]> | "spare";
+    readonly order: number;
+    /** `abandon`: `deleteLocalData: true` erases a replica's volume, and keeps its claim. */
+    readonly volumes: DrainRule["volumes"] | "abandon";
+    /** Empty if readiness is the only proof. */
+    readonly syncCommands: readonly string[];
+}
+
+type Rule = Omit<DrainRule, "pods" | "volumes"> & Partial<Pick<Treatment, "pods" | "volumes">>;
+
+function rulesOf({ rules = [], podSelector, deleteLocalData, recreateClaims }: RuleSettings): Rule[] {
+    const all: Rule[] = [...rules];
+    if (podSelector !== undefined) all.push({ selector: podSelector, pods: "evict" }, { pods: "spare" });
+    if (deleteLocalData === true) all.push({ volumes: recreateClaims ? "recreate" : "abandon" });
+    return all;
+}
+
+function matches({ namespace, selector }: Rule, subject: RuleSubject): boolean {
+    if ((namespace ?? subject.namespace) !== subject.namespace) return false;
+    const requirements = typeof selector === "string" ? parseSelector(selector) : [];
+    return requirements !== undefined && matchesSelector(subject.labels ?? {}, requirements);
+}
+
+/** For each field, the first matching rule that sets it decides. */
+export function treatmentOf(settings: RuleSettings, subject: RuleSubject): Treatment {
+    const matching = rulesOf(settings).filter((rule) => matches(rule, subject));
+    const first = <Field extends keyof Rule>(field: Field): Rule[Field] | undefined =>
+        matching.reduceRight<Rule[Field] | undefined>((later, rule) => rule[field] ?? later, undefined);
+    const synced = first("synced") ?? "ready";
+    return {
+        pods: first("pods") ?? "evict",
+        order: first("order") ?? 0,
+        volumes: first("volumes"),
+        syncCommands: synced === "ready" ? [] : synced,
+    };
+}
+
+export function staysOnNode(settings: RuleSettings, pod: RuleSubject): boolean {
+    return ["skip", "spare"].includes(treatmentOf(settings, pod).pods);
+}
+
+/** False if a rule that was added after the workload's eviction expects no new pod. */
+export function isStillAwaited(settings: RuleSettings, { namespace, podLabels }: RecordedWorkload): boolean {
+    return (
+        podLabels === undefined ||
+        ["evict", "spare"].includes(treatmentOf(settings, { namespace, labels: podLabels }).pods)
+    );
+}
+
+export function hasVolumeRule(settings: RuleSettings, ...fates: Treatment["volumes"][]): boolean {
+    return rulesOf(settings).some(({ volumes }) => fates.includes(volumes));
+}
+
+/** The values of `order` that a pod can have, ascending. */
+export function ordersOf({ rules = [] }: RuleSettings): number[] {
+    return [...new Set([0, ...rules.map(({ order }) => order ?? 0)])].sort((a, b) => a - b);
+}
+
+const APPLICATION_LABEL = /^(app|k8s-app|app\.kubernetes\.io\/(name|instance))$|\/cluster$/;
+const PER_POD_LABEL = /hash|revision|generation|version|index|pod-name|role|node|uid/i;
+
+/** A rule for the subject's application, as source code for the user to paste. */
+export function formatRule({ namespace, labels = {} }: RuleSubject, fields: string): string {
+    const stable = Object.entries(labels).filter(([key]) => !PER_POD_LABEL.test(key));
+    const naming = stable.filter(([key]) => APPLICATION_LABEL.test(key));
+    const selector = (naming.length > 0 ? naming : stable).map(([key, value]) => `${key}=${value}`).join();
+    return `\`{ namespace: "${namespace}", ${selector === "" ? "" : `selector: "${selector}", `}${fields} }\``;
+}

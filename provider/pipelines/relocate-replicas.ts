@@ -1,0 +1,133 @@
+/**
+ * Takes pods with local volumes off a leaving Node one at a time, ahead of the other evictions:
+ *
+ * move:     copy while the pod runs → evict → copy the changes and verify → switch the volume → the pod starts
+ * deletion: evict → delete the claims
+ *
+ * A claim is deleted this early only if its application has another replica on the Node. The rest follow the drain.
+ */
+import { protectsWorkloads } from "../decide/workloads/protection";
+import { byOrdinal } from "../decide/workloads/recovery";
+import { belongsTo } from "../decide/workloads/replicas";
+import { treatmentOf } from "../decide/workloads/rules";
+import type { PodObject } from "../adapters/kube";
+import type { PlannedMove } from "../model/volume-moves";
+import type { DrainRecord, ReplicaClaim } from "../model/workloads";
+import { findBlockingBudgets } from "../stages/node/drain-forecast";
+import { type DrainConditions, drainNode } from "../stages/node/drain-node";
+import type { Operation } from "../stages/operation";
+import { copyVolumes, verifyCopies } from "../stages/volumes/copy-volumes";
+import { recordNameOf } from "../stages/volumes/move-records";
+import { discardCopy, finishMove, readMovesOf } from "../stages/volumes/settle-moves";
+import { awaitMovedPods, recordMove, requireUnused, switchVolumes } from "../stages/volumes/switch-volumes";
+import { awaitReplicas } from "../stages/workloads/await-replicas";
+import { plannedMovesOf } from "../stages/workloads/record-workloads";
+import { deleteClaims } from "../stages/workloads/recreate-claims";
+import { awaitSynced } from "../stages/workloads/synced";
+
+/** The claims of one pod. Without a `move`, they are deleted. */
+interface Replica {
+    readonly claims: readonly ReplicaClaim[];
+    readonly move?: PlannedMove;
+}
+
+/** Copies the volumes before the drain. Deletes the copies of an earlier attempt that this one does not continue. */
+export async function copyVolumesAhead(operation: Operation): Promise<void> {
+    if (!protectsWorkloads(operation.handover)) return;
+    const moves = plannedMovesOf(operation);
+    for (const record of await readMovesOf(operation, ["source"]))
+        if (record.phase === "copying" && !moves.map(recordNameOf).includes(recordNameOf(record)))
+            await discardCopy(operation, record);
+    for (const move of moves) {
+        await recordMove(operation, move, "copying");
+        await copyVolumes(operation, move);
+    }
+}
+
+/** Relocates the replicas whose rules have this `order`. `currentRecord` reflects the pods that have finished meanwhile. */
+export async function relocateReplicas(
+    operation: Operation,
+    currentRecord: () => DrainRecord,
+    conditions: DrainConditions,
+    order: number,
+): Promise<void> {
+    const orderOf = ({ claims }: Replica): number =>
+        Math.max(...claims.map((claim) => treatmentOf(operation.inputs.drain, claim).order));
+    const pending = new Set(listReplicas(operation, currentRecord()).filter((replica) => orderOf(replica) === order));
+    for (let next = await pickNext(operation, pending); next !== undefined; next = await pickNext(operation, pending)) {
+        const { replica, isServing } = next;
+        pending.delete(replica);
+        const neighbours = neighboursOf(replica, currentRecord());
+        if (isServing && neighbours.length > 0) {
+            await awaitReplicas(operation, currentRecord(), neighbours);
+            await awaitSynced(operation, currentRecord());
+        }
+        // The copy may have taken hours, so check the claim and the target again while the pod still runs.
+        const copying = replica.move && (await recordMove(operation, replica.move, "copying"));
+        await drainNode(operation, { ...conditions, selects: (pod) => uses(pod, replica) });
+        if (copying) await requireUnused(operation, copying);
+        if (replica.move) await completeMove(operation, replica.move, currentRecord(), conditions);
+        else await deleteClaims(operation, replica.claims, conditions);
+    }
+}
+
+async function completeMove(
+    operation: Operation,
+    move: PlannedMove,
+    drainRecord: DrainRecord,
+    { drainSlot }: DrainConditions,
+): Promise<void> {
+    await verifyCopies(operation, move);
+    await drainSlot.assertHeld();
+    const record = await recordMove(operation, move, "switching");
+    await switchVolumes(operation, record);
+    if (move.claims.some((claim) => belongsTo(drainRecord.workloads, claim))) await awaitMovedPods(operation, record);
+    await finishMove(operation, record);
+    // Any other removal waits for all its workloads before it erases the node.
+    if (operation.handover?.kind === "delete-first") await awaitReplicas(operation, drainRecord, move.claims);
+}
+
+function listReplicas(operation: Operation, record: DrainRecord): Replica[] {
+    const deletions = new Map<string, ReplicaClaim[]>();
+    for (const claim of operation.progress.claimsToRecreate ?? []) {
+        const pod = `${claim.namespace}/${claim.podName}`;
+        deletions.set(pod, [...(deletions.get(pod) ?? []), claim]);
+    }
+    const replicas: Replica[] = [
+        ...plannedMovesOf(operation).map((move) => ({ claims: move.claims, move })),
+        ...[...deletions.values()]
+            .map((claims) => ({ claims }))
+            .filter((replica) => neighboursOf(replica, record).length > 0),
+    ];
+    return replicas.sort((a, b) =>
+        byOrdinal({ name: a.claims[0]?.podName ?? "" }, { name: b.claims[0]?.podName ?? "" }),
+    );
+}
+
+/** The claims of the application's other replicas that are on this Node, or were in an earlier attempt. */
+function neighboursOf({ claims }: Replica, { claimsToRecreate = [], movedClaims = [] }: DrainRecord): ReplicaClaim[] {
+    return [...claimsToRecreate, ...movedClaims].filter(
+        (other) =>
+            other.application !== undefined &&
+            claims.some(({ application }) => application === other.application) &&
+            claims.every(({ podName }) => podName !== other.podName),
+    );
+}
+
+/** A replica that is already down goes first. One that a budget holds, such as a database's primary, goes last. */
+async function pickNext(
+    { cluster: { kube }, nodeName }: Operation,
+    replicas: ReadonlySet<Replica>,
+): Promise<{ replica: Replica; isServing: boolean } | undefined> {
+    if (replicas.size === 0) return undefined;
+    const [pods, budgets] = await Promise.all([kube.podsOn(nodeName), kube.disruptionBudgets()]);
+    const choices = [...replicas].map((replica) => {
+        const serving = pods.filter((pod) => pod.ready && !pod.deleting && uses(pod, replica));
+        return { replica, isServing: serving.length > 0, isHeld: findBlockingBudgets(serving, budgets).length > 0 };
+    });
+    return choices.find(({ isServing }) => !isServing) ?? choices.find(({ isHeld }) => !isHeld) ?? choices[0];
+}
+
+function uses(pod: Pick<PodObject, "namespace" | "claims">, { claims }: Replica): boolean {
+    return claims.some(({ namespace, name }) => namespace === pod.namespace && pod.claims?.includes(name));
+}

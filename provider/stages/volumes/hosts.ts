@@ -1,0 +1,74 @@
+/** Runs the scripts of a move, which may take hours. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { HostVolumes } from "../../adapters/host/host-volumes";
+import { throwIfCancelled } from "../../basics/cancel-scope";
+import { Deadline } from "../../basics/deadline";
+import { requireEngine } from "../../basics/engine";
+import { ConnectionError, reasonOf, RefusedError, LockError, MkeError } from "../../basics/errors";
+import type { Operation } from "../operation";
+
+/** The limit for a step that reads a whole volume. SSH's keepalives detect a dead host much earlier. */
+export const VOLUME_SECONDS = 48 * 3600;
+/** How long a running Node's host may take to respond. */
+const RESPONSE_SECONDS = 60;
+const MAX_ATTEMPTS = 10;
+const RETRY_PAUSE_MS = 2000;
+const WATCH_INTERVAL_MS = 2000;
+
+/** Connects first, so that an unreachable host does not use up the time of a long step. */
+export async function reachVolumes({ cluster, inputs, volumesOf }: Operation, nodeName: string): Promise<HostVolumes> {
+    const node = await cluster.kube.node(nodeName);
+    const volumes = node && volumesOf?.(node);
+    if (volumes === undefined)
+        throw new RefusedError({
+            stage: "moving volumes",
+            what: `this run has no SSH access to Node ${nodeName}`,
+            topic: "workloads",
+        });
+    await volumes.fileSystemOf("/", Deadline.afterSeconds(Math.min(RESPONSE_SECONDS, inputs.timeouts.connect)));
+    return volumes;
+}
+
+/**
+ * Runs `work` on the hosts from `connect`, and repeats both if a connection drops during `work`. Ctrl-C, the engine's
+ * exit and a lost lock abort it.
+ */
+export async function persevere<Hosts>(
+    operation: Operation,
+    stage: string,
+    connect: () => Promise<Hosts>,
+    work: (hosts: Hosts, signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+    for (let attempt = 1; ; attempt += 1) {
+        await requireMayContinue(operation, stage);
+        const hosts = await connect();
+        const controller = new AbortController();
+        try {
+            await Promise.race([work(hosts, controller.signal), watch(operation, stage, controller.signal)]);
+            return;
+        } catch (error) {
+            if (!(error instanceof ConnectionError) || !error.retryable || attempt === MAX_ATTEMPTS) throw error;
+            operation.log.line(`${stage} … resuming: ${reasonOf(error)}`);
+        } finally {
+            controller.abort();
+        }
+        await sleep(RETRY_PAUSE_MS);
+    }
+}
+
+async function watch(operation: Operation, stage: string, signal: AbortSignal): Promise<void> {
+    for (;;) {
+        await sleep(WATCH_INTERVAL_MS);
+        if (signal.aborted) return;
+        // A short outage of the API must not undo hours of copying. A long one expires the lock.
+        await requireMayContinue(operation, stage).catch((error: unknown) => {
+            if (!(error instanceof MkeError) || !error.retryable || error instanceof LockError) throw error;
+        });
+    }
+}
+
+async function requireMayContinue({ heldLock }: Operation, stage: string): Promise<void> {
+    throwIfCancelled(stage, { isReversible: true });
+    await requireEngine(stage);
+    await heldLock.assertHeld();
+}

@@ -1,0 +1,132 @@
+/**
+ * Ends a move that failed or was killed. Its volumes are pointed back only on proof that nothing has written to the
+ * copy. Otherwise the move is finished, because the source may be stale.
+ */
+import type { CopyAction } from "../../adapters/host/host-volumes";
+import { bestEffort } from "../../basics/best-effort";
+import { Deadline } from "../../basics/deadline";
+import { shortList } from "../../basics/text";
+import { haveSameAffinity } from "../../decide/workloads/storage-manifests";
+import type { MoveRecord, MoveSide } from "../../model/volume-moves";
+import { type Operation, runsWorkloads } from "../operation";
+import { loggedStage, withWarning } from "../stage";
+import { reachVolumes, VOLUME_SECONDS } from "./hosts";
+import { deleteMoveRecord, describeClaims, readMoveRecords, writeMoveRecord } from "./move-records";
+import { deleteVolumeObjects, pointVolumesAt, readUsersOn, repeatUntilDone } from "./volume-objects";
+
+/** For a node that stays: settles the moves from it, and deletes their unused copies. */
+export async function undoMoves(operation: Operation): Promise<void> {
+    for (const record of await readMovesOf(operation, ["source"])) await settleMove(operation, record, false);
+}
+
+/** Before a removal's checks, which need every PersistentVolume in place. A copy from this node is kept, to continue it. */
+export async function settleMovesBeforeRemoval(operation: Operation): Promise<void> {
+    for (const record of await readMovesOf(operation, ["source", "target"]))
+        await settleMove(operation, record, record.source === operation.nodeName);
+}
+
+export async function readMovesOf(operation: Operation, sides: readonly MoveSide[]): Promise<MoveRecord[]> {
+    const records = runsWorkloads(operation) ? await readMoveRecords(operation.cluster.kube) : [];
+    return records.filter((record) => sides.some((side) => record[side] === operation.nodeName));
+}
+
+const settleMove = loggedStage(
+    "settling an unfinished move",
+    VOLUME_SECONDS,
+    async (operation: Operation, record: MoveRecord, keepsCopy: boolean, deadline: Deadline) => {
+        const {
+            cluster: { kube },
+            handover,
+            nodeName,
+        } = operation;
+        // A broken node leaves whatever it holds, so its copy may be all that remains.
+        const isSourceLost =
+            (await kube.node(record.source))?.ready !== true ||
+            (record.source === nodeName && handover?.isServing === false);
+        if (record.phase !== "copying") {
+            // A pod that has returned to the source may have made the copy stale.
+            const needsCopy = isSourceLost && (await readUsersOn(operation, record, "source")).length === 0;
+            if (needsCopy || !(await isCopyUnused(operation, record, deadline))) {
+                await finishMove(operation, record);
+                return withWarning(
+                    `${describeClaims(record)} stays on ${record.target}, because ${needsCopy ? `${record.source} is broken` : "it may have been written to there"}`,
+                );
+            }
+            await writeMoveRecord(kube, { ...record, phase: "switching" });
+            await pointVolumesAt(operation, record, "source");
+            await writeMoveRecord(kube, { ...record, phase: "copying" });
+        }
+        if (isSourceLost) {
+            await deleteMoveRecord(kube, record);
+            return withWarning(
+                `an unverified copy of ${describeClaims(record)} remains in ${describePaths(record, "target")}`,
+            );
+        }
+        if (!keepsCopy) await discardCopy(operation, record);
+        return `${describeClaims(record)} is on ${record.source}`;
+    },
+    { runsAfterEngineExit: true },
+);
+
+/** If this returns true, no PersistentVolume points at the copy, so it stays unused. */
+async function isCopyUnused(operation: Operation, record: MoveRecord, deadline: Deadline): Promise<boolean> {
+    const { kube } = operation.cluster;
+    if (record.phase === "moved") return false;
+    const pointsAtCopy = await Promise.all(
+        record.volumes.map(async ({ name, target }) =>
+            haveSameAffinity((await kube.storage.volume(name))?.raw, target),
+        ),
+    );
+    if (record.phase === "switching" && !pointsAtCopy.includes(true)) return true;
+    const hasStarted = async (): Promise<boolean> =>
+        (await readUsersOn(operation, record, "target")).some((pod) => pod.hasStarted);
+    const target = (await hasStarted()) ? undefined : await bestEffort(reachVolumes(operation, record.target));
+    if (target === undefined) return false;
+    await writeMoveRecord(kube, { ...record, phase: "returning" });
+    await deleteVolumeObjects(operation, record.volumes);
+    const stopAndCompare = async (): Promise<boolean> => {
+        await repeatUntilDone(operation, async () => {
+            const pods = await readUsersOn(operation, record, "target");
+            for (const pod of pods.filter(({ state }) => state !== "ended")) await kube.deletePod(pod, undefined);
+            return pods[0] && `${pods[0].name} is still on ${record.target}`;
+        });
+        // A pod may have run and been deleted unobserved, so only the content is proof.
+        for (const volume of record.volumes) if (!(await target.isUnchanged(volume, deadline))) return false;
+        return true;
+    };
+    return (await bestEffort(stopAndCompare())) === true;
+}
+
+/** Makes the copy the volume for good. The old directory is kept. */
+export async function finishMove(operation: Operation, record: MoveRecord): Promise<void> {
+    const { kube } = operation.cluster;
+    await writeMoveRecord(kube, { ...record, phase: "moved" });
+    await pointVolumesAt(operation, record, "target");
+    await tidyUp(operation, record, "target", "release");
+    await tidyUp(operation, record, "source", "retire");
+    await deleteMoveRecord(kube, record);
+    operation.log.line(`the old copy of ${describeClaims(record)} remains in ${describePaths(record, "source")}`);
+}
+
+/** The record must be in the phase `copying`. */
+export async function discardCopy(operation: Operation, record: MoveRecord): Promise<void> {
+    await tidyUp(operation, record, "target", "discard");
+    await deleteMoveRecord(operation.cluster.kube, record);
+}
+
+/** The host may be what has failed, so a failure only warns. */
+async function tidyUp(operation: Operation, record: MoveRecord, side: MoveSide, action: CopyAction): Promise<void> {
+    const apply = async (): Promise<true> => {
+        const host = await reachVolumes(operation, record[side]);
+        for (const volume of record.volumes)
+            await host.apply(action, volume, Deadline.afterSeconds(operation.inputs.timeouts.files));
+        return true;
+    };
+    await operation.heldLock.assertHeld();
+    if ((await bestEffort(apply())) === undefined)
+        operation.log.warn(`could not ${action} the copy in ${describePaths(record, side)}`);
+}
+
+function describePaths(record: MoveRecord, side: MoveSide): string {
+    return `${shortList(record.volumes.map(({ path }) => path))} on ${record[side]}`;
+}

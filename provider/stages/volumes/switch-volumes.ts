@@ -1,0 +1,114 @@
+/** Makes verified copies the volumes of their claims. After a failure, settle-moves.ts decides which copy stays. */
+import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import { RefusedError } from "../../basics/errors";
+import { causeOf, describePod } from "../../decide/workloads/recovery";
+import { toManifest, toMovedVolume } from "../../decide/workloads/storage-manifests";
+import { findNodeByName } from "../../model/node-lookup";
+import { redactToSingleLine } from "../../model/secrets";
+import type { MoveRecord, PlannedMove, SavedVolume } from "../../model/volume-moves";
+import { hasFinished } from "../../model/workloads";
+import type { Operation } from "../operation";
+import { loggedStage, stage, stageValue } from "../stage";
+import { timeoutAdvice } from "../workloads/overrides";
+import { runPass } from "./copy-volumes";
+import { VOLUME_SECONDS } from "./hosts";
+import { describeClaims, writeMoveRecord } from "./move-records";
+import { deleteVolumeObjects, pointVolumesAt, readUsers, readUsersOn } from "./volume-objects";
+
+const SWITCH_STAGE = "switching volumes";
+const START_STAGE = "waiting for the moved pods";
+
+function refusal({ inputs }: Operation, what: string): RefusedError {
+    return new RefusedError({ stage: SWITCH_STAGE, host: inputs.host, what, topic: "workloads" });
+}
+
+/** Saves the PersistentVolumes as they are now. */
+export const recordMove = stage(
+    "recording a move",
+    ({ timeouts }) => timeouts.api,
+    async (operation: Operation, move: PlannedMove, phase: MoveRecord["phase"]) => {
+        const { kube } = operation.cluster;
+        const nodes = await kube.nodes();
+        const [source, target] = [move.source, move.target].map((name) => findNodeByName(nodes, name));
+        if (source === undefined || target?.ready !== true || target.unschedulable)
+            throw refusal(operation, `Node ${move.target} can no longer take ${describeClaims(move)}`);
+        const volumes: SavedVolume[] = [];
+        for (const volume of move.volumes) {
+            const [current, claim] = await Promise.all([
+                kube.storage.volume(volume.name),
+                kube.storage.claim(volume.claim),
+            ]);
+            if (current?.hostPath !== volume.path || claim?.uid !== volume.claimUid || claim.isDisposable)
+                throw refusal(operation, `volume ${volume.name} or its claim was deleted during the move`);
+            const manifest = toManifest(current.raw);
+            volumes.push({
+                ...volume,
+                source: manifest,
+                target: toMovedVolume(manifest, current, { source, target, nodes }),
+            });
+        }
+        const record: MoveRecord = { source: move.source, target: move.target, phase, volumes };
+        await writeMoveRecord(kube, record);
+        return stageValue(record);
+    },
+    { retriesApi: true },
+);
+
+export async function requireUnused(operation: Operation, record: MoveRecord): Promise<void> {
+    const [user] = await readUsersOn(operation, record, "source");
+    if (user === undefined) return;
+    const advice = "Check that the pod can be evicted, and that it does not tolerate the cordon.";
+    throw refusal(
+        operation,
+        `${user.name} still uses ${describeClaims(record)} on Node ${record.source}`,
+    ).withAddedAdvice(advice);
+}
+
+export const switchVolumes = loggedStage(
+    SWITCH_STAGE,
+    VOLUME_SECONDS,
+    async (operation: Operation, record: MoveRecord, deadline: Deadline) => {
+        await deleteVolumeObjects(operation, record.volumes);
+        // Until now, a pod could have returned to the source, for example after an uncordon.
+        await requireUnused(operation, record);
+        await runPass(operation, record, "confirm", deadline);
+        await pointVolumesAt(operation, record, "target");
+        return `${describeClaims(record)} now on ${record.target}`;
+    },
+);
+
+/** Waits until a pod has started on the copies, or can start only once the old Node is deleted. */
+export const awaitMovedPods = stage(
+    START_STAGE,
+    ({ drain }) => drain.timeout,
+    (operation: Operation, record: MoveRecord, deadline: Deadline) => {
+        const { nodeName, clusterFacts, inputs } = operation;
+        const context = { nodeName, nodes: clusterFacts.nodes, lostClaims: [] };
+        const poll = async (): Promise<PollResult<undefined>> => {
+            const users = await readUsers(operation, record);
+            if (
+                users.some(
+                    (pod) => (pod.nodeName === record.target && pod.hasStarted) || causeOf(pod, context) === "spread",
+                )
+            )
+                return { done: undefined };
+            const pod = users.find((user) => !hasFinished(user));
+            return {
+                pendingReason: pod
+                    ? redactToSingleLine(describePod(pod), inputs)
+                    : `no pod uses ${describeClaims(record)}`,
+            };
+        };
+        const advice = `Fix what keeps the pod from starting on ${record.target}, or ${timeoutAdvice(operation)}.`;
+        return waitFor({
+            stage: START_STAGE,
+            host: nodeName,
+            deadline,
+            interval: 1000,
+            isReversible: true,
+            topic: "workloads",
+            advice,
+            poll,
+        });
+    },
+);

@@ -1,0 +1,68 @@
+/** Runs the `synced` commands of `drain.rules`, for applications whose replicas are Ready before they have all data. */
+import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import { readyPods } from "../../decide/workloads/recovery";
+import { treatmentOf } from "../../decide/workloads/rules";
+import { redactCommandOutput, redactToSingleLine } from "../../model/secrets";
+import { type DrainRecord, type ObservedWorkload, qualifiedName, type RecordedWorkload } from "../../model/workloads";
+import type { Operation } from "../operation";
+import { loggedStage } from "../stage";
+import { policyOf, recoveryAdvice } from "./overrides";
+import { WorkloadReader } from "./reader";
+
+const STAGE = "waiting for replicas to synchronise";
+
+/** Checks each Ready pod, and describes the first failure. A command's text may be secret, so it is never quoted. */
+export async function findUnsynced(
+    { cluster, inputs }: Operation,
+    workloads: readonly ObservedWorkload[],
+): Promise<string | undefined> {
+    for (const pod of workloads.flatMap(readyPods)) {
+        const environment = { NAMESPACE: pod.namespace, POD: pod.name, NODE: pod.nodeName ?? "" };
+        for (const [index, command] of treatmentOf(inputs.drain, pod).syncCommands.entries()) {
+            const deadline = Deadline.afterSeconds(inputs.timeouts.hook, "timeouts.hook");
+            const result = await cluster.helperController.runCommand(command, deadline, environment);
+            if (result === "busy") return `another command is running on ${cluster.helperController.address}`;
+            if (result.exitCode === 0) continue;
+            const output = redactToSingleLine(redactCommandOutput(result.output, command, undefined), inputs).trim();
+            return `synced[${index}] exits with ${result.exitCode} for ${qualifiedName(pod)}${output && `: ${output}`}`;
+        }
+    }
+    return undefined;
+}
+
+/** Waits until the commands succeed for the record's workloads, unless the node's checks are waived. */
+export async function awaitSynced(operation: Operation, record: DrainRecord | undefined): Promise<void> {
+    const { workloads = [], claimsToRecreate = [] } = record ?? {};
+    // A replica that was not Ready before the drain has no baseline, but its new copy must be complete too.
+    const recreated = claimsToRecreate.flatMap(({ workload, labels }) =>
+        workload ? { ...workload, podLabels: labels } : [],
+    );
+    const checked = [...workloads, ...recreated].filter(
+        ({ namespace, podLabels }) =>
+            treatmentOf(operation.inputs.drain, { namespace, labels: podLabels }).syncCommands.length > 0,
+    );
+    if (checked.length > 0 && policyOf(operation).protection !== "none") await pollCommands(operation, checked);
+}
+
+const pollCommands = loggedStage(
+    STAGE,
+    ({ drain }) => drain.timeout,
+    (operation: Operation, workloads: readonly RecordedWorkload[], deadline: Deadline) => {
+        const reader = new WorkloadReader(operation.cluster.kube.workloads);
+        const poll = async (): Promise<PollResult<undefined>> => {
+            const pendingReason = await findUnsynced(operation, await reader.observeWithSiblings(workloads));
+            return pendingReason === undefined ? { done: undefined } : { pendingReason };
+        };
+        return waitFor({
+            stage: STAGE,
+            host: operation.nodeName,
+            deadline,
+            interval: 2000,
+            maxInterval: 10_000,
+            topic: "workloads",
+            poll,
+            advice: recoveryAdvice(operation),
+            isReversible: operation.handover !== undefined,
+        });
+    },
+);

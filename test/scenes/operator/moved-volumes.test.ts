@@ -1,0 +1,145 @@
+import assert from "node:assert/strict";
+import { MOVE_STEPS } from "../../world/engine/move-steps";
+import { isEviction, type Scene } from "../../world/engine/scene";
+import { type App, type AppOptions, CLOUDNATIVE_PG, RESOURCES } from "../../world/sim";
+import { describeScenes, type SceneCase } from "./scenes";
+
+const drain = { timeout: 60, rules: [{ volumes: "move" }] } as const;
+const start = { cp: "c1", role: "controller", pools: { pool: "w1" }, all: { drain } } as const;
+const PAIR = { ...start, pools: { pool: "w1 w2" } };
+const REPLACED = { pools: { pool: "w4" } };
+const DB: AppOptions = { name: "db", kind: "StatefulSet", on: ["w1"], volume: "local" };
+const DATA = "/mnt/data-db-0/data";
+
+/** Asserts that the application serves its latest data from these Nodes, and that no move is left unfinished. */
+async function assertServesFrom(scene: Scene, app: App, ...nodes: string[]): Promise<void> {
+    await scene.wait(20);
+    const { store } = scene.sim.cluster;
+    assert.deepEqual([app.nodes, app.serving, app.claims.contents.staleReads], [nodes, nodes.length, []]);
+    assert.deepEqual(
+        store.list(RESOURCES.leases).filter(({ metadata }) => metadata.name.includes(".move.")),
+        [],
+    );
+    assert.deepEqual(
+        scene.sim.events.filter(({ kind, detail }) => kind === "problem" || /^DELETE .*claims\//.test(detail)),
+        [],
+    );
+    for (const { spec, metadata } of store.list(RESOURCES.volumes))
+        assert.deepEqual([spec?.["persistentVolumeReclaimPolicy"], metadata.deletionTimestamp], ["Delete", undefined]);
+}
+
+function scenario(title: string, play: (scene: Scene, db: App) => Promise<void>): SceneCase {
+    return { title, start, play: (scene) => play(scene, scene.apps.add(DB)) };
+}
+
+describeScenes('drain.rules with volumes: "move"', __filename, [
+    {
+        title: "moves an operator's database, shards that share a node, and a claim without a pod",
+        start: PAIR,
+        async play(scene) {
+            const pg = scene.apps.add({ ...CLOUDNATIVE_PG, name: "pg", on: ["w1", "w2"] });
+            const shards = scene.apps.add({ ...DB, name: "shards", on: ["w1", "w1"], volume: "localByName" });
+            const idle = scene.apps.add(DB);
+            idle.scale(0);
+            await scene.up({ pools: { pool: "w4 w5" } });
+            idle.scale(1);
+            await assertServesFrom(scene, pg, "w4", "w5");
+            await assertServesFrom(scene, shards, "w4", "w4");
+            await assertServesFrom(scene, idle, "w4");
+            assert.deepEqual([pg.minServing, shards.minServing, scene.warnings], [1, 1, ""]);
+        },
+    },
+    {
+        title: "moves a volume between controllers that run workloads",
+        start: { cp: "c1 c2 c3", all: { drain } },
+        async play(scene) {
+            const db = scene.apps.add({ ...DB, on: ["c3"], tolerates: ["node-role.kubernetes.io/control-plane"] });
+            await scene.up({ cp: "c1 c2 c4" });
+            await assertServesFrom(scene, db, "c4");
+        },
+    },
+    ...Object.entries(MOVE_STEPS).map(([step, matches]) =>
+        scenario(`resumes after a kill at ${step}`, async (scene, db) => {
+            scene.once(matches, scene.kill);
+            await scene.tryUp(REPLACED);
+            assert.deepEqual(scene.erased, []);
+            await scene.up(REPLACED);
+            await assertServesFrom(scene, db, "w4");
+        }),
+    ),
+    ...(["the check without a volume", "the volume's creation"] as const).map((step) =>
+        scenario(`reverts a run that was killed at ${step}`, async (scene, db) => {
+            scene.once(MOVE_STEPS[step], scene.kill);
+            await scene.tryUp(REPLACED);
+            await scene.up({ all: { drain: {} } });
+            await assertServesFrom(scene, db, "w1");
+        }),
+    ),
+    scenario("points the volume back after Ctrl-C, and deletes the copy", async (scene, db) => {
+        scene.once(MOVE_STEPS["the volume's deletion"], scene.cancel);
+        assert.match(await scene.tryUp(REPLACED), /cancelled/);
+        await assertServesFrom(scene, db, "w1");
+        assert.deepEqual(scene.sim.getHost("w4").files.list("/mnt"), []);
+    }),
+    scenario("points the volume back if the pod cannot start on the target", async (scene, db) => {
+        scene.sim.getHost("w4").missingImages.add("db");
+        assert.match(await scene.tryUp(REPLACED), /db-0 is not Ready on w4: ImagePullBackOff/);
+        await assertServesFrom(scene, db, "w1");
+    }),
+    scenario(
+        "never returns to the old copy after a pod has run on the new one, even if that pod is gone",
+        async (scene, db) => {
+            scene.once(MOVE_STEPS["the volume's creation"], scene.kill);
+            await scene.tryUp(REPLACED);
+            await scene.wait(20);
+            db.scale(0);
+            await scene.wait(20);
+            await scene.up(REPLACED);
+            db.scale(1);
+            await assertServesFrom(scene, db, "w4");
+        },
+    ),
+    scenario("keeps the source if it is written to after the last copy", async (scene, db) => {
+        scene.once(MOVE_STEPS["the change to Retain"], () =>
+            db.claims.contents.write("data-db-0", scene.sim.getHost("w1"), "late"),
+        );
+        assert.match(await scene.tryUp(REPLACED), /written to after its last copy/);
+        await assertServesFrom(scene, db, "w1");
+    }),
+    scenario("continues a copy whose connection drops", async (scene, db) => {
+        scene.once(MOVE_STEPS["the first copy"], () => scene.sim.world.disconnect(scene.sim.getHost("w1")));
+        await scene.up(REPLACED);
+        assert.match(scene.log.join("\n"), /copying volumes … resuming/);
+        await assertServesFrom(scene, db, "w4");
+    }),
+    scenario(
+        "refuses before the drain without a node, without space, over other content, and for a CSI volume",
+        async (scene, db) => {
+            const { files, volumes } = scene.sim.getHost("w4");
+            assert.match(
+                await scene.tryUp({ per: { w1: { nodeName: "renamed" } } }),
+                /cannot be moved: no other Node remains/,
+            );
+            volumes.set("/mnt", 100);
+            assert.match(await scene.tryUp(REPLACED), /w4 has 100.0 MiB free/);
+            volumes.clear();
+            files.write(DATA, "theirs");
+            scene.apps.add({ ...DB, name: "zfs", volume: "localCsi" });
+            const error = await scene.tryUp(REPLACED);
+            assert.match(error, /data-db-0 is not empty/);
+            assert.match(error, /not a `local` or `hostPath` directory/);
+            assert.deepEqual([scene.sim.events.filter(isEviction), db.minServing, files.text(DATA)], [[], 1, "theirs"]);
+        },
+    ),
+    {
+        title: "skips the nodes on which the pod does not fit",
+        start: { ...start, pools: { pool: "w1 w2 w3 w4" } },
+        async play(scene) {
+            const db = scene.apps.add({ ...DB, cpu: 1, nodeSelector: { disk: "fast" } });
+            for (const name of ["w1", "w3", "w4"]) scene.apps.label(name, { disk: "fast" });
+            scene.apps.add({ name: "busy", on: ["w3"], cpu: 1.5 });
+            await scene.up({ pools: { pool: "- w2 w3 w4" } });
+            await assertServesFrom(scene, db, "w4");
+        },
+    },
+]);
