@@ -377,4 +377,16 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         focus: { protection: "strict" },
         seed: 330,
     },
+    {
+        title: "a volume is switched without its last changes",
+        patches: [
+            replace(
+                "stages/volumes/copy-volumes",
+                "let totalBytes = 0;",
+                'let totalBytes = 0; if (pass !== "live") return 0;',
+            ),
+        ],
+        focus: { protection: "strict" },
+        seed: 11,
+    },
 ];

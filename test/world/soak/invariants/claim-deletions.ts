@@ -1,4 +1,4 @@
-/** Checks each PersistentVolumeClaim that the provider deletes against `drain.deleteLocalData: "recreate"`. */
+/** Checks each PersistentVolumeClaim that the provider deletes against what the user has permitted. */
 import type { Scene } from "../../engine/scene";
 import type { App, SimEvent } from "../../sim";
 import type { Invariant } from "../checker";
@@ -25,8 +25,10 @@ export function claimDeletions(scene: Scene, intent: UserIntent, trial: Trial): 
         const hasCopy = peers.some(({ pods }) => pods.some((pod) => pod.isHealthy && pod.claimName !== claim));
         const pendingClaim = peers.map((peer) => recreating.get(peer)).find(Boolean);
         const report = (reason: string): void => trial.checker.report(`claim: ${claim} was deleted ${reason}`);
-        if (intent.deleteLocalData === undefined) report("without permission");
+        const fate = intent.fateOf(app);
+        if (fate !== "recreate" && fate !== "discard") report("without permission");
         else if (hostOfDisk === undefined || !intent.removes(hostOfDisk)) report("although it is on no departing node");
+        else if (fate === "discard") return;
         else if (!hasCopy) report("although no other replica is Ready");
         else if (pendingClaim !== undefined) report(`before the replica of ${pendingClaim} was Ready again`);
         recreating.set(app, claim);

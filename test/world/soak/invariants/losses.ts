@@ -174,12 +174,12 @@ export class LossInvariants implements Invariant {
 
     /** Returns whether a volume is lost. */
     private checkVolumes(app: App, name: string): boolean {
-        const { deleteLocalData, toleratesLosses } = this.intent;
+        const fate = this.intent.fateOf(app);
         const [claim] = claimsOn(app, name);
         if (claim === undefined) return false;
         const description = `data: ${name} was erased with the volume ${claim} of ${app.title}`;
-        if (deleteLocalData === true) this.acceptLoss(app, name);
-        else this.recordLoss(app, name, description, { isTolerated: toleratesLosses });
+        if (fate === true) this.acceptLoss(app, name);
+        else this.recordLoss(app, name, description, { isTolerated: this.intent.toleratesLosses && fate !== "move" });
         return true;
     }
 

@@ -1,5 +1,6 @@
 /** `--mode operator`: a hurried user changes a busy cluster, and interrupts, retries, reverts or follows the advice in errors. */
 import { isReset } from "../../engine/events";
+import { MOVE_STEPS } from "../../engine/move-steps";
 import { isControllerName, isCordoned, isWorkerName } from "../../engine/queries";
 import { BALANCER_HOOKS, Scene, type SceneStart } from "../../engine/scene";
 import { hostsOf, namesIn, type SceneProgram, workersOf } from "../../engine/scene-program";
@@ -11,15 +12,15 @@ import { WORKLOAD_TRIGGERS } from "../faults/triggers";
 import { WORKLOAD_FAULTS } from "../faults/workloads";
 import { claimDeletions } from "../invariants/claim-deletions";
 import { LossInvariants } from "../invariants/losses";
+import { volumeContents } from "../invariants/volume-contents";
 import { WorkloadInvariants } from "../invariants/workloads";
 import { claimsOn, deployApplications, describeApplication, GPU, MANAGED } from "../workloads/applications";
 import { type Protection, UserIntent } from "../workloads/intent";
 import { mayBeRefused } from "../workloads/refusals";
+import { advisedRules, deployWithRules } from "../workloads/rules";
 
 /** The pod garbage collector and the slowest application need this time. */
 const SETTLE_SECONDS = 120;
-/** Errors quote this input if they advise deleting a claim, so that its replica is recreated on another node. */
-const RECREATE_ADVICE = '`drain.deleteLocalData: "recreate"`';
 /** Matches an override that an error advises: an environment variable that names the hosts whose loss is accepted. */
 const OVERRIDE_ADVICE = /(PULUMI_MKE_\w+)='?([^\s'`]+)'?(?=[^`\n]* pulumi up)/g;
 
@@ -67,7 +68,12 @@ class SimulatedUser {
         this.previousProgram = intent.program;
         this.losses = new LossInvariants(scene, intent, trial.checker);
         this.workloads = new WorkloadInvariants(scene, intent, this.losses, trial.checker);
-        trial.checker.add(this.losses, this.workloads, claimDeletions(scene, intent, trial));
+        trial.checker.add(
+            this.losses,
+            this.workloads,
+            claimDeletions(scene, intent, trial),
+            volumeContents(scene, this.losses, trial),
+        );
     }
 
     /** Deploys applications, runs the request under random faults and interruptions, and reacts until it succeeds. */
@@ -77,7 +83,11 @@ class SimulatedUser {
         const goal = { ...start, ...request.change(start) };
         this.deployApplications();
         const hasDatabase = scene.apps.all.some(({ options }) => options.name.startsWith("database"));
-        if (random.step(hasDatabase ? 0.65 : 0.1)) {
+        // The seed decides, so that the other seeds draw the same cases with and without this part.
+        if ([1, 2].includes(this.trial.options.seed % 5)) {
+            this.trial.recordTestedCase("drain.rules");
+            intent.rules = deployWithRules(scene.apps, random, workersOf(start), intent.kind);
+        } else if (random.step(hasDatabase ? 0.65 : 0.1)) {
             if (random.chance(0.3)) intent.concurrency = 2;
             this.setDeleteLocalData(random.chance(0.8) ? "recreate" : true);
         }
@@ -172,7 +182,10 @@ class SimulatedUser {
 
     /** Runs the action shortly after a random kind of event. Returns a function that cancels the action. */
     private atRandomTrigger(action: (trigger: string) => void): () => void {
-        const [trigger, matches] = this.trial.random.pick(Object.entries(WORKLOAD_TRIGGERS));
+        const isDuringMove = this.intent.rules.length > 0 && this.trial.random.chance(0.75);
+        const [trigger, matches] = this.trial.random.pick(
+            Object.entries(isDuringMove ? MOVE_STEPS : WORKLOAD_TRIGGERS),
+        );
         const delay = this.trial.random.pick([0, 0.5, 0.5, 3, 20]);
         let cancel = this.scene.once(matches, () => {
             const timer = this.scene.sim.world.clock.after(delay, () => action(`${delay} s after ${trigger}`));
@@ -196,7 +209,7 @@ class SimulatedUser {
         const advice = reaction === "advice" ? await this.followAdvice() : undefined;
         const hasSucceeded = await this.up({ isInterrupted: random.chance(0.15) });
         if (advice === undefined || skipsEdit) return hasSucceeded;
-        const isRepeated = advice === RECREATE_ADVICE ? this.errors.includes(advice) : this.advisedOverrides === advice;
+        const isRepeated = advisedRules(this.errors).has(advice) || this.advisedOverrides === advice;
         checker.require(!isRepeated, `advice: ${advice} was followed, and is advised again`);
         return hasSucceeded;
     }
@@ -219,15 +232,18 @@ class SimulatedUser {
     /** Returns the advice, or undefined if the latest errors advise nothing new. */
     private async followAdvice(): Promise<string | undefined> {
         const { errors, intent, trial } = this;
-        if (errors.includes(RECREATE_ADVICE) && intent.deleteLocalData !== "recreate" && trial.random.chance(0.7)) {
-            this.setDeleteLocalData("recreate");
-            if (!errors.includes(`revert the change, store ${RECREATE_ADVICE}`)) return RECREATE_ADVICE;
+        const rules = advisedRules(errors);
+        const [firstRule] = rules.keys();
+        if (firstRule !== undefined && trial.random.chance(0.7)) {
+            trial.recordTestedCase("a rule is pasted", `: ${firstRule}`);
+            intent.rules = [...rules.values(), ...intent.rules];
+            if (!errors.includes("revert the change, put")) return firstRule;
             const { program, kind } = intent;
             await this.revert();
             if (!(await this.up())) return undefined;
             Object.assign(intent, { program, kind });
             this.losses.takeBaseline({ isRevert: true });
-            return RECREATE_ADVICE;
+            return firstRule;
         }
         const before = JSON.stringify(this.env);
         for (const [, variable = "", names = ""] of this.errors.matchAll(OVERRIDE_ADVICE)) {

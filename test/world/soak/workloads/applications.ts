@@ -86,7 +86,12 @@ export function deployApplications(apps: Applications, random: TrialRandom, work
 
 /** Returns a database with one replica on the local disk of each worker. */
 function drawDatabase(random: TrialRandom, workers: readonly string[]): AppOptions[] {
-    const shared = { startSeconds: 20, volume: random.pick(LOCAL_VOLUMES), ...random.pick(SHUTDOWNS) };
+    const shared: Traits = {
+        startSeconds: 20,
+        readiness: "probe",
+        volume: random.pick(LOCAL_VOLUMES),
+        ...random.pick(SHUTDOWNS),
+    };
     if (random.chance(0.2)) {
         const parent = { apiVersion: "example.com/v1", kind: "Database", name: "database" };
         return workers.map((on) => ({ name: `database-${on}`, kind: "StatefulSet", parent, on: [on], ...shared }));

@@ -3,9 +3,11 @@
  * simulation.
  */
 import { omitUndefined } from "../../../../provider/basics/omit-undefined";
+import type { DrainRule } from "../../../../provider/model/inputs";
 import { isWorkerName } from "../../engine/queries";
 import type { Scene } from "../../engine/scene";
 import { hostsOf, type SceneProgram } from "../../engine/scene-program";
+import type { App } from "../../sim";
 
 /** The values of the input `drain.protection`. */
 export type Protection = "strict" | "standard";
@@ -20,6 +22,8 @@ export class UserIntent {
     /** The host names and addresses in the current run's overrides: `PULUMI_MKE_*` variables that accept a loss. */
     accepted: readonly string[] = [];
     deleteLocalData: true | "recreate" | undefined;
+    /** Each selector has the form `app=<name>`. */
+    rules: readonly DrainRule[] = [];
     concurrency = 1;
 
     /** `program` is the program of the current run, without its `drain` input. */
@@ -37,12 +41,21 @@ export class UserIntent {
 
     /** The `drain` input, without the values that are defaults. */
     get drain(): object {
-        const { protection, deleteLocalData, concurrency } = this;
+        const { protection, deleteLocalData, concurrency, rules } = this;
         return {
             ...(protection === "strict" && { protection }),
             ...omitUndefined({ deleteLocalData }),
+            ...(rules.length > 0 && { rules }),
             ...(concurrency > 1 && { concurrency }),
         };
+    }
+
+    /** Returns what the user has asked for the application's local volumes. */
+    fateOf({ options: { name } }: App): DrainRule["volumes"] | true {
+        return (
+            this.rules.find(({ selector = `app=${name}`, volumes }) => volumes && selector === `app=${name}`)
+                ?.volumes ?? this.deleteLocalData
+        );
     }
 
     /** Returns whether an override accepts the losses that removing this host causes. */
