@@ -15,11 +15,12 @@ export const OLD_NODES: Nodes = { controllers: ["c1", "c2", "c3"], workers: ["w1
 export const NEW_NODES: Nodes = { controllers: ["c4", "c5", "c6"], workers: ["w4", "w5", "w6"] };
 export const LOAD_BALANCER = "10.77.0.1";
 
-/** A simulated cluster on `OLD_NODES` that runs a replicated database on local volumes. `NEW_NODES` are blank machines. */
+/** A simulated cluster on `OLD_NODES` that runs a database and a wiki on local volumes. `NEW_NODES` are blank machines. */
 export class DemoCluster {
     private constructor(
         readonly sim: Simulation,
         readonly database: App,
+        private readonly wiki: App,
     ) {}
 
     static async start(): Promise<DemoCluster> {
@@ -43,7 +44,8 @@ export class DemoCluster {
             readiness: "probe",
             startSeconds: 20,
         });
-        return new DemoCluster(sim, database);
+        const wiki = sim.cluster.apps.add({ name: "wiki", kind: "StatefulSet", on: ["w1"], volume: "local" });
+        return new DemoCluster(sim, database, wiki);
     }
 
     /** The Pulumi program that declares these nodes. Hosts are keyed by position, so a new address replaces a node. */
@@ -60,7 +62,7 @@ export class DemoCluster {
 
     /** Asserts that exactly these nodes form the cluster and hold the database, and returns a summary. */
     async verify({ controllers, workers }: Nodes): Promise<string[]> {
-        const { sim, database } = this;
+        const { sim, database, wiki } = this;
         const nodes = () => sim.cluster.store.list(RESOURCES.nodes);
         await sim.waitUntil("all Nodes are Ready", () => nodes().every(({ status }) => isReady(status)));
         sim.assertInvariants();
@@ -72,6 +74,7 @@ export class DemoCluster {
             "Ready Nodes": nodeNames.sort(),
             "database pods": database.nodes,
             "database volumes": [...database.claims.disks.values()].sort(),
+            "wiki (one replica), with its data": wiki.nodes,
             "hosts with k0s data": hostsWithData.map(({ name }) => name),
         };
         assert.deepEqual(actual, {
@@ -79,9 +82,11 @@ export class DemoCluster {
             "Ready Nodes": workers,
             "database pods": workers,
             "database volumes": workers,
+            "wiki (one replica), with its data": workers.slice(0, 1),
             "hosts with k0s data": [...controllers, ...workers],
         });
         assert.equal(database.serving, database.replicas, "a database replica is not serving");
+        assert.deepEqual([wiki.serving, wiki.claims.contents.staleReads], [1, []], "the wiki has lost its data");
         return Object.entries(actual).map(([title, names]) => `${title}: ${names.join(" ")}`);
     }
 }

@@ -7,7 +7,7 @@ import { HOW_TO_GET_PULUMI, obtainPulumi } from "./pulumi-cli";
 import { differences, takeSnapshot } from "./snapshot";
 import { measureTraffic, type RequestLog } from "./traffic";
 
-/** With this drain setting, the provider refuses any removal that would lose a volume or a Ready replica. */
+/** With this drain setting, the provider refuses a removal that would lose a volume. */
 const STRICT = { protection: "strict" } as const;
 
 async function adopt(cluster: DemoCluster, engine: Engine): Promise<void> {
@@ -26,8 +26,11 @@ async function refuseDataLoss(cluster: DemoCluster, engine: Engine): Promise<voi
 }
 
 async function replaceAllNodes(cluster: DemoCluster, engine: Engine): Promise<void> {
-    printStep('3. pulumi up with six new hosts and drain.deleteLocalData: "recreate": replace every node');
-    const program = cluster.program(NEW_NODES, { ...STRICT, deleteLocalData: "recreate" });
+    printStep(
+        "3. pulumi up with six new hosts and drain.rules: recreate the database's replicas, and move the wiki's volume",
+    );
+    const rules = [{ selector: "app=db", volumes: "recreate", synced: "ready" }, { volumes: "move" }] as const;
+    const program = cluster.program(NEW_NODES, { ...STRICT, rules });
     const traffic = await measureTraffic(cluster, () => engine.up(program));
     const { minServing, replicas } = cluster.database;
     printResults([
