@@ -37,8 +37,14 @@ export const deleteClaims = loggedStage(
             await deleteOrphanedPods(cluster.kube, claims);
             if (existing.length === 0) return { done: shortList(claims.map(qualifiedName)) };
             const reasons: string[] = [];
+            // One check covers all claims of a pod, because half a replica can neither start nor be replaced.
+            const obstacles = new Map<string, string | undefined>();
             for (const claim of existing) {
-                const obstacle = await findObstacle(operation, claim, existing);
+                const pod = `${claim.namespace}/${claim.podName}`;
+                const needsPeers = !claim.isDisposable && !claim.isDiscarded;
+                if (needsPeers && !obstacles.has(pod))
+                    obstacles.set(pod, await findObstacle(operation, claim, existing));
+                const obstacle = needsPeers ? obstacles.get(pod) : undefined;
                 reasons.push(`${qualifiedName(claim)} ${obstacle ?? "is being deleted"}`);
                 if (obstacle !== undefined || claim.isDisposable) continue;
                 await heldLock.assertHeld();
@@ -82,7 +88,6 @@ async function findObstacle(
         nodeName,
         progress,
     } = operation;
-    if (claim.isDisposable || claim.isDiscarded) return undefined;
     if (claim.workload === undefined) return "has no workload that could restore it";
     const family = await new WorkloadReader(kube.workloads).observeWithSiblings([claim.workload]);
     const group = family.map((workload) => applyMinReadyTime(workload, kube.now()));
