@@ -152,8 +152,8 @@ export async function buildBundle(k0s: string, file: string, omitted: readonly s
 }
 
 /** Builds the images of postgres.yaml and of the CloudNativePG operator, from the operator's binary. */
-export async function buildPostgresImages(operator: string, file: string): Promise<void> {
-    await runScript("postgres-images.sh", operator, file);
+export async function buildPostgresImages(operator: string, file: string, provisioner = ""): Promise<void> {
+    await runScript("postgres-images.sh", operator, file, provisioner);
 }
 
 /** Reads a file of this folder, such as pods.yaml. */

@@ -1,9 +1,10 @@
 #!/bin/bash
 # Builds FILE, an uncompressed image bundle for postgres.yaml:
-#   postgres-images.sh OPERATOR FILE      OPERATOR: the manager binary of CloudNativePG, statically linked
+#   postgres-images.sh OPERATOR FILE [PROVISIONER]    OPERATOR: the manager binary of CloudNativePG, statically linked
 # The bundle contains lab-cnpg:1 with that binary, and lab-postgres:15.20 with Debian's postgresql-15, which is cached in LAB_DIR.
+# With PROVISIONER, the static binary of local-path-provisioner, it also contains lab-local-path:1 and lab-redis:1.
 set -euo pipefail
-[ $# -eq 2 ] || { sed -n 2,4p "$0"; exit 2; }
+[ $# -ge 2 ] || { sed -n 2,5p "$0"; exit 2; }
 OPERATOR=$1 OUT=$(realpath -m "$2") POSTGRES=${LAB_DIR:-/tmp/mke-lab}/image-postgres.tar
 W=$(mktemp -d)
 trap 'rm -rf "$W"' EXIT
@@ -34,5 +35,20 @@ EOF
   echo "{\"Config\":\"$1.json\",\"RepoTags\":[\"docker.io/library/lab-$1:$2\"],\"Layers\":[\"$1.tar\"]}"
 }
 
-echo "[$(image postgres 15.20 26),$(image cnpg 1 65532)]" > "$W/bundle/manifest.json"
+IMAGES="$(image postgres 15.20 26),$(image cnpg 1 65532)"
+if [ -n "${3:-}" ]; then
+  REDIS=$(dirname "$POSTGRES")/image-redis.tar
+  if [ ! -e "$REDIS" ]; then
+    mmdebstrap --quiet --variant=extract --include=redis-server,dash,coreutils,hostname bookworm "$W/redis"
+    rm -rf "$W"/redis/{dev,var,usr/share,usr/lib/*/{gconv,perl*}}
+    tar -C "$W/redis" -cf "$W/redis.tar" .
+    mv "$W/redis.tar" "$REDIS"
+  fi
+  cp "$REDIS" "$W/bundle/redis.tar"
+  install -D "$3" "$W/local-path/usr/bin/local-path-provisioner"
+  tar -C "$W/local-path" -cf "$W/bundle/local-path.tar" .
+  IMAGES+=",$(image redis 1 0),$(image local-path 1 0)"
+fi
+
+echo "[$IMAGES]" > "$W/bundle/manifest.json"
 (cd "$W/bundle" && tar -cf "$OUT" -- *)

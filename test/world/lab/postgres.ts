@@ -61,11 +61,15 @@ export async function startOperator(manifest: string): Promise<void> {
     await kubectl(c1, "-n cnpg-system rollout status deployment/cnpg-controller-manager --timeout=300s");
 }
 
-export async function startDatabase(): Promise<void> {
-    const manifest = await readLabFile("postgres.yaml");
+/** With a `storageClass`, each instance has a second claim for its write-ahead log. */
+export async function startDatabase(instances = 3, storageClass?: string): Promise<void> {
+    const volume = `{ size: 1Gi, storageClass: ${storageClass ?? ""} }`;
+    const manifest = (await readLabFile("postgres.yaml"))
+        .replace("instances: 3", `instances: ${instances}`)
+        .replace(/storage: .*/, (line) => (storageClass ? `storage: ${volume}\n  walStorage: ${volume}` : line));
     // The operator's webhook is reachable only some time after its pod is Ready.
     await eventually(120, () => apply(c1, manifest));
-    await kubectl(c1, "wait cluster/pg --for=jsonpath='{.status.readyInstances}'=3 --timeout=600s");
+    await kubectl(c1, `wait cluster/pg --for=jsonpath='{.status.readyInstances}'=${instances} --timeout=600s`);
     await kubectl(c1, "rollout status daemonset/writer --timeout=120s");
 }
 
@@ -94,11 +98,11 @@ export async function firstDeletedClaim(): Promise<string> {
 }
 
 /** Asserts that every instance has every row that was acknowledged. */
-export async function assertRowsKept(writes: readonly ClientRequest[]): Promise<void> {
+export async function assertRowsKept(writes: readonly ClientRequest[], instanceCount = 3): Promise<void> {
     const acknowledged = writes.filter(({ isServed }) => isServed).map(({ body }) => body.slice("ok ".length));
     assert.notEqual(acknowledged.length, 0);
     const instances = await kubectlLines("get pods -l cnpg.io/podRole=instance -o name");
-    assert.equal(instances.length, 3);
+    assert.equal(instances.length, instanceCount);
     for (const pod of instances) {
         // Replication is asynchronous.
         await eventually(30, async () => {
