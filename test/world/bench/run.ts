@@ -10,6 +10,7 @@ import { benchDeadController } from "./dead-controller";
 import { type Figure, formatFigures } from "./figures";
 import { benchHostsFiles } from "./hosts-file";
 import { benchLifecycle } from "./lifecycle";
+import { benchMoveVolume } from "./move-volume";
 import { benchOverlap } from "./overlap";
 import { benchPoolPreview } from "./pool-preview";
 import { benchCheckAndDiff, benchLoadTime } from "./preview";
@@ -34,6 +35,7 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     adopt: (options) => atEachSize(options, [300], benchAdoption),
     rollout: (options) => benchRollouts(sizesOf(options, [30, 300])),
     copy: benchCopyBinary,
+    move: ({ runs, maxWorkers }) => benchMoveVolume(runs, maxWorkers === Infinity ? 1 : 1 / 32),
     dead: benchDeadController,
     files: async () => benchHostsFiles(),
     lifecycle: ({ runs }) => benchLifecycle("minimal", runs),
