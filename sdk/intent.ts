@@ -185,7 +185,13 @@ function hostFieldIfPlain(host: unknown): Pick<ListedHost, "host"> {
 export function intentProperties(
     kind: NodeKind,
     name: string,
-    { host, cluster, hooks, maintenance }: Pick<NodeArgs, "host" | "cluster" | "hooks" | "maintenance">,
+    {
+        host,
+        cluster,
+        hooks,
+        maintenance,
+        drain,
+    }: Pick<NodeArgs, "host" | "cluster" | "hooks" | "maintenance" | "drain">,
     opts: pulumi.CustomResourceOptions = {},
 ): { readonly lifecycle?: Lifecycle; readonly intent: IntentInputs } {
     const parentComponent = opts.parent && components.get(opts.parent);
@@ -203,7 +209,7 @@ export function intentProperties(
             { prefix: buildOwnerId(name, opts.parent), kind, hosts: [toManifestHost("", host, opts)] },
             findClusterLinks(cluster),
         );
-    const hasCommands = (hooks ?? maintenance) !== undefined;
+    const hasCommands = (hooks ?? maintenance ?? drain) !== undefined;
     const intent = definedFields({
         ...owningComponent?.intent,
         ...(owningComponent?.firstChild.name === name && owningComponent.firstChild.intent),
@@ -211,7 +217,7 @@ export function intentProperties(
         ...manifestForNextNode(kind),
         // Pulumi does not tell a dynamic provider which inputs are secret. The provider needs to know, to redact the
         // output of the user's commands.
-        hasSecretCommands: hasCommands ? sdk.isSecret(sdk.output([hooks, maintenance])) : undefined,
+        hasSecretCommands: hasCommands ? sdk.isSecret(sdk.output([hooks, maintenance, drain])) : undefined,
         deleteBeforeReplace: opts.deleteBeforeReplace,
         machine: opts.parent && machineInputs.get(opts.parent)?.get(name),
     });

@@ -59,7 +59,7 @@ export interface NodeIntent extends Partial<ComponentIntent> {
     readonly deleteBeforeReplace?: boolean;
     /** Node inputs returned by the component's `machine` callback, in which the user creates the node's VM. */
     readonly machine?: RawObject;
-    /** `hooks` or `maintenance` contains a secret. Pulumi does not show a dynamic provider which values are secret. */
+    /** `hooks`, `maintenance` or `drain` contains a secret. Pulumi does not show a dynamic provider which values are secret. */
     readonly hasSecretCommands?: boolean;
 }
 

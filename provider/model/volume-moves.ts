@@ -2,6 +2,9 @@
 import type { RawObject } from "./raw-object";
 import type { ObjectName, ReplicaClaim } from "./workloads";
 
+/** On a PersistentVolume; see `PersistentVolume.movedFrom`. */
+export const MOVED_FROM_ANNOTATION = "pulumi-mke/moved-from";
+
 export interface VolumeDirectory {
     readonly path: string;
     readonly claimUid: string;

@@ -252,6 +252,8 @@ export interface PersistentVolume {
     readonly claim?: string;
     readonly storageClass?: string;
     readonly isBlock?: true;
+    /** The Node from which a rule has last moved it. */
+    readonly movedFrom?: string;
     /** Its capacity. Absent unless a new claim can bind to it. */
     readonly availableBytes?: number;
 }

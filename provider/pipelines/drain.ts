@@ -5,7 +5,6 @@
  * counts against `drain.concurrency`. A pool slot counts against a worker pool's `pool.maxUnavailable`.
  */
 import { hasVolumeRule, ordersOf, treatmentOf } from "../decide/workloads/rules";
-import { findNodeByName } from "../model/node-lookup";
 import type { DrainRecord } from "../model/workloads";
 import type { PodFilter } from "../stages/node/drain-round";
 import { waitForVolumeDetach } from "../stages/node/volumes";
@@ -36,15 +35,13 @@ export function holdPoolSlot(operation: Operation, run: () => Promise<void>): Pr
  */
 export const evictPods = action(
     async (operation: Operation, conditions: DrainConditions, awaitsWorkloads: boolean) => {
-        const { clusterFacts, handover, nodeName, progress } = operation;
+        const { handover, progress } = operation;
         if (awaitsWorkloads && handover) {
             await copyVolumesAhead(operation);
             await waitForStartingPods(operation);
         }
         const recorded = await recordWorkloads(operation, awaitsWorkloads);
-        // On a cordoned Node, an earlier attempt may have evicted the replica that the commands would wait for.
-        if (findNodeByName(clusterFacts.nodes, nodeName)?.unschedulable !== true)
-            await awaitSynced(operation, recorded);
+        await awaitSynced(operation, recorded, { isBeforeDrain: true });
         if (recorded && handover && handover.kind !== "delete-first") await taintDepartingNodes(operation);
         await cordonNode(operation);
         const drainRecord = await evictInOrder(operation, conditions, recorded);

@@ -296,6 +296,11 @@ export class Program {
         return isDeepStrictEqual(inputs?.["hooks"], node.hooks) ? intent?.hasSecretCommands : undefined;
     }
 
+    /** Covers all nodes, because a delete takes its `drain.rules` from another resource. */
+    mayHaveSecretRules(): boolean {
+        return [...this.entries.values()].some(({ checked }) => checked?.intent.hasSecretCommands);
+    }
+
     lifecycleOf(node: NodeResourceId): Lifecycle {
         return parseLifecycle(this.findEntry(node)?.checked?.inputs["lifecycle"]);
     }

@@ -97,6 +97,8 @@ export interface Operation {
      * delete.
      */
     readonly hasSecretCommands?: boolean | undefined;
+    /** False proves nothing, because the rules may come from the stored state. */
+    readonly mayHaveSecretRules?: () => boolean;
     /** Which nodes take over this node's workloads. Set only for a delete. */
     readonly handover?: Handover | undefined;
     /**

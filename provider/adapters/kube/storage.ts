@@ -1,4 +1,5 @@
 import type { RawObject } from "../../model/raw-object";
+import { MOVED_FROM_ANNOTATION } from "../../model/volume-moves";
 import { Collection } from "./collection";
 import { parseControllingOwner } from "./owners";
 import { parseNodeTerms, parseResources } from "./placement";
@@ -119,12 +120,14 @@ export function parseVolume(json: unknown): PersistentVolume {
     const isBound = spec.has("claimRef") && volume.object("status").string("phase") === "Bound";
     const isAvailable = volume.object("status").string("phase") === "Available";
     const storageClass = spec.string("storageClassName");
+    const movedFrom = metadata.stringMap("annotations")[MOVED_FROM_ANNOTATION];
     const hostSource = ["local", "hostPath"].find((source) => spec.has(source));
     return {
         name: metadata.requiredString("name"),
         createdAt: Date.parse(metadata.time("creationTimestamp") ?? "") || 0,
         nodeSelectorTerms: parseNodeTerms(spec.object("nodeAffinity").object("required")),
         ...(storageClass && { storageClass }),
+        ...(movedFrom && { movedFrom }),
         ...(spec.string("volumeMode") === "Block" && { isBlock: true }),
         ...(isAvailable && { availableBytes: parseResources(spec, "capacity")["storage"] ?? 0 }),
         ...(hostSource && { hostPath: spec.object(hostSource).string("path") ?? "" }),

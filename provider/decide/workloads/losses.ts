@@ -17,7 +17,7 @@ import type { Loss, Policy } from "./protection";
 import { byOrdinal, describePod, type DrainContext, findShortfall, readyPods } from "./recovery";
 import type { PeerStatus } from "./replicas";
 import { type RuleSettings, type RuleSubject, treatmentOf } from "./rules";
-import type { StrandedVolume } from "./volumes";
+import type { StrandedVolume, MovedVolume } from "./volumes";
 
 /** Each part is optional, because it can be known only at some points of a removal. */
 export interface Evidence {
@@ -30,6 +30,8 @@ export interface Evidence {
     /** Before a removal's drain: the running pods that `drain.podSelector` or a rule leaves on the Node. */
     readonly stayingPods?: readonly WorkloadPod[];
     readonly volumes?: readonly VolumeEvidence[];
+    /** The volumes that were moved from this Node to one that is gone, NotReady or unreachable. */
+    readonly unreachableVolumes?: readonly MovedVolume[];
     /** Before the drain: the pods that it will evict. */
     readonly evictablePods?: readonly WorkloadPod[];
     /** Before the drain: the workloads of those pods. */
@@ -81,6 +83,7 @@ export function losses(evidence: Evidence): Loss[] {
     const { drain, deletedClaims = [], stayingPods = [], remainingPods = [], evicted, systemPods } = evidence;
     return [
         ...volumes.map((volume) => volumeLoss(volume, evidence)),
+        ...(evidence.unreachableVolumes ?? []).map(lastCopyLoss),
         ...evictablePods.filter((pod) => isBare(pod) && treatmentOf(drain, pod).pods === "evict").map(bareLoss),
         ...workloads.flatMap((workload) => orderedSetLoss(workload, nodeName) ?? []),
         ...workloads.flatMap((workload) => lastReplicaLoss(workload, nodeName, evidence.remainingNames ?? []) ?? []),
@@ -128,6 +131,14 @@ function volumeLoss(volume: VolumeEvidence, { nodeName, drain, isFinal = false }
     return { kind: "no-copy", what: `${what}, and cannot be ${fate}d: ${obstacle.what}`, volume, isTransient };
 }
 
+function lastCopyLoss({ name, claim = "", hostPath = "", holder }: MovedVolume): Loss {
+    const target = holder ? `Node ${holder.name}, which does not respond` : "a Node that is gone";
+    return {
+        kind: "last-copy",
+        what: `${hostPath} may be the last copy of volume ${name} (claim ${claim}): it was moved to ${target}`,
+    };
+}
+
 function deletedClaimLoss(claim: string, pod: WorkloadPod, drain: RuleSettings): Loss | undefined {
     const what = `claim ${claim} has been deleted, and its volume is released as soon as ${pod.name} stops`;
     return treatmentOf(drain, pod).volumes === "discard" ? undefined : { kind: "deleted-claim", what };
@@ -148,12 +159,13 @@ export function describeVolume(
     volume: StrandedVolume & { readonly workload?: WorkloadOwner | undefined },
     nodeName: string,
 ): string {
-    const { name, claim, pod, workload, isLocal, nodeSelectorTerms } = volume;
+    const { name, claim, pod, workload, isLocal, nodeSelectorTerms, movedFrom } = volume;
     const users = [`claim ${claim}`, pod && `pod ${qualifiedName(pod)}`, workload && workloadName(workload)];
     const subject = `volume ${name} (${users.filter(Boolean).join(", ")})`;
     if (!isLocal) return `${subject} has a node affinity that no remaining Node matches`;
+    const oldCopy = movedFrom === undefined ? "" : ` (${movedFrom} may still have its content from before a move)`;
     const isLocated = pod !== undefined || nodeSelectorTerms.length > 0;
-    return `${subject} ${isLocated ? "exists" : "has no node affinity, and may exist"} only on Node ${nodeName}`;
+    return `${subject} ${isLocated ? "exists" : "has no node affinity, and may exist"} only on Node ${nodeName}${oldCopy}`;
 }
 
 /** Schedulers such as Airflow and GitLab Runner create bare pods that finish, with `restartPolicy: Never`. */

@@ -29,6 +29,8 @@ const TABLE = {
     "unfinished-pod": [STOP, STOP, STOP],
     /** A volume cannot be moved or recreated as its rule demands, or the copy is not Ready. */
     "no-copy": [STOP, STOP, STOP],
+    /** A volume was moved from this host to a Node that has failed since. */
+    "last-copy": [STOP, STOP, STOP],
     /** A pod is still on the Node after the drain, and has data on the host. */
     "pod-with-data": [STOP, STOP, STOP],
     /** Another pod is still on the Node after the drain. `drain.onFailure: "fail"` stops the removal too. */

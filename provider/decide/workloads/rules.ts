@@ -9,6 +9,8 @@ export type RuleSettings = Pick<DrainInputs, "rules" | "podSelector" | "deleteLo
 export interface RuleSubject {
     readonly namespace: string;
     readonly labels?: Readonly<Record<string, string>> | undefined;
+    /** Its volume has been moved before. It moves again by default, because a revert also takes the rule away. */
+    readonly wasMoved?: boolean;
 }
 
 export interface Treatment {
@@ -23,8 +25,9 @@ export interface Treatment {
 
 type Rule = Omit<DrainRule, "pods" | "volumes"> & Partial<Pick<Treatment, "pods" | "volumes">>;
 
-function rulesOf({ rules = [], podSelector, deleteLocalData, recreateClaims }: RuleSettings): Rule[] {
+function rulesOf({ rules = [], podSelector, deleteLocalData, recreateClaims }: RuleSettings, wasMoved = false): Rule[] {
     const all: Rule[] = [...rules];
+    if (wasMoved) all.push({ volumes: "move" });
     if (podSelector !== undefined) all.push({ selector: podSelector, pods: "evict" }, { pods: "spare" });
     if (deleteLocalData === true) all.push({ volumes: recreateClaims ? "recreate" : "abandon" });
     return all;
@@ -38,7 +41,7 @@ function matches({ namespace, selector }: Rule, subject: RuleSubject): boolean {
 
 /** For each field, the first matching rule that sets it decides. */
 export function treatmentOf(settings: RuleSettings, subject: RuleSubject): Treatment {
-    const matching = rulesOf(settings).filter((rule) => matches(rule, subject));
+    const matching = rulesOf(settings, subject.wasMoved).filter((rule) => matches(rule, subject));
     const first = <Field extends keyof Rule>(field: Field): Rule[Field] | undefined =>
         matching.reduceRight<Rule[Field] | undefined>((later, rule) => rule[field] ?? later, undefined);
     const synced = first("synced") ?? "ready";
@@ -48,6 +51,24 @@ export function treatmentOf(settings: RuleSettings, subject: RuleSubject): Treat
         volumes: first("volumes"),
         syncCommands: synced === "ready" ? [] : synced,
     };
+}
+
+export interface ClaimUsers {
+    /** The replica, or the claim itself if it has no running pod. */
+    readonly main: RuleSubject;
+    readonly running: readonly RuleSubject[];
+    /** For example, the pod of a backup that has completed. */
+    readonly others: readonly RuleSubject[];
+}
+
+/** Whose rules decide for a shared claim. It moves if any user's rule says so, and is discarded only if all running users agree. */
+export function decidingUser(settings: RuleSettings, { main, running, others }: ClaimUsers): RuleSubject {
+    const fateOf = (user: RuleSubject): Treatment["volumes"] => treatmentOf(settings, user).volumes;
+    return (
+        [main, ...running, ...others].find((user) => fateOf(user) === "move") ??
+        [main, ...running].find((user) => fateOf(user) !== "discard") ??
+        main
+    );
 }
 
 export function staysOnNode(settings: RuleSettings, pod: RuleSubject): boolean {
@@ -72,12 +93,23 @@ export function ordersOf({ rules = [] }: RuleSettings): number[] {
 }
 
 const APPLICATION_LABEL = /^(app|k8s-app|app\.kubernetes\.io\/(name|instance))$|\/cluster$/;
-const PER_POD_LABEL = /hash|revision|generation|version|index|pod-name|role|node|uid/i;
+const GENERATED_LABEL = /hash|revision|generation|index|pod-name|uid/i;
+const VARYING_LABEL = /version|role|node/i;
 
-/** A rule for the subject's application, as source code for the user to paste. */
+/**
+ * A rule for the subject's application, as source code for the user to paste. Only a move is harmless for other
+ * applications, so no other rule is offered for a whole namespace, and one that discards selects by all lasting labels.
+ */
 export function formatRule({ namespace, labels = {} }: RuleSubject, fields: string): string {
-    const stable = Object.entries(labels).filter(([key]) => !PER_POD_LABEL.test(key));
-    const naming = stable.filter(([key]) => APPLICATION_LABEL.test(key));
-    const selector = (naming.length > 0 ? naming : stable).map(([key, value]) => `${key}=${value}`).join();
-    return `\`{ namespace: "${namespace}", ${selector === "" ? "" : `selector: "${selector}", `}${fields} }\``;
+    const lasting = Object.entries(labels).filter(([key]) => !GENERATED_LABEL.test(key));
+    const common = lasting.filter(([key]) => !VARYING_LABEL.test(key));
+    const naming = common.filter(([key]) => APPLICATION_LABEL.test(key));
+    const chosen = (fields.includes('"discard"') ? [lasting] : [naming, common, lasting]).find(
+        ({ length }) => length > 0,
+    );
+    const selector = chosen?.map(([key, value]) => `${key}=${value}`).join();
+    if (selector !== undefined) return `\`{ namespace: "${namespace}", selector: "${selector}", ${fields} }\``;
+    return fields.includes('"move"')
+        ? `\`{ namespace: "${namespace}", ${fields} }\``
+        : `a label on the pod, and a rule for that label with \`${fields}\``;
 }

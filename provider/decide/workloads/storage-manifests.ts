@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { NodeObject } from "../../model/cluster";
 import { objectOrEmpty, type RawObject } from "../../model/raw-object";
+import { MOVED_FROM_ANNOTATION } from "../../model/volume-moves";
 import type { PersistentVolume } from "../../model/workloads";
 import { HOSTNAME_LABEL } from "./volumes";
 
@@ -67,7 +68,7 @@ export function toMovedVolume(
             ...metadata,
             ownerReferences,
             labels: renamed(metadata["labels"]),
-            annotations: renamed(metadata["annotations"]),
+            annotations: { ...renamed(metadata["annotations"]), [MOVED_FROM_ANNOTATION]: source.name },
         },
         spec: {
             ...objectOrEmpty(manifest["spec"]),

@@ -114,6 +114,25 @@ export function strandedVolumes({
     });
 }
 
+export interface MovedVolume extends PersistentVolume {
+    /** Undefined if that Node has been deleted. */
+    readonly holder: NodeObject | undefined;
+}
+
+/** A volume that is older than the Node came from a predecessor with the same name. */
+export function volumesMovedFrom(
+    node: NodeObject,
+    volumes: readonly PersistentVolume[],
+    nodes: readonly NodeObject[],
+): MovedVolume[] {
+    return volumes
+        .filter(
+            ({ movedFrom, claim, createdAt = 0 }) =>
+                movedFrom === node.name && claim !== undefined && createdAt >= (node.createdAt ?? 0),
+        )
+        .map((volume) => ({ ...volume, holder: nodes.find((other) => mayBeOn(other, volume)) }));
+}
+
 /** True if `pod`, which uses the volume, shows that the volume's data is available without this Node. */
 export function isServedElsewhere(volume: StrandedVolume, pod: WorkloadPod | undefined, nodeName: string): boolean {
     if (pod?.nodeName === undefined || pod.nodeName === nodeName) return false;

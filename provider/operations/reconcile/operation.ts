@@ -113,6 +113,7 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
         permittedSettings: readEnvList(ALLOW_SETTINGS_ENV),
         acceptedDegradedNodes: acceptedDegradedFromEnv(),
         hasSecretCommands: run.program.hasSecretCommands(inputs),
+        mayHaveSecretRules: () => run.program.mayHaveSecretRules(),
     };
     return { ...operation, peers: peersOf(run, operation) };
 }

@@ -1,11 +1,14 @@
 import { TimeoutError } from "../../basics/errors";
 import { losses } from "../../decide/workloads/losses";
 import { stops } from "../../decide/workloads/protection";
+import { claimsOf } from "../../decide/workloads/volumes";
+import { qualifiedName } from "../../model/workloads";
 import type { Operation } from "../operation";
 import { type Outcome, withWarning } from "../stage";
+import { plannedMovesOf } from "../workloads/record-workloads";
 import { describeLosses } from "../workloads/refuse-losses";
 import { readRemainingPods } from "../workloads/evidence";
-import { erasurePolicyOf, overrideCommand } from "../workloads/overrides";
+import { erasurePolicyOf, overrideCommand, BLOCKED_MOVE_ADVICE } from "../workloads/overrides";
 import type { PodFilter } from "./drain-round";
 
 /**
@@ -31,9 +34,11 @@ export async function withDrainPolicy(
                 `drain incomplete, removing the node anyway (drain.onFailure is continue): ${error.details.what}`,
             );
         const reason = stopping.length === 0 ? "its drain is incomplete" : describeLosses(operation, stopping);
-        throw error.withAddedAdvice(
-            `The node stays, because ${reason}. To erase it regardless, run ${overrideCommand(operation)}.`,
-            "workloads",
-        );
+        // No override abandons a move.
+        const movingClaims = plannedMovesOf(operation).flatMap(({ claims }) => claims.map(qualifiedName));
+        const wayOut = remainingPods.flatMap(claimsOf).some((claim) => movingClaims.includes(claim))
+            ? BLOCKED_MOVE_ADVICE
+            : `To erase it regardless, run ${overrideCommand(operation)}.`;
+        throw error.withAddedAdvice(`The node stays, because ${reason}. ${wayOut}`, "workloads");
     }
 }

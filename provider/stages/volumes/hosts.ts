@@ -1,10 +1,13 @@
 /** Runs the scripts of a move, which may take hours. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { HostVolumes } from "../../adapters/host/host-volumes";
+import { bestEffort } from "../../basics/best-effort";
 import { throwIfCancelled } from "../../basics/cancel-scope";
 import { Deadline } from "../../basics/deadline";
 import { requireEngine } from "../../basics/engine";
 import { ConnectionError, reasonOf, RefusedError, LockError, MkeError } from "../../basics/errors";
+import type { MovedVolume } from "../../decide/workloads/volumes";
+import type { NodeObject } from "../../model/cluster";
 import type { Operation } from "../operation";
 
 /** The limit for a step that reads a whole volume. SSH's keepalives detect a dead host much earlier. */
@@ -27,6 +30,19 @@ export async function reachVolumes({ cluster, inputs, volumesOf }: Operation, no
         });
     await volumes.fileSystemOf("/", Deadline.afterSeconds(Math.min(RESPONSE_SECONDS, inputs.timeouts.connect)));
     return volumes;
+}
+
+/** A dead host's Node stays Ready for almost a minute, so a host that this run has access to must also answer. */
+export async function findUnreachable(operation: Operation, volumes: readonly MovedVolume[]): Promise<MovedVolume[]> {
+    const responding = new Set<NodeObject | undefined>();
+    for (const node of new Set(volumes.map(({ holder }) => holder))) {
+        if (node?.ready !== true) continue;
+        const host = operation.volumesOf?.(node);
+        const deadline = Deadline.afterSeconds(Math.min(RESPONSE_SECONDS, operation.inputs.timeouts.api / 2));
+        if (host === undefined || (await bestEffort(host.fileSystemOf("/", deadline))) !== undefined)
+            responding.add(node);
+    }
+    return volumes.filter(({ holder }) => !responding.has(holder));
 }
 
 /**

@@ -21,8 +21,12 @@ export async function undoMoves(operation: Operation): Promise<void> {
 
 /** Before a removal's checks, which need every PersistentVolume in place. A copy from this node is kept, to continue it. */
 export async function settleMovesBeforeRemoval(operation: Operation): Promise<void> {
-    for (const record of await readMovesOf(operation, ["source", "target"]))
-        await settleMove(operation, record, record.source === operation.nodeName);
+    const read = (): Promise<MoveRecord[]> => readMovesOf(operation, ["source", "target"]);
+    if ((await read()).length === 0) return;
+    // One run may remove both Nodes of a move, and they must not settle it in opposite directions.
+    await operation.withDrainSlot(async () => {
+        for (const record of await read()) await settleMove(operation, record, record.source === operation.nodeName);
+    }, 1);
 }
 
 export async function readMovesOf(operation: Operation, sides: readonly MoveSide[]): Promise<MoveRecord[]> {
@@ -44,8 +48,11 @@ const settleMove = loggedStage(
             (await kube.node(record.source))?.ready !== true ||
             (record.source === nodeName && handover?.isServing === false);
         if (record.phase !== "copying") {
-            // A pod that has returned to the source may have made the copy stale.
-            const needsCopy = isSourceLost && (await readUsersOn(operation, record, "source")).length === 0;
+            // While the volumes point at the source, a pod can return there and make the copy stale.
+            const needsCopy =
+                isSourceLost &&
+                (await pointAt(operation, record, "source")).includes(false) &&
+                (await readUsersOn(operation, record, "source")).length === 0;
             if (needsCopy || !(await isCopyUnused(operation, record, deadline))) {
                 await finishMove(operation, record);
                 return withWarning(
@@ -68,16 +75,19 @@ const settleMove = loggedStage(
     { runsAfterEngineExit: true },
 );
 
+function pointAt({ cluster }: Operation, { volumes }: MoveRecord, side: MoveSide): Promise<boolean[]> {
+    return Promise.all(
+        volumes.map(async (volume) =>
+            haveSameAffinity((await cluster.kube.storage.volume(volume.name))?.raw, volume[side]),
+        ),
+    );
+}
+
 /** If this returns true, no PersistentVolume points at the copy, so it stays unused. */
 async function isCopyUnused(operation: Operation, record: MoveRecord, deadline: Deadline): Promise<boolean> {
     const { kube } = operation.cluster;
     if (record.phase === "moved") return false;
-    const pointsAtCopy = await Promise.all(
-        record.volumes.map(async ({ name, target }) =>
-            haveSameAffinity((await kube.storage.volume(name))?.raw, target),
-        ),
-    );
-    if (record.phase === "switching" && !pointsAtCopy.includes(true)) return true;
+    if (record.phase === "switching" && !(await pointAt(operation, record, "target")).includes(true)) return true;
     const hasStarted = async (): Promise<boolean> =>
         (await readUsersOn(operation, record, "target")).some((pod) => pod.hasStarted);
     const target = (await hasStarted()) ? undefined : await bestEffort(reachVolumes(operation, record.target));

@@ -9,7 +9,7 @@ import type { MoveRecord, PlannedMove, SavedVolume } from "../../model/volume-mo
 import { hasFinished } from "../../model/workloads";
 import type { Operation } from "../operation";
 import { loggedStage, stage, stageValue } from "../stage";
-import { timeoutAdvice } from "../workloads/overrides";
+import { timeoutAdvice, BLOCKED_MOVE_ADVICE } from "../workloads/overrides";
 import { runPass } from "./copy-volumes";
 import { VOLUME_SECONDS } from "./hosts";
 import { describeClaims, writeMoveRecord } from "./move-records";
@@ -57,7 +57,7 @@ export const recordMove = stage(
 export async function requireUnused(operation: Operation, record: MoveRecord): Promise<void> {
     const [user] = await readUsersOn(operation, record, "source");
     if (user === undefined) return;
-    const advice = "Check that the pod can be evicted, and that it does not tolerate the cordon.";
+    const advice = `${BLOCKED_MOVE_ADVICE} The pod must not tolerate the cordon.`;
     throw refusal(
         operation,
         `${user.name} still uses ${describeClaims(record)} on Node ${record.source}`,

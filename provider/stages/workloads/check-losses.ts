@@ -7,11 +7,12 @@ import { type Evidence, isVolumeLoss, losses, type VolumeEvidence } from "../../
 import { awaitsNodeDeletion, type Loss, protectsWorkloads, type LossKind } from "../../decide/workloads/protection";
 import { applyMinReadyTime } from "../../decide/workloads/recovery";
 import { treatmentOf } from "../../decide/workloads/rules";
-import { mayBeDeletedWithNode, survivesReinstall } from "../../decide/workloads/volumes";
+import { mayBeDeletedWithNode, survivesReinstall, type MovedVolume } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import type { DrainInputs } from "../../model/inputs";
 import { type DrainRecord, qualifiedName } from "../../model/workloads";
 import type { Operation } from "../operation";
+import { findUnreachable } from "../volumes/hosts";
 import { planMoves } from "../volumes/plan-moves";
 import {
     readDrainContext,
@@ -50,7 +51,7 @@ export const checkLossesBeforeDrain = lossCheck(async (operation: Subject, node:
         moves,
         deletions,
     } = await requireNoStoppingLoss(operation, policy, async () => {
-        const { volumes, otherAffectedNodes } = await readVolumes(operation, node);
+        const { volumes, unreachableVolumes, otherAffectedNodes } = await readVolumes(operation, node);
         const ruled = volumes.filter(({ isLocal }) => isLocal && appliesRules);
         const moving = await planMoves(
             operation,
@@ -62,6 +63,7 @@ export const checkLossesBeforeDrain = lossCheck(async (operation: Subject, node:
             nodeName,
             volumes: volumes.map((volume) => ({ ...volume, obstacle: obstacles.get(volume.name) })),
             drain: inputs.drain,
+            unreachableVolumes,
             isFinal: !appliesRules,
             ...(isProtected &&
                 !checksEvictions && {
@@ -105,7 +107,7 @@ export const checkLossesBeforeErasure = lossCheck(
                 progress.isDrained === true && (await cluster.kube.node(nodeName))?.unschedulable === false;
             const evidence: Evidence = {
                 nodeName,
-                volumes: (await readVolumes(operation, node)).volumes,
+                ...(await readVolumes(operation, node)),
                 drain: inputs.drain,
                 isFinal: true,
                 remainingPods: wasUncordoned ? await readRemainingPods(operation) : [],
@@ -142,9 +144,9 @@ export async function findLossesOfUpdate(kube: Kube, nodeName: string, drain: Dr
 async function readVolumes(
     operation: Operation,
     node: NodeObject,
-): Promise<{ volumes: VolumeEvidence[]; otherAffectedNodes: readonly string[] }> {
+): Promise<{ volumes: VolumeEvidence[]; unreachableVolumes: MovedVolume[]; otherAffectedNodes: readonly string[] }> {
     const { cluster, handover, inputs, kind, progress } = operation;
-    const { stranded, otherAffectedNodes } = await findStrandedVolumes(
+    const { stranded, movedAway, otherAffectedNodes } = await findStrandedVolumes(
         cluster.kube,
         node.name,
         leavingNamesOf(operation),
@@ -162,5 +164,9 @@ async function readVolumes(
     );
     progress.keepsNode = kept.some((volume) => mayBeDeletedWithNode(volume, node));
     const lost = atRisk.filter((volume) => !kept.includes(volume));
-    return { volumes: await readPeers(operation, lost), otherAffectedNodes };
+    return {
+        volumes: await readPeers(operation, lost),
+        unreachableVolumes: await findUnreachable(operation, movedAway),
+        otherAffectedNodes,
+    };
 }

@@ -15,6 +15,8 @@ const FIXES: Partial<Record<LossKind, string>> = {
     "daemon-set": "Fix the DaemonSet on the remaining nodes, or revert the change.",
     "deleted-claim":
         "A claim's deletion cannot be revoked: back up the data from the running pod, and then delete the pod.",
+    "last-copy":
+        "Repair that Node. If it is lost, point the volume back at this one as the runbook describes, or delete its claim.",
     "next-pod":
         "Check why its operator creates no pod. If the workload is meant to have fewer pods now, run " +
         `\`kubectl -n ${LOCK_NAMESPACE} delete lease -l ${UNRECOVERED_SELECTOR}\`.`,
@@ -82,6 +84,7 @@ export function adviceFor(
                 `its pod. Then run \`pulumi up\` again${waitAdvice}.`,
             ...fixes,
         ];
+    if (otherLosses.some(({ kind }) => kind === "last-copy")) return [...fixes];
     if (volumes.length === 0) return [...fixes, `To continue regardless, run ${overrideCommand(operation)}.`];
     // With a rule, waiving the other nodes would also give up the databases that it could have moved.
     const nodeNames = [

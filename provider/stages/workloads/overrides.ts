@@ -43,6 +43,9 @@ export function timeoutAdvice({ handover }: Operation): string {
         : "raise `drain.timeout` on the nodes that remain in the program";
 }
 
+export const BLOCKED_MOVE_ADVICE =
+    "A volume moves only once its pod has stopped. If a disruption budget holds the pod, relax it or set `drain.deleteBlockedPodsAfter`.";
+
 export function recoveryAdvice(operation: Operation): string {
     return `Fix these pods, or ${timeoutAdvice(operation)} if they only need longer. To continue without them, run ${overrideCommand(operation)}.`;
 }

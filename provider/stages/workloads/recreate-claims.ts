@@ -4,7 +4,8 @@
  * replicas.
  */
 import type { Kube } from "../../adapters/kube";
-import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import { bestEffort } from "../../basics/best-effort";
+import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { TimeoutError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { applyMinReadyTime, byOrdinal } from "../../decide/workloads/recovery";
@@ -52,6 +53,7 @@ export const deleteClaims = loggedStage(
                 await cluster.kube.storage.deleteClaim(claim);
                 const fate = claim.isDiscarded ? "and its data is lost" : "for its peers to restore";
                 log.warn(`claim ${qualifiedName(claim)} was deleted, ${fate}`);
+                if (claim.replacement !== undefined) await bestEffort(awaitDeletion(operation, claim));
             }
             // Before Ctrl-C can end the wait, so that no pod is left waiting for a deleted claim.
             await deleteOrphanedPods(cluster.kube, claims);
@@ -65,6 +67,19 @@ export const deleteClaims = loggedStage(
         });
     },
 );
+
+/** Nobody else would create the claim again, so Ctrl-C must not end the run before that is possible. */
+function awaitDeletion({ cluster, inputs }: Operation, claim: ClaimToRecreate): Promise<undefined> {
+    return waitFor({
+        stage: STAGE,
+        deadline: Deadline.afterSeconds(inputs.timeouts.api),
+        isUninterruptible: true,
+        poll: async () =>
+            (await readExistingClaims(cluster.kube, [claim])).length === 0
+                ? { done: undefined }
+                : { pendingReason: `${qualifiedName(claim)} is being deleted` },
+    });
+}
 
 async function readExistingClaims(kube: Kube, claims: readonly ClaimToRecreate[]): Promise<ExistingClaim[]> {
     const current = await Promise.all(claims.map((claim) => kube.storage.claim(claim)));

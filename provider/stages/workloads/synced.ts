@@ -13,7 +13,7 @@ const STAGE = "waiting for replicas to synchronise";
 
 /** Checks each Ready pod, and describes the first failure. A command's text may be secret, so it is never quoted. */
 export async function findUnsynced(
-    { cluster, inputs }: Operation,
+    { cluster, inputs, mayHaveSecretRules }: Operation,
     workloads: readonly ObservedWorkload[],
 ): Promise<string | undefined> {
     for (const pod of workloads.flatMap(readyPods)) {
@@ -23,7 +23,8 @@ export async function findUnsynced(
             const result = await cluster.helperController.runCommand(command, deadline, environment);
             if (result === "busy") return `another command is running on ${cluster.helperController.address}`;
             if (result.exitCode === 0) continue;
-            const output = redactToSingleLine(redactCommandOutput(result.output, command, undefined), inputs).trim();
+            const isSecret = mayHaveSecretRules?.() ? true : undefined;
+            const output = redactToSingleLine(redactCommandOutput(result.output, command, isSecret), inputs).trim();
             return `synced[${index}] exits with ${result.exitCode} for ${qualifiedName(pod)}${output && `: ${output}`}`;
         }
     }
@@ -31,26 +32,32 @@ export async function findUnsynced(
 }
 
 /** Waits until the commands succeed for the record's workloads, unless the node's checks are waived. */
-export async function awaitSynced(operation: Operation, record: DrainRecord | undefined): Promise<void> {
+export async function awaitSynced(
+    operation: Operation,
+    record: DrainRecord | undefined,
+    { isBeforeDrain = false } = {},
+): Promise<void> {
     const { workloads = [], claimsToRecreate = [] } = record ?? {};
     // A replica that was not Ready before the drain has no baseline, but its new copy must be complete too.
-    const recreated = claimsToRecreate.flatMap(({ workload, labels }) =>
-        workload ? { ...workload, podLabels: labels } : [],
-    );
-    const checked = [...workloads, ...recreated].filter(
-        ({ namespace, podLabels }) =>
-            treatmentOf(operation.inputs.drain, { namespace, labels: podLabels }).syncCommands.length > 0,
-    );
-    if (checked.length > 0 && policyOf(operation).protection !== "none") await pollCommands(operation, checked);
+    const checked = [...workloads, ...claimsToRecreate.flatMap(({ workload }) => workload ?? [])];
+    const hasCommands = operation.inputs.drain.rules?.some(({ synced }) => Array.isArray(synced));
+    if (hasCommands && checked.length > 0 && policyOf(operation).protection !== "none")
+        await pollCommands(operation, checked, isBeforeDrain);
 }
 
 const pollCommands = loggedStage(
     STAGE,
     ({ drain }) => drain.timeout,
-    (operation: Operation, workloads: readonly RecordedWorkload[], deadline: Deadline) => {
+    (operation: Operation, workloads: readonly RecordedWorkload[], isBeforeDrain: boolean, deadline: Deadline) => {
         const reader = new WorkloadReader(operation.cluster.kube.workloads);
         const poll = async (): Promise<PollResult<undefined>> => {
-            const pendingReason = await findUnsynced(operation, await reader.observeWithSiblings(workloads));
+            // An earlier attempt may have evicted the replica that the commands would wait for.
+            const affected = isBeforeDrain
+                ? (await reader.observe(workloads)).filter((workload) =>
+                      readyPods(workload).some(({ nodeName }) => nodeName === operation.nodeName),
+                  )
+                : workloads;
+            const pendingReason = await findUnsynced(operation, await reader.observeWithSiblings(affected));
             return pendingReason === undefined ? { done: undefined } : { pendingReason };
         };
         return waitFor({

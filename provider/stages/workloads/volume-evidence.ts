@@ -8,7 +8,7 @@ import { workloadsToRecord, toRecorded } from "../../decide/workloads/baseline";
 import type { VolumeEvidence } from "../../decide/workloads/losses";
 import { findVolumeObstacle } from "../../decide/workloads/move-targets";
 import { peerStatus } from "../../decide/workloads/replicas";
-import { treatmentOf } from "../../decide/workloads/rules";
+import { treatmentOf, type ClaimUsers, type RuleSubject, decidingUser } from "../../decide/workloads/rules";
 import {
     claimsOf,
     isServedElsewhere,
@@ -16,6 +16,8 @@ import {
     type StrandedVolume,
     strandedVolumes,
     isNetworkFileSystem,
+    type MovedVolume,
+    volumesMovedFrom,
 } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
@@ -25,6 +27,7 @@ import {
     workloadName,
     type WorkloadPod,
     type ReplicaClaim,
+    hasFinished,
 } from "../../model/workloads";
 import type { Operation } from "../operation";
 import { readDrainRecords } from "./drain-records";
@@ -36,7 +39,11 @@ export interface VolumeReport {
     readonly stranded: readonly (StrandedVolume & {
         readonly claimUid: string;
         readonly claimLabels: Readonly<Record<string, string>>;
+        /** All pods on the Node that refer to the claim. */
+        readonly users: readonly WorkloadPod[];
     })[];
+    /** The volumes that a rule has moved from this Node, each with the Node that has it now. */
+    readonly movedAway: readonly MovedVolume[];
     /** The other leaving Nodes that would lose only volumes of the same applications, so that one error can name all. */
     readonly otherAffectedNodes: readonly string[];
 }
@@ -53,7 +60,7 @@ export async function findStrandedVolumes(
     );
     const nodes = pinnedVolumes.length === 0 ? [] : await kube.nodes();
     const node = findNodeByName(nodes, nodeName);
-    if (node === undefined) return { stranded: [], otherAffectedNodes: [] };
+    if (node === undefined) return { stranded: [], movedAway: [], otherAffectedNodes: [] };
     const podsHere = servingFirst(await kube.workloads.podsOn(nodeName));
     const volumes = await withClaimsOf(kube, podsHere, pinnedVolumes);
     const goneNames = new Set([nodeName, ...leavingNames]);
@@ -82,8 +89,9 @@ export async function findStrandedVolumes(
         if (volume.pod === undefined && !podsByNamespace.has(namespace))
             podsByNamespace.set(namespace, servingFirst(await kube.workloads.podsInNamespace(namespace, [])));
         const pod = volume.pod ?? podsByNamespace.get(namespace)?.find((user) => claimsOf(user).includes(volume.claim));
+        const users = podsHere.filter((user) => claimsOf(user).includes(volume.claim));
         if (!isServedElsewhere(volume, pod, nodeName))
-            stranded.push({ ...volume, pod, claimUid: claim.uid, claimLabels: claim.labels });
+            stranded.push({ ...volume, pod, users, claimUid: claim.uid, claimLabels: claim.labels });
     }
     const claimSets = stranded.map(({ claim }) => withoutOrdinal(claim));
     const siblingVolumes = volumes.filter(({ claim = "" }) => claimSets.includes(withoutOrdinal(claim)));
@@ -96,6 +104,7 @@ export async function findStrandedVolumes(
     };
     return {
         stranded,
+        movedAway: volumesMovedFrom(node, volumes, nodes),
         otherAffectedNodes: stranded.length === 0 ? [] : nodes.filter(isAffected).map(({ name }) => name),
     };
 }
@@ -162,9 +171,8 @@ export async function readPeers(
             ...baselines.find((entry) => workloadName(entry) === workloadName(current)),
         };
         const podName = volume.pod?.name ?? recorded?.podName ?? "";
-        const { labels = volume.claimLabels, containers } =
-            (podName === "" ? undefined : (volume.pod ?? recorded)) ?? {};
-        const subject = { namespace: parseQualifiedName(volume.claim).namespace, labels };
+        const { containers } = (podName === "" ? undefined : (volume.pod ?? recorded)) ?? {};
+        const subject = decidingUser(inputs.drain, usersOf(volume, recorded));
         const isMovable =
             findVolumeObstacle(
                 volume,
@@ -182,6 +190,26 @@ export async function readPeers(
         return { ...volume, peers: peerStatus(family, lost, { ...volume, hasSyncCommands: syncCommands.length > 0 }) };
     };
     return Promise.all(volumes.map(withPeers));
+}
+
+function usersOf(
+    { claim, claimLabels, pod, users, movedFrom }: VolumeReport["stranded"][number],
+    recorded: ReplicaClaim | undefined,
+): ClaimUsers {
+    const toSubject = ({ labels = claimLabels }: Pick<RuleSubject, "labels">): RuleSubject => ({
+        namespace: parseQualifiedName(claim).namespace,
+        labels,
+        wasMoved: movedFrom !== undefined,
+    });
+    const running = [pod ?? [], users].flat().filter((user) => !hasFinished(user));
+    const evicted = recorded?.podName ? recorded : undefined;
+    // A Job, such as a backup, says little about the application that the claim belongs to.
+    const isReplicaKnown = evicted !== undefined || running.some(({ restartPolicy }) => restartPolicy === "Always");
+    return {
+        main: toSubject(running[0] ?? evicted ?? {}),
+        running: running.map(toSubject),
+        others: isReplicaKnown ? [] : [{ labels: claimLabels }, ...users].map(toSubject),
+    };
 }
 
 export function toReplicaClaim({

@@ -77,6 +77,24 @@ describeOverSshd("copying a volume's directory", (scene) => {
         assert.equal(await scene.host.volumes.isUnchanged(directory("to"), soon()), false);
     });
 
+    it("grants no access that the source does not, and takes a changed link for a write", async () => {
+        // A default ACL that gives user 1234 all rights.
+        const acl = "02000000 01000700ffffffff 02000700d2040000 04000500ffffffff 10000700ffffffff 20000000ffffffff";
+        run(
+            "from",
+            `echo 1 >file; ln -s v1 current; python3 -c 'import os; os.setxattr(".", "system.posix_acl_default", bytes.fromhex("${acl}"))'`,
+        );
+        await apply("reserve");
+        await copy("live");
+        run("from", "echo 2 >>file");
+        await copy("final");
+        assert.deepEqual([digest("to"), run("to", "stat -c %a ..")], [digest("from"), "700\n"]);
+        run("to", "chgrp 9 file");
+        assert.equal(await scene.host.volumes.isUnchanged(directory("to"), soon()), true);
+        run("to", "ln -sfn v2 current");
+        assert.equal(await scene.host.volumes.isUnchanged(directory("to"), soon()), false);
+    });
+
     it("continues after a dropped connection, without the files that had arrived", async () => {
         run("from", "for n in $(seq 32); do head -c 1M /dev/urandom >$n; done");
         await apply("reserve");

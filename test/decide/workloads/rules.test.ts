@@ -6,7 +6,7 @@ import { parseWorkloadPod } from "../../../provider/adapters/kube/workloads";
 import { belongsToNode } from "../../../provider/decide/workloads/baseline";
 import { findVolumeConflict, groupByPods } from "../../../provider/decide/workloads/move-targets";
 import { LOSS_KINDS, stops } from "../../../provider/decide/workloads/protection";
-import { treatmentOf } from "../../../provider/decide/workloads/rules";
+import { treatmentOf, formatRule } from "../../../provider/decide/workloads/rules";
 import { toMovedVolume } from "../../../provider/decide/workloads/storage-manifests";
 import { drainRules } from "../../../provider/inputs/drain-rules";
 import type { WorkloadPod } from "../../../provider/model/workloads";
@@ -17,6 +17,14 @@ function pod(spec: object, metadata = {}): WorkloadPod {
 }
 
 describe("drain rules", () => {
+    it("are never suggested so widely that they discard another application's data", () => {
+        const suggest = (labels: Record<string, string>): string =>
+            formatRule({ namespace: "shop", labels }, 'volumes: "discard"');
+        assert.match(suggest({ role: "agent" }), /selector: "role=agent"/);
+        assert.match(suggest({ app: "db", role: "agent", "pod-template-hash": "1" }), /selector: "app=db,role=agent"/);
+        assert.doesNotMatch(suggest({}), /namespace/);
+    });
+
     it("take each field from the first matching rule that sets it, and the older settings last", () => {
         const rules = [
             { namespace: "other", volumes: "discard" },
@@ -84,7 +92,10 @@ describe("the plan of a volume's move", () => {
         metadata: {
             name: "pv",
             labels: { team: "w1" },
-            annotations: { "local.path.provisioner/selected-node": name },
+            annotations: {
+                "local.path.provisioner/selected-node": name,
+                "pulumi-mke/moved-from": name === "w1" ? "w0" : "w1",
+            },
             ownerReferences: [{ name, uid: name }],
         },
         spec: {

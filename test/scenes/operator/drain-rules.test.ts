@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { secret } from "@pulumi/pulumi";
 import type { DrainArgs, DrainRule } from "pulumi-mke";
 import { parse } from "yaml";
 import { isEviction, isReset, type Scene } from "../../world/engine/scene";
@@ -96,6 +97,45 @@ describeScenes("drain.rules", __filename, [
             assert.equal(namesIn(scene, /^(reboot)$/).length, 1);
             files.write("/synced", "");
             await scene.up(change);
+        },
+    },
+    {
+        title: "runs the commands before each attempt to drain a Node that an administrator has cordoned",
+        start,
+        async play(scene) {
+            scene.apps.add(DB);
+            scene.sim.cluster.store.update(RESOURCES.nodes, "w1", (node) => {
+                node.spec = { unschedulable: true };
+            });
+            const change = replacing({ timeout: 20, rules: [{ volumes: "move", synced: SYNCED }] });
+            for (const run of [1, 2]) assert.match(await scene.tryUp(change), /synced\[0\]/, `run ${run}`);
+            assert.deepEqual(scene.sim.events.filter(isEviction), []);
+        },
+    },
+    {
+        title: "creates a Deployment's discarded claim again despite Ctrl-C",
+        start,
+        async play(scene) {
+            const cache = scene.apps.add({ name: "cache", on: ["w1"], volume: "local" });
+            scene.once(({ detail }) => /^DELETE .*claims\//.test(detail), scene.cancel);
+            assert.match(await scene.tryUp(replacing({ rules: [{ volumes: "discard" }] })), /cancelled/);
+            await scene.wait(25);
+            assert.equal(cache.serving, 1);
+        },
+    },
+    {
+        title: "withholds the output of a secret command",
+        start,
+        async play(scene) {
+            scene.apps.add(DB);
+            assert.match(
+                await scene.tryUp(replacing({ timeout: 5, rules: [{ volumes: "move", synced: ["exit 3"] }] })),
+                /exits with 3 .*it failed/,
+            );
+            const error = await scene.tryUp(
+                replacing({ timeout: 5, rules: [{ volumes: "move", synced: [secret("exit 3")] }] }),
+            );
+            assert.match(error, /exits with 3 .*output withheld/);
         },
     },
     {

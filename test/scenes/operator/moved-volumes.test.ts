@@ -75,6 +75,82 @@ describeScenes('drain.rules with volumes: "move"', __filename, [
             await assertServesFrom(scene, db, "w1");
         }),
     ),
+    scenario("moves the volume back from a reverted pool that has no rule", async (scene, db) => {
+        scene.once(MOVE_STEPS["the copy's release"], scene.cancel);
+        assert.match(await scene.tryUp({ pools: { green: "w4" }, all: { drain: { timeout: 60 } } }), /cancelled/);
+        await scene.up();
+        await assertServesFrom(scene, db, "w1");
+    }),
+    {
+        title: "keeps the source in every retry if the target dies, although no pod uses the volume",
+        start: { ...start, pools: { pool: "w1 w2 w3" } },
+        async play(scene) {
+            scene.apps.add(DB).scale(0);
+            scene.once(MOVE_STEPS["the volume's creation"], () => scene.sim.getHost("w2").powerOff());
+            for (const run of [1, 2])
+                assert.match(
+                    await scene.tryUp({ pools: { pool: "- w2 w3" } }),
+                    /last copy .* moved to Node w2/,
+                    `run ${run}`,
+                );
+            assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
+        title: "does not switch to the copy of an abandoned move when the source dies later",
+        start: PAIR,
+        async play(scene) {
+            const db = scene.apps.add(DB);
+            const shrunk = { pools: { pool: "- w2" } };
+            scene.once(MOVE_STEPS["the change to Retain"], scene.kill);
+            await scene.tryUp(shrunk);
+            scene.sim.cluster.store.update(RESOURCES.nodes, "w1", (node) => {
+                node.spec = {};
+            });
+            await scene.wait(25);
+            db.scale(0);
+            await scene.wait(15);
+            const source = scene.sim.getHost("w1");
+            source.powerOff();
+            await scene.wait(100);
+            await scene.up(shrunk, { env: { PULUMI_MKE_REMOVE_UNREACHABLE: source.address } });
+            assert.match(scene.warnings, /an unverified copy .* on w2/);
+            db.scale(1);
+            await scene.wait(25);
+            assert.deepEqual(db.claims.contents.staleReads, []);
+        },
+    },
+    scenario("does not let the rule of a completed backup discard the database's claim", async (scene, db) => {
+        db.scale(0);
+        await scene.wait(10);
+        scene.sim.cluster.store.create(RESOURCES.pods, {
+            metadata: { name: "backup", namespace: "default", labels: { app: "backup" } },
+            spec: {
+                nodeName: "w1",
+                restartPolicy: "Never",
+                volumes: [{ name: "data", persistentVolumeClaim: { claimName: "data-db-0" } }],
+            },
+            status: { phase: "Succeeded" },
+        });
+        await scene.up({
+            ...REPLACED,
+            all: { drain: { rules: [{ selector: "app=db", volumes: "move" }, { volumes: "discard" }] } },
+        });
+        db.scale(1);
+        await assertServesFrom(scene, db, "w4");
+    }),
+    {
+        title: "advises what lets a move pass a disruption budget",
+        start,
+        async play(scene) {
+            const db = scene.apps.add({ ...DB, budget: { minAvailable: 1 } });
+            const error = await scene.tryUp(REPLACED);
+            assert.match(error, /set `drain.deleteBlockedPodsAfter`/);
+            assert.doesNotMatch(error, /ACCEPT_DEGRADED/);
+            await scene.up({ ...REPLACED, all: { drain: { ...drain, deleteBlockedPodsAfter: 10 } } });
+            await assertServesFrom(scene, db, "w4");
+        },
+    },
     scenario("points the volume back after Ctrl-C, and deletes the copy", async (scene, db) => {
         scene.once(MOVE_STEPS["the volume's deletion"], scene.cancel);
         assert.match(await scene.tryUp(REPLACED), /cancelled/);

@@ -3,10 +3,17 @@
 # out: for `compare`, `same` if the copy has the paths and contents of its last pass
 # shellcheck disable=SC2154 # lib-volume.sh sets `work` and `state`
 
+# Prints the path, type, size or link target, and checksum from each line of a listing.
+contents_of() {
+    awk -F '\t' '{ sub(/ [^ ]+ [^ ]+ [^ ]+ [^ ]+/, "", $2); print $1 "\t" $2 "\t" $5 }' "$1"
+}
+
 case $ACTION in
 reserve)
     [ ! -e "$DIRECTORY" ] || is_empty || is_copy || fail "$DIRECTORY is not empty"
-    mkdir -p "$(dirname "$DIRECTORY")"
+    # Volumes are often world-writable, and protected only by their parent.
+    # shellcheck disable=SC2174 # the mode is meant for the last directory alone
+    mkdir -p -m 700 "$(dirname "$DIRECTORY")"
     [ -d "$state" ] || mkdir -m 700 "$state"
     touch "$state/index" "$state/source" "$state/reserved"
     rm -f "$state/stale"
@@ -25,8 +32,8 @@ compare)
     enter_volume
     index_volume /dev/null
     # Owners and modes do not count, because the kubelet applies `fsGroup` before any container starts.
-    cut -f 1,5 "$state/index" >"$work/expected"
-    cut -f 1,5 "$work/index" >"$work/actual"
+    contents_of "$state/index" >"$work/expected"
+    contents_of "$work/index" >"$work/actual"
     [ "$(sha256_of "$work/expected")" != "$(sha256_of "$work/actual")" ] || printf same
     ;;
 discard)

@@ -36,8 +36,11 @@ store "$work/source" source
 decode_paths <"$work/paths" >"$work/needed"
 send_message "$work/needed"
 
+set -- -x -B -p --same-owner --delay-directory-restore --warning=no-timestamp
+# The files of the next pass would inherit a directory's default ACL.
+[ "$PASS" = final ] || set -- "$@" --xattrs-exclude=system.posix_acl_default
 # tar only warns if it cannot set an extended attribute.
-if ! volume_tar -x -B -p --same-owner --delay-directory-restore --warning=no-timestamp 2>"$work/errors" || [ -s "$work/errors" ]; then
+if ! volume_tar "$@" 2>"$work/errors" || [ -s "$work/errors" ]; then
     fail "cannot unpack into $DIRECTORY: $(head -n 5 "$work/errors")"
 fi
 cat >/dev/null
