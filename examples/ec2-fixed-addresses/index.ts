@@ -8,6 +8,7 @@ const config = new pulumi.Config();
 export const { members, drift } = new MkeControlPlane(
     "controller",
     {
+        defaults: "v1",
         // Retries until `timeouts.connect`, because a new instance refuses connections while it boots.
         connection: { user: "ubuntu", privateKey: config.requireSecret("privateKey"), dialErrorLimit: -1 },
         hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"],

@@ -41,6 +41,7 @@ const replaceOnChanges = ["instanceType", "userData", "userDataBase64"];
 const controlPlane = new MkeControlPlane(
     "controller",
     {
+        defaults: "v1",
         connection,
         hosts: zones,
         bootstrap: true,

@@ -6,6 +6,7 @@ const connection = { user: "root", privateKey: new pulumi.Config().requireSecret
 const drain = { protection: "strict" } as const;
 
 const controlPlane = new MkeControlPlane("controller", {
+    defaults: "v1",
     connection,
     hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"],
     bootstrap: true,
