@@ -119,6 +119,9 @@ describeOnDefaultCluster("changed settings of a default cluster", CONTROLLERS, (
         await up("its revert");
         assert.deepEqual(await readConfigs(), before);
         assert.equal(await jsonPath(c1, "nodes", "{..taints[*].effect}"), "NoSchedule NoSchedule NoSchedule");
+        // The clients' DaemonSet has spread to the controllers while they had no taint.
+        for (const { name } of CONTROLLERS)
+            await kubectl(c1, `delete pods -l app=client --field-selector spec.nodeName=${name}`);
         await clients.assertServed(CONTROLLERS);
     });
 
