@@ -10,6 +10,8 @@
 
 state=$(dirname "$DIRECTORY")/.pulumi-mke-move-$ID
 tab=$(printf '\t')
+# Without a time zone, `find` checks /etc/localtime for every file, which triples its time.
+export TZ=UTC0
 
 is_empty() {
     entry=$(find "$DIRECTORY/" -mindepth 1 -maxdepth 1 ! \( -name lost+found -empty \) -print -quit) && [ -z "$entry" ]
