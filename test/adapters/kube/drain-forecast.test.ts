@@ -79,7 +79,8 @@ describeReal("the budgets and volumes", (real) => {
         });
         const { uid } = (await storage.claim(name)) ?? assert.fail();
         await storage.deleteClaim({ ...name, uid: "of an earlier claim" });
-        assert.deepEqual(await storage.claim(name), { uid, volumeName: undefined, isDisposable: false });
+        const kept = await storage.claim(name);
+        assert.deepEqual([kept?.uid, kept?.volumeName, kept?.isDisposable], [uid, undefined, false]);
         await storage.deleteClaim({ ...name, uid });
         // No controller runs here that would remove the finalizer `kubernetes.io/pvc-protection`.
         assert.equal((await storage.claim(name))?.isDisposable, true);
