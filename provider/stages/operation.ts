@@ -171,7 +171,7 @@ export interface Progress {
     lostClaims?: readonly string[];
     /** A dry run has found a loss that stops the removal, unless it goes away first. */
     hasUndecidedLoss?: boolean;
-    /** The claims that `drain.deleteLocalData: "recreate"` may delete after the drain. */
+    /** The claims that `drain.rules` permit the drain to delete. */
     claimsToRecreate?: readonly ClaimToRecreate[];
     /** The Node object must outlive this removal, because its deletion could delete volumes that the successor needs. */
     keepsNode?: boolean;
