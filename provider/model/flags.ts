@@ -1,6 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { parseRawArgs } from "./raw-args";
 
+/** k0s's default data directory (k0s 1.36.3, pkg/constant). */
+export const DATA_DIR = "/var/lib/k0s";
+export const KUBELET_EXTRA_ARGS = "--kubelet-extra-args";
+
 /** `k0s install` expands short flags when it writes the service (k0s 1.36.3). */
 const LONG_NAMES: Readonly<Record<string, string>> = { "-d": "--debug", "-v": "--verbose", "-l": "--logging" };
 

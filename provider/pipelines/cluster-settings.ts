@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from "node:util";
 import { bestEffort } from "../basics/best-effort";
 import { MkeError, RefusedError, reasonOf, withAdvice } from "../basics/errors";
 import { shortList } from "../basics/text";
-import { namesWithEffect, refuseFixedSettings } from "../decide/settings/changes";
+import { namesWithEffect, refuseFixedSettings } from "../model/settings/changes";
 import { inputsBeforeEdit, inputsWithSettings } from "../decide/settings/revert";
 import { listPendingSettings, listSettingsToLoad } from "../decide/settings/workers";
 import { ownershipMarkerOf } from "../decide/state/identity";

@@ -19,7 +19,7 @@ import type { Findings } from "../decide/plans/findings";
 import { isNodeWorking } from "../decide/plans/repair-plan";
 import type { Upgrade } from "../decide/plans/plan-upgrade";
 import { causesDisruption, hasChange, planChangeSequence, withoutRepairs } from "../decide/plans/change-sequence";
-import { EXTERNAL_ADDRESS } from "../decide/settings/table";
+import { EXTERNAL_ADDRESS } from "../model/settings/table";
 import type { Changes } from "../decide/tasks/changes";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { findEtcdUpgradeStep } from "../model/etcd-upgrade";

@@ -8,9 +8,9 @@ import {
     namesWithEffect,
     refuseFixedSettings,
     settingWarnings,
-} from "../decide/settings/changes";
-import { ALLOW_SETTINGS_ENV, type SettingEffect, isReadAtStart } from "../decide/settings/table";
-import { effectiveValuesOf } from "../decide/settings/values";
+} from "../model/settings/changes";
+import { ALLOW_SETTINGS_ENV, type SettingEffect, isReadAtStart } from "../model/settings/table";
+import { effectiveValuesOf } from "../model/settings/values";
 import { usesDynamicConfig } from "../model/flags";
 import type { RawObject } from "../model/raw-object";
 import type { Run } from "../run/run";

@@ -9,9 +9,8 @@ import type { TarEntry } from "../adapters/backup/tar";
 import { parseEncryptionKeys, findEncryptionConfigPath } from "../adapters/k0s/encryption";
 import { isCreatedByK0s, referencesIn } from "../adapters/k0s/file-references";
 import { readHostFileText } from "../adapters/local/check-file";
-import { DATA_DIR } from "../decide/host/directories";
 import type { EncryptionKeySources } from "../decide/plans/restore-types";
-import { lastFlagValue } from "../model/flags";
+import { lastFlagValue, DATA_DIR } from "../model/flags";
 import type { NodeInputs } from "../model/inputs";
 
 export interface RestoredFiles {

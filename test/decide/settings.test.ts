@@ -6,7 +6,7 @@ import {
     compareSettingValues,
     refuseFixedSettings,
     settingWarnings,
-} from "../../provider/decide/settings/changes";
+} from "../../provider/model/settings/changes";
 import { editClusterConfig } from "../../provider/decide/settings/cluster-config";
 import { applyEdit } from "../../provider/model/config-edit";
 import { UNKNOWN, type RawObject } from "../../provider/model/raw-object";

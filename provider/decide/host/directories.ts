@@ -9,10 +9,7 @@ import type { Role } from "../../model/inputs";
 import { type Refusal, refuse } from "../plans/refusal";
 import { ownershipMarkerOf } from "../state/identity";
 import { k0sUnitOf } from "../state/scenario";
-import { lastFlagValue } from "../../model/flags";
-
-/** k0s's default data directory (k0s 1.36.3, pkg/constant). */
-export const DATA_DIR = "/var/lib/k0s";
+import { lastFlagValue, DATA_DIR } from "../../model/flags";
 
 /**
  * The directories that k0s actually uses, according to `k0s status` or else the flags of the k0s service. Undefined if

@@ -3,9 +3,10 @@
  * input that has its default value counts as unspecified.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
+import { DATA_DIR } from "../../model/flags";
 import type { Directories, HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { DATA_DIR, runningDirectories } from "./directories";
+import { runningDirectories } from "./directories";
 
 const INSTALL_PATH = "/usr/local/bin/k0s";
 /** Flatcar's /usr is read-only. k0sctl uses the same path. */

@@ -1,7 +1,7 @@
 /** Edits the command line of an installed k0s service (the "unit") when `installFlags` or `taints` changes. */
 import { isDeepStrictEqual } from "node:util";
 import type { NodeSettings } from "../../model/host";
-import { flagNames, splitFlag, allFlagValues } from "../../model/flags";
+import { flagNames, splitFlag, allFlagValues, KUBELET_EXTRA_ARGS } from "../../model/flags";
 
 /** The settings that appear in the k0s service's command line. */
 export type UnitSettings = Pick<NodeSettings, "installFlags" | "taints" | "labels">;
@@ -17,7 +17,6 @@ export interface UnitChange {
 
 const TAINTS_FLAG = "--taints";
 const LABELS_FLAG = "--labels";
-export const KUBELET_EXTRA_ARGS = "--kubelet-extra-args";
 /** `k0s install` merges each of these lists into one flag, so only some of its entries may come from the inputs. */
 const LIST_FLAG_SEPARATORS: Readonly<Record<string, string>> = {
     [TAINTS_FLAG]: ",",

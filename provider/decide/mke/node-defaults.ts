@@ -6,13 +6,12 @@
  * A "profile" is a k0s worker profile: a named kubelet configuration that a node selects with `--profile`. MKE calls
  * its controllers "managers".
  */
-import { lastFlagValue, flagNames, splitFlag, allFlagValues } from "../../model/flags";
+import { lastFlagValue, flagNames, splitFlag, allFlagValues, DATA_DIR, KUBELET_EXTRA_ARGS } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
 import type { MkeConfigObject } from "../../model/mke";
 import { MKE_VERSION_LABEL } from "../host/component-versions";
-import { DATA_DIR, runningDirectories } from "../host/directories";
-import { KUBELET_EXTRA_ARGS } from "../host/unit-flags";
+import { runningDirectories } from "../host/directories";
 import { k0sUnitOf } from "../state/scenario";
 
 const PROFILE_FLAG = "--profile";

@@ -7,8 +7,8 @@ import { type CheckOutcome, type NodeHealth, PASSED, filterHealth } from "../../
 import { parseJsonObject } from "../../model/raw-object";
 import type { SystemRollout } from "../../model/system-pods";
 import { nonPassingChecks } from "../state/health";
-import type { SettingChange } from "./changes";
-import { LOCAL_BALANCER, isBelowAny } from "./table";
+import type { SettingChange } from "../../model/settings/changes";
+import { LOCAL_BALANCER, isBelowAny } from "../../model/settings/table";
 
 /** Only the holder of this Lease applies k0s's manifests. */
 export const LEADER_LEASE = "k0s-endpoint-reconciler";

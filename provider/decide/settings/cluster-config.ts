@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { type ConfigEdit, applyEdit, readReplacedValues } from "../../model/config-edit";
 import { type Field, type FieldPath, formatPath, listFields, readField, withField } from "../../model/config-fields";
 import type { RawObject } from "../../model/raw-object";
-import { isClusterWideField } from "./table";
+import { isClusterWideField } from "../../model/settings/table";
 
 /**
  * Applies an edit of `k0sConfig` to the ClusterConfig object of k0s's dynamic configuration. Administrators edit that

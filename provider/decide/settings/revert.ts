@@ -6,7 +6,7 @@ import type { StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { isMissing } from "../../model/raw-object";
 import { settingsWithVariables } from "../tasks/changes";
-import { ENCRYPTION } from "./table";
+import { ENCRYPTION } from "../../model/settings/table";
 
 const SETTING_INPUTS = ["k0sConfig", "installFlags", "environment"] as const;
 

@@ -8,7 +8,7 @@ import type { NodeInputs } from "../../model/inputs";
 import { findNodeByName } from "../../model/node-lookup";
 import { workerProfileOf } from "../host/worker-config";
 import { type ApiAccess, isLoopback } from "../plans/stranded-workers";
-import { EXTERNAL_ADDRESS, LOCAL_BALANCER_ENABLED, WORKER_PROFILES, findSettingRow } from "./table";
+import { EXTERNAL_ADDRESS, LOCAL_BALANCER_ENABLED, WORKER_PROFILES, findSettingRow } from "../../model/settings/table";
 
 export const PENDING_SETTINGS_ANNOTATION = "pulumi-mke/pending-settings";
 

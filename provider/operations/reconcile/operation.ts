@@ -13,7 +13,7 @@ import { openHost } from "../../adapters/ssh/pool";
 import { readEnvList } from "../../basics/env-list";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { directoriesToStore, withHostPaths } from "../../decide/host/layout";
-import { ALLOW_SETTINGS_ENV } from "../../decide/settings/table";
+import { ALLOW_SETTINGS_ENV } from "../../model/settings/table";
 import { unavailablePoolNodes, unavailableLimitFor } from "../../decide/state/pool";
 import { hasPartialChanges, ownHostOf } from "../../decide/tasks/facts";
 import { haveCommonAddress } from "../../model/addresses";

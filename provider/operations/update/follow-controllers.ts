@@ -4,7 +4,7 @@
  * the controllers, because the update of a later controller may be what unblocks an earlier one.
  */
 import { RefusedError } from "../../basics/errors";
-import { compareDeclaredSettings } from "../../decide/settings/changes";
+import { compareDeclaredSettings } from "../../model/settings/changes";
 import { hasDrift } from "../../model/drift";
 import type { StoredInputs } from "../../model/inputs";
 import type { NodeOutputs, WorkerSettingsRevision } from "../../state/outputs";

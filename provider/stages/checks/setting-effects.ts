@@ -17,7 +17,7 @@ import {
     namesWithEffect,
     refuseFixedSettings,
     settingWarnings,
-} from "../../decide/settings/changes";
+} from "../../model/settings/changes";
 import {
     EXTERNAL_ADDRESS,
     LOCAL_BALANCER,
@@ -25,8 +25,8 @@ import {
     SHARED_FIXED_SETTINGS,
     isBelowAny,
     isClusterWideField,
-} from "../../decide/settings/table";
-import type { SettingSources } from "../../decide/settings/values";
+} from "../../model/settings/table";
+import type { SettingSources } from "../../model/settings/values";
 import { departingControllers } from "../../decide/state/departing-nodes";
 import { respondingMembers } from "../../decide/state/external-address";
 import { ownershipMarkerOf } from "../../decide/state/identity";

@@ -9,7 +9,7 @@ import { redactUserValues } from "../../adapters/k0s/redact-values";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
-import { type SettingChange, namesWithEffect } from "../../decide/settings/changes";
+import { type SettingChange, namesWithEffect } from "../../model/settings/changes";
 import {
     CLUSTER_BASELINE_ANNOTATION,
     type ClusterBaseline,

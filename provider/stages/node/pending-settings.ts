@@ -2,7 +2,7 @@
 import { apiAccessOf } from "../../adapters/k0s/api-address";
 import { shortList } from "../../basics/text";
 import { OWNER_ANNOTATION } from "../../decide/host/names";
-import { EXTERNAL_ADDRESS, LOCAL_BALANCER_ENABLED } from "../../decide/settings/table";
+import { EXTERNAL_ADDRESS, LOCAL_BALANCER_ENABLED } from "../../model/settings/table";
 import { PENDING_SETTINGS_ANNOTATION, cutsOffWorkers, listPendingSettings } from "../../decide/settings/workers";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";

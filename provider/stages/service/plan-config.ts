@@ -7,7 +7,7 @@ import type { Deadline } from "../../basics/deadline";
 import { API_SERVER_ANNOTATION } from "../../decide/host/names";
 import { findFailingProcesses } from "../../decide/host/processes";
 import { isWorker } from "../../decide/plans/stranded-workers";
-import { type SettingChange, compareSettingValues } from "../../decide/settings/changes";
+import { type SettingChange, compareSettingValues } from "../../model/settings/changes";
 import { editClusterConfig } from "../../decide/settings/cluster-config";
 import { serverOfUrl } from "../../model/addresses";
 import type { ConfigEdit } from "../../model/config-edit";

@@ -11,9 +11,9 @@
  */
 import { redactUserValues } from "../../adapters/k0s/redact-values";
 import { parseServiceArgs, type InitSystem, unitPath, replaceServiceArgs } from "../../adapters/k0s/unit-file";
-import { type SettingChange, compareSettingValues, settingWarnings } from "../../decide/settings/changes";
-import { isReadAtStart, ENCRYPTION } from "../../decide/settings/table";
-import type { SettingSources } from "../../decide/settings/values";
+import { type SettingChange, compareSettingValues, settingWarnings } from "../../model/settings/changes";
+import { isReadAtStart, ENCRYPTION } from "../../model/settings/table";
+import type { SettingSources } from "../../model/settings/values";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { planFlagsChange, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
 import { settingsOf, lastGoodSettingsOf } from "../../decide/tasks/changes";

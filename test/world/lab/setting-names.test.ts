@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { describe, it } from "mocha";
 import { parse } from "yaml";
-import { findSettingRow } from "../../../provider/decide/settings/table";
+import { findSettingRow } from "../../../provider/model/settings/table";
 import { binaryIn } from "./from-blank";
 
 const binary = binaryIn("K0S_BINARY");

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { ErrorDetails } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { shellQuoteIfNeeded } from "../../basics/shell";
-import { containsUnknown, isMissing, isObject } from "../../model/raw-object";
+import { containsUnknown, isMissing, isObject } from "../raw-object";
 import {
     ALLOW_SETTINGS_ENV,
     DEFAULT_VALUES,

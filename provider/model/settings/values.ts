@@ -1,12 +1,10 @@
 /** Reduces a node's k0s.yaml, flags and environment to one value for each setting, however the setting is spelled. */
 import { isIPv6 } from "node:net";
 import { posix } from "node:path";
-import { formatPath, listFields } from "../../model/config-fields";
-import { allFlagValues, flagNames, listDisabledComponents } from "../../model/flags";
-import { parseRawArgs } from "../../model/raw-args";
-import { UNKNOWN, objectOrEmpty, stringify } from "../../model/raw-object";
-import { DATA_DIR } from "../host/directories";
-import { KUBELET_EXTRA_ARGS } from "../host/unit-flags";
+import { formatPath, listFields } from "../config-fields";
+import { allFlagValues, flagNames, listDisabledComponents, DATA_DIR, KUBELET_EXTRA_ARGS } from "../flags";
+import { parseRawArgs } from "../raw-args";
+import { UNKNOWN, objectOrEmpty, stringify } from "../raw-object";
 import { DEFAULT_VALUES } from "./table";
 
 /** Either a node's inputs, or the content of its files. */
