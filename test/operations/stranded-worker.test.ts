@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "mocha";
+import { parseDocument } from "yaml";
 import type { RawObject } from "../../provider/model/raw-object";
 import { differences } from "../world/engine/convergence";
 import { deleteEtcdData } from "../world/engine/manual-changes";
@@ -7,6 +8,7 @@ import { apiServerOf } from "../world/engine/queries";
 import { useShortLockRelease, runUntilKilled, ChangeRecorder, TestCluster } from "../world/support/test-cluster";
 import { controller } from "../world/support/provider";
 
+const K0S_YAML = "/etc/k0s/k0s.yaml";
 const KUBELET_CONF = "/var/lib/k0s/kubelet.conf";
 
 describe("a worker whose only controller is down", () => {
@@ -26,6 +28,19 @@ describe("a worker whose only controller is down", () => {
         deleteEtcdData(world.sim.getHost("c1"));
         world.sim.getHost("w1").stopService();
         await world.sim.runFor(180);
+    }
+
+    /** k0s has the address in its certificates, as the kubelet requires, but not as its external address. */
+    async function addBalancer(address: string): Promise<void> {
+        world.sim.addLoadBalancer(address, ["c2", "c3"]);
+        for (const host of ["c2", "c3"].map((name) => world.sim.getHost(name))) {
+            const config = parseDocument(host.files.text(K0S_YAML) ?? "");
+            config.setIn(["spec", "api", "sans"], [address]);
+            host.files.write(K0S_YAML, String(config));
+            host.stopService();
+            host.startService();
+            await world.sim.runFor(60);
+        }
     }
 
     function assertRedirected(outs: RawObject): void {
@@ -63,7 +78,7 @@ describe("a worker whose only controller is down", () => {
     it("keeps a working virtual IP that cluster.controllers has listed", async () => {
         const host = world.sim.getHost("w1");
         const virtual = host.address.replace(/\d+$/, "9");
-        world.sim.addLoadBalancer(virtual, ["c2", "c3"]);
+        await addBalancer(virtual);
         host.files.write(KUBELET_CONF, (host.files.text(KUBELET_CONF) ?? "").replace(apiServerOf(host), virtual));
         host.stopService();
         const connection = { ...world.sim.connectionArgs("c2"), dialErrorLimit: 0, perDialTimeout: 1 };
@@ -76,7 +91,7 @@ describe("a worker whose only controller is down", () => {
         const { sim } = world;
         const host = sim.getHost("w1");
         const balancer = host.address.replace(/\d+$/, "9");
-        sim.addLoadBalancer(balancer, ["c2", "c3"]);
+        await addBalancer(balancer);
         host.files.write(KUBELET_CONF, (host.files.text(KUBELET_CONF) ?? "").replace(apiServerOf(host), balancer));
         host.stopService();
         assert.equal((await repairWorker())["status"], "ready");
