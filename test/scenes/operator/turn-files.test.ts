@@ -28,16 +28,20 @@ function watchDropIns(scene: Scene, name: string): void {
 
 describeScenes("an update of files", __filename, [
     {
-        title: "keeps a file that k0s.yaml names until the setting is overridden",
+        title: "keeps a file that k0s.yaml names until the setting is overridden or reverted",
         start: { cp: "c1" },
         async play(scene) {
             const host = scene.sim.getHost("c1");
             await scene.up({ plane: { files, k0sConfig } });
-            for (const plane of [{}, { k0sConfig }, { k0sConfig, restartTriggers: [1] }])
+            for (const plane of [{ k0sConfig }, { k0sConfig, restartTriggers: [1] }])
                 assert.match(await scene.tryUp({ plane }), /still needs: .*audit.yaml[^]*Nothing was changed/);
             assert.ok(host.files.exists(POLICY));
             await scene.up({ plane: { k0sConfig: withArgument("audit-policy-file", "") } });
             assert.ok(!host.files.exists(POLICY));
+            await scene.up({ plane: { files, k0sConfig } });
+            await scene.up();
+            assert.ok(!host.files.exists(POLICY));
+            assert.doesNotMatch(host.files.text("/etc/k0s/k0s.yaml") ?? "", /audit/);
         },
     },
     {
