@@ -8,7 +8,7 @@ import {
     type Overrides,
     resolveLocalFiles,
 } from "../provider/hosts-file";
-import { objectOrEmpty, type RawObject } from "../provider/model/raw-object";
+import type { RawObject } from "../provider/model/raw-object";
 import { type Code, code, comment } from "./code";
 import { ExpressionBuilder } from "./convert-values";
 
@@ -16,12 +16,6 @@ import { ExpressionBuilder } from "./convert-values";
  * How to name hosts that the file leaves unnamed: by address, as `hostsFromFile` does, or by position (c1, w1).
  */
 export type NamingScheme = "address" | "position";
-
-/** Sets `protection: "strict"`, unless the file chooses a protection or waives it. */
-function withProtection(value: unknown): RawObject {
-    const drain = objectOrEmpty(value);
-    return drain["onFailure"] === "continue" ? drain : { protection: "strict", ...drain };
-}
 
 /**
  * Generates a Pulumi program that adopts the nodes of a hosts file. `directory` is the file's directory, relative to
@@ -56,11 +50,11 @@ export function generateProgram(
         // Require adoption by default: a listed host that is not a node yet is more likely a mistake in the file
         // than a host that should join.
         const args = {
+            defaults: "v1",
             host,
             cluster: code`cluster`,
             connection,
             ...otherInputs,
-            drain: withProtection(inputs["drain"]),
             adopt: adopt ?? "required",
         };
         return [

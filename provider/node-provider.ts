@@ -3,6 +3,7 @@ import { trackOperation } from "./basics/engine";
 import type { Log } from "./basics/log";
 import { expandControllers } from "./inputs/controllers";
 import { withMachineDefaults } from "./inputs/machine-defaults";
+import { withSelectedDefaults } from "./model/defaults";
 import type { StoredInputs, NodeKind } from "./model/inputs";
 import type { CheckResult } from "./inputs/check";
 import { nodeKey } from "./model/owner";
@@ -87,7 +88,8 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
         return load.state().encodeOutputs(outs);
     };
     return {
-        async check(olds, news) {
+        async check(olds, programInputs) {
+            const news = withSelectedDefaults(programInputs);
             const { inputs, failures: inputFailures } = load.check().check(kind, withMachineDefaults(olds, news));
             // The provider cannot read the Pulumi program. It learns the declared nodes and their dependencies from
             // these calls.

@@ -105,13 +105,13 @@ export interface NodeArgs {
     waitFor?: Input<"ready" | "registered">;
     /**
      * With `live`, a preview also checks the planned change on the host and in the cluster, without writing to them, and fails if
-     * `pulumi up` is certain to refuse it. `PULUMI_MKE_PREVIEW` takes precedence. Default `offline`.
+     * `pulumi up` is certain to refuse it. `PULUMI_MKE_PREVIEW` takes precedence. Default `offline`, or `live` with `defaults: "v1"`.
      */
     preview?: Input<"offline" | "live">;
     /**
-     * Selects the recommended behaviour. With `v1`, the node restarts to load a worker setting that the controllers'
-     * `k0sConfig` changes, such as its worker profile, and a run that removes a controller cannot also change a
-     * cluster-wide setting. Default: that of the control plane whose `cluster` the node takes.
+     * Selects the recommended defaults. `v1` means `drain.protection: "strict"`, `preview: "live"`, `maxUnavailable: 1`, a
+     * `drain.concurrency` that follows `maxUnavailable`, a kubeconfig that fails over, and more (docs/inputs.md#defaults). Explicit
+     * inputs win, and setting it changes no node. Default: that of the control plane whose `cluster` the node takes.
      */
     defaults?: Input<"v1">;
     /** How the node is drained before a removal, an upgrade or maintenance. A change applies to later operations. */

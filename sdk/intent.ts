@@ -15,12 +15,13 @@
  */
 import type * as pulumi from "@pulumi/pulumi";
 import { omitUndefined } from "../provider/basics/omit-undefined";
+import { requestedProtection } from "../provider/model/defaults";
 import type { NodeKind } from "../provider/model/inputs";
 import type { DeclaredGroup, DeclaredHost, ClusterLinks } from "../provider/model/manifest";
 import { objectOrEmpty } from "../provider/model/raw-object";
 import { declareGroup, manifestForNextNode } from "./manifest";
 import { type Lifecycle, type ListedHost, parseLifecycle } from "../provider/model/intent";
-import type { MkeControllerNodeArgs, NodeArgs } from "./args";
+import type { MkeControllerNodeArgs, MkeWorkerNodeArgs, NodeArgs } from "./args";
 import type { Dependents } from "./dependents";
 import { findClusterLinks } from "./cluster-links";
 import type { IntentInputs } from "./intent-inputs";
@@ -33,8 +34,8 @@ import { lineageOf } from "./sdk-internals";
  * pool, the provider learns the pool's current settings from the `intent` of the remaining nodes.
  */
 type RemovalSettings = Pick<
-    MkeControllerNodeArgs,
-    "onUnreachable" | "allowStrandedWorkers" | "lock" | "preflight" | "drain" | "hooks"
+    MkeControllerNodeArgs & MkeWorkerNodeArgs,
+    "onUnreachable" | "allowStrandedWorkers" | "lock" | "preflight" | "drain" | "hooks" | "defaults" | "pool"
 >;
 
 interface ComponentHost extends RemovalSettings {
@@ -106,16 +107,17 @@ export function declareMachineInputs(component: pulumi.Resource, name: string, i
 export function declareIntent(component: pulumi.Resource, declaration: ComponentDeclaration): void {
     const { kind, name, hostSpecs, opts, joinsFirst, minControllers, dependents, isWholeCluster } = declaration;
     const prefix = buildOwnerId(`${name}-`, component);
+    const { onUnreachable, allowStrandedWorkers, lock, preflight, drain, hooks, defaults, pool } = declaration.settings;
+    const isStrict = !(drain instanceof Promise) && requestedProtection(defaults, objectOrEmpty(drain)) === "strict";
     const group: DeclaredGroup = {
         prefix,
         kind,
         hosts: hostSpecs.map(({ key, host, opts: hostOpts }) => toManifestHost(key, host, hostOpts)),
         isComponent: true,
         ...(isWholeCluster === true && { isWholeCluster }),
-        ...(objectOrEmpty(declaration.settings.drain)["protection"] === "strict" && { isStrict: true }),
+        ...(isStrict && { isStrict }),
     };
     declareGroup(group, declaration.links);
-    const { onUnreachable, allowStrandedWorkers, lock, preflight, drain, hooks } = declaration.settings;
     const hosts = encodeHostList(declaration);
     // The dependents' inputs include credentials. `sdk.secret(hosts).apply` marks the result as secret. The value of
     // `hosts` is not used.
@@ -131,7 +133,17 @@ export function declareIntent(component: pulumi.Resource, declaration: Component
         resetsOnDestroy: declaration.resetsOnDestroy,
         intent: definedFields({
             hosts,
-            settings: omitUndefined({ onUnreachable, allowStrandedWorkers, lock, preflight, drain, hooks }),
+            hostCount: hostSpecs.length,
+            settings: omitUndefined({
+                onUnreachable,
+                allowStrandedWorkers,
+                lock,
+                preflight,
+                drain,
+                hooks,
+                defaults,
+                pool,
+            }),
             joinsFirst,
             minControllers,
             cascadeLimit: declaration.cascadeLimit,

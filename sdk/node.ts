@@ -1,6 +1,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 import type { StoredController } from "../provider/model/inputs";
 import type { NodeArgs } from "./args";
+import { inheritedDefaults, offerDefaults } from "./inherited-defaults";
 import { intentProperties } from "./intent";
 import { watchManifestDelivery } from "./manifest";
 import { refuseImport } from "./options";
@@ -25,7 +26,7 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
     declare readonly labels: NodeResult["labels"];
     declare readonly taints: NodeResult["taints"];
     declare readonly startupTaints: NodeResult["startupTaints"];
-    declare readonly defaults: NodeResult["defaults"];
+    declare readonly defaults: NonNullable<NodeResult["defaults"]>;
     declare readonly waitFor: NodeResult["waitFor"];
     declare readonly preview: NodeResult["preview"];
     declare readonly upgrade: NodeResult["upgrade"];
@@ -87,6 +88,7 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
         resumeStackTraces();
         // Ensures that the list of declared nodes reaches the provider even if Pulumi skips the nodes that carry it.
         watchManifestDelivery(kind, this);
+        offerDefaults(this, inheritedDefaults(args).defaults);
         this.controllers = sdk.unsecret(this.cluster.apply(listControllerHosts));
     }
 }

@@ -63,7 +63,7 @@ export interface NodeResult {
     /** The `preview` input; undefined means `offline`. */
     readonly preview: Output<"offline" | "live" | undefined>;
     /** The `defaults` input. */
-    readonly defaults: Output<"v1" | undefined>;
+    readonly defaults?: Output<"v1" | undefined>;
     /** The `upgrade` input; undefined means `never`. */
     readonly upgrade: Output<"never" | "in-place" | undefined>;
     /** The `drain` input, with defaults applied. */

@@ -67,6 +67,7 @@ export interface NodeIntent extends Partial<ComponentIntent> {
 export interface ComponentIntent {
     /** `ListedHost[]` as JSON: one string keeps the requests of a large pool small. */
     readonly hosts: string;
+    readonly hostCount: number;
     /** The component's own removal settings, without per-host overrides. */
     readonly settings: RawObject;
     /**
@@ -121,6 +122,7 @@ export function parseIntent(value: unknown): NodeIntent {
         machine: asObject(raw.machine),
         hasSecretCommands: asBoolean(raw.hasSecretCommands),
         hosts: asString(raw.hosts),
+        hostCount: typeof raw.hostCount === "number" ? raw.hostCount : undefined,
         settings: asObject(raw.settings),
         minControllers: typeof raw.minControllers === "number" ? raw.minControllers : undefined,
         joinsFirst: asBoolean(raw.joinsFirst),

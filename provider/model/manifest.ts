@@ -18,7 +18,7 @@ export interface DeclaredGroup {
     readonly isComponent?: true;
     /** The group is a control plane whose `cluster` input lists no controllers besides its own hosts. */
     readonly isWholeCluster?: true;
-    /** The component sets `drain.protection: "strict"` as a plain value. */
+    /** The component sets `drain.protection: "strict"` or `defaults: "v1"` as a plain value. */
     readonly isStrict?: true;
 }
 
@@ -95,6 +95,8 @@ export interface DeclaredNode {
     readonly startupTaints?: readonly string[];
     /** True if this node replaces the resource's previous node in this run. */
     readonly isReplacement?: boolean;
+    /** `diff` has found an upgrade or a maintenance, and the update has not ended yet. */
+    readonly awaitsDrain?: boolean;
     /**
      * "declared": Pulumi has not called `check` for the node, because it is untargeted or skipped. "pending": `check`
      * was called, but the node has not joined.

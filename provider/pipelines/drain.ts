@@ -35,14 +35,17 @@ export function holdPoolSlot(operation: Operation, run: () => Promise<void>): Pr
  */
 export const evictPods = action(
     async (operation: Operation, conditions: DrainConditions, awaitsWorkloads: boolean) => {
-        const { handover, progress } = operation;
+        const { handover, inputs, progress } = operation;
         if (awaitsWorkloads && handover) {
             await copyVolumesAhead(operation);
             await waitForStartingPods(operation);
         }
         const recorded = await recordWorkloads(operation, awaitsWorkloads);
         await awaitSynced(operation, recorded, { isBeforeDrain: true });
-        if (recorded && handover && handover.kind !== "delete-first") await taintDepartingNodes(operation);
+        const taintsOthers = handover
+            ? recorded && handover.kind !== "delete-first"
+            : awaitsWorkloads && inputs.defaults === "v1";
+        if (taintsOthers) await taintDepartingNodes(operation);
         await cordonNode(operation);
         const drainRecord = await evictInOrder(operation, conditions, recorded);
         await waitForVolumeDetach(operation, conditions);

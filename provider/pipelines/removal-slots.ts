@@ -3,7 +3,9 @@
  * counts against `drain.concurrency`, and a pool slot against `pool.maxUnavailable`.
  */
 import { hasVolumeRule } from "../decide/workloads/rules";
+import { matchesVolumeAffinity } from "../decide/workloads/volumes";
 import type { HeldLock } from "../lock";
+import { findNodeByName } from "../model/node-lookup";
 import type { Operation } from "../stages/operation";
 
 type Failure = { readonly error: unknown } | undefined;
@@ -24,7 +26,8 @@ export class RemovalSlots {
         const { inputs, withDrainSlot } = this.operation;
         // Two nodes that give up local volumes at once could each count the other's replica as a copy. Two that
         // move volumes could each count on the same free space.
-        const concurrency = hasVolumeRule(inputs.drain, "move", "recreate", "abandon") ? 1 : inputs.drain.concurrency;
+        const concurrency =
+            inputs.drain.concurrency === 1 || (await mayRelocateVolumes(this.operation)) ? 1 : inputs.drain.concurrency;
         const { held, release } = await hold<Pick<HeldLock, "assertHeld">>((run) => withDrainSlot(run, concurrency));
         this.releaseDrain = release;
         return held;
@@ -43,6 +46,14 @@ export class RemovalSlots {
         this.releasePool = undefined;
         await release?.(failure);
     }
+}
+
+/** A volume that has been moved before moves again without a rule. */
+async function mayRelocateVolumes({ cluster, clusterFacts, inputs, nodeName }: Operation): Promise<boolean> {
+    if (hasVolumeRule(inputs.drain, "move", "recreate", "abandon")) return true;
+    const node = findNodeByName(clusterFacts.nodes, nodeName);
+    const volumes = await cluster.kube.storage.volumes();
+    return volumes.some((volume) => volume.movedFrom !== undefined && node && matchesVolumeAffinity(node, volume));
 }
 
 /** Enters `withSlot`, and stays inside it until `release` is called. */

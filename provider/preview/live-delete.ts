@@ -191,7 +191,9 @@ function reconstructInputs(
     const { privateAddress: _address, ...siblingInputs } = remainingNodeInputs;
     const { minControllers: _limit, ...clusterWithoutMinimum } = remainingNodeInputs.cluster;
     return completeInputs(kind, {
-        ...(component === undefined ? { cluster: clusterWithoutMinimum } : siblingInputs),
+        ...(component === undefined
+            ? { cluster: clusterWithoutMinimum, defaults: siblingInputs.defaults }
+            : siblingInputs),
         owner,
         host,
         nodeName,

@@ -30,6 +30,19 @@ export function skipIfInputsUnknown(previewInputs: RawObject): SkippedPreparatio
     return { skipped: `${names} not known yet${isNewMachine ? "; its machine may not exist yet" : ""}` };
 }
 
+/** The inputs that decide whether the old node of a replacement may leave. */
+const REMOVAL_INPUTS = ["drain", "onUnreachable", "allowStrandedWorkers", "preflight"];
+
+/**
+ * Once its unknown inputs are resolved, a resource may not be replaced after all. "v1" assumes that it is: the address of
+ * a new cloud instance is always unknown, and `pulumi up` would create every instance before the refusal.
+ */
+export function isRemovalTentative(previewInputs: RawObject): boolean {
+    return previewInputs["defaults"] === "v1"
+        ? REMOVAL_INPUTS.some((name) => containsUnknown(previewInputs[name]))
+        : skipIfInputsUnknown(previewInputs) !== undefined;
+}
+
 /** The controllers in `cluster` whose address and credentials are known. */
 export function knownControllers(previewInputs: RawObject): ControllerAddress[] {
     return parseControllers(expandControllers(previewInputs)["cluster"], []);

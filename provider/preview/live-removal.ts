@@ -92,8 +92,17 @@ export function checkRemoval(
             }
             // A refusal may no longer apply in the real run, so check the drain then too, if the host is reachable.
             const willDrain = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;
+            // "v1" does not count on another resource of the run to relax a budget. No budget keeps a broken node.
+            const isBudgetFinal =
+                inputs.defaults === "v1" &&
+                plan.kind === "remove" &&
+                isStillInService(existingNodePlans.facts, plan) &&
+                (!isTentative || removal.hasCertainLosses === true);
+            const drainContext = isBudgetFinal
+                ? { ...forecastContext, runsLast: false, isTentative: false }
+                : forecastContext;
             if (willDrain)
-                await report.checkDrain(kube, { nodeName, settings: removal.drain, isRemoval: true }, forecastContext);
+                await report.checkDrain(kube, { nodeName, settings: removal.drain, isRemoval: true }, drainContext);
             return true;
         },
     });

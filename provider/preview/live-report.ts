@@ -151,7 +151,12 @@ export class LiveReport {
                 this.warn(`${what}; after ${deleteAfterSeconds} s the pods that a budget holds are deleted`);
             else if (!isDrainFatal(budget, failsOnTimeout(settings) ? "fail" : "continue", forecastContext))
                 this.warn(what + describeDrainTimeout(settings));
-            else this.failure ??= new RefusedError({ stage: "previewing the drain", what, advice: BUDGET_ADVICE });
+            else
+                this.failure ??= new RefusedError({
+                    stage: "previewing the drain",
+                    what,
+                    advice: [BUDGET_ADVICE, OTHER_RESOURCES_ADVICE],
+                });
         }
     }
 }

@@ -22,7 +22,7 @@ import type { Run } from "../run/run";
 import { inputsFromOutputs, type NodeOutputs, diagnosticRowOf } from "../state/outputs";
 import { checkCreateAfterReset, checkBootstrap, checkCreate, JOIN_SUBJECT } from "./live-create";
 import { checkDelete } from "./live-delete";
-import { knownControllers, resolvePreviewInputs, skipIfInputsUnknown } from "./live-inputs";
+import { knownControllers, resolvePreviewInputs, skipIfInputsUnknown, isRemovalTentative } from "./live-inputs";
 import { checkRemoval, removalSubject } from "./live-removal";
 import { type LivePreviewContext, LiveReport } from "./live-report";
 import { EarlierSteps } from "./live-steps";
@@ -164,8 +164,7 @@ async function previewReplace(
         .removed.some(({ token, memberId }) => (kind === "worker" ? token === old.token : memberId === old.memberId));
     if (!isRetained && !isRemovedByEarlierStep) {
         const inputs = run.removalInputs(old);
-        // Once its unknown inputs are resolved, the resource may not be replaced after all.
-        const isTentative = skipIfInputsUnknown(previewInputs) !== undefined;
+        const isTentative = isRemovalTentative(previewInputs);
         // `runsLast`: unless Pulumi deletes first, it postpones the delete until all creates and updates are done.
         const removal = { inputs, clusterId, state: old, drain: inputs.drain, runsLast: !deletesFirst, isTentative };
         const pendingSuccessor = { owner: old.owner, keepsVolumes: successorKeepsVolumes(old, previewInputs) };

@@ -2,6 +2,7 @@
 import { RefusedError } from "../basics/errors";
 import { formatCount } from "../basics/text";
 import { haveCommonAddress } from "../model/addresses";
+import { poolOf } from "../model/defaults";
 import { type RawObject, objectOrEmpty, containsUnknown } from "../model/raw-object";
 import { describeShortfall, ONE_MACHINE_PER_RUN_ADVICE, CASCADE_LIMIT_INPUT } from "../model/cascade";
 import { nodeKindOf } from "../model/inputs";
@@ -81,7 +82,7 @@ export function refuseTooManyUnavailable(
     size: number,
     unavailableCount: number,
 ): RefusedError | undefined {
-    const { maxUnavailable = size } = objectOrEmpty(news["pool"]);
+    const { maxUnavailable = size } = objectOrEmpty(old.role === "worker" && poolOf(news));
     if (unavailableCount < 2 || containsUnknown(maxUnavailable)) return undefined;
     // `minimum` nodes must stay. The component may pass that number in a hidden input. Otherwise it follows from
     // `maxUnavailable`.

@@ -85,7 +85,7 @@ class ChangeReview {
         // Pulumi calls `check` twice for a resource that it replaces.
         if (this.reviewedResources.has(key)) return;
         this.reviewedResources.add(key);
-        this.warnOfIgnoredWaiver(inputs);
+        this.warnOfWaiver(inputs);
         // Pulumi does not call a provider to preview deletes, so they are found by comparing the old and new host
         // lists.
         for (const change of await this.hostListReview.afterCheck(olds, inputs))
@@ -104,13 +104,12 @@ class ChangeReview {
     }
 
     /** Not an error, because the stored inputs that Pulumi passes back under `ignoreChanges` have both values too. */
-    private warnOfIgnoredWaiver(inputs: RawObject): void {
-        if (this.hasWarnedOfWaiver || objectOrEmpty(inputs["drain"])["protection"] !== "strict") return;
+    private warnOfWaiver(inputs: RawObject): void {
+        const warning = describeWaiver(inputs);
+        if (this.hasWarnedOfWaiver || warning === undefined) return;
         if (this.run.program.explicitDrain(inputs as unknown as NodeOutputs)?.["onFailure"] !== "continue") return;
         this.hasWarnedOfWaiver = true;
-        logOf(inputs).warn(
-            '`drain.onFailure: "continue"` has no effect on a healthy node under `drain.protection: "strict"`',
-        );
+        logOf(inputs).warn(`\`drain.onFailure: "continue"\` ${warning}`);
     }
 
     /**
@@ -329,6 +328,15 @@ interface ReplacementOrder {
     readonly deletesFirst: boolean;
     /** False if all inputs that would force the replacement are still unknown, so it may not take place. */
     readonly isCertain: boolean;
+}
+
+/** What an explicit `drain.onFailure: "continue"` does to a program that also asks for strict protection. */
+function describeWaiver({ drain, defaults }: RawObject): string | undefined {
+    const { protection } = objectOrEmpty(drain);
+    if (protection === "strict") return 'has no effect on a healthy node under `drain.protection: "strict"`';
+    return protection === undefined && defaults === "v1"
+        ? 'switches off the protection of `defaults: "v1"`, so a removal may erase data. Delete it, or set `drain.protection`'
+        : undefined;
 }
 
 /** The environment variable takes precedence over the input `preview`. */

@@ -93,13 +93,17 @@ export function withCurrentSettings(stored: NodeInputs, programInputs: RawObject
         withCredentials(controller, connections.get(controller.host)),
     );
     const lock = pickIfKnown(programInputs["lock"], "adoptStale");
+    // Without "v1", a delete keeps its stored concurrency. drain-settings.ts merges the other fields of `drain`.
+    const drain = programInputs["defaults"] === "v1" && pickIfKnown(programInputs["drain"], "concurrency");
     const preflight = pickIfKnown(programInputs["preflight"], "maxNotReadyWorkers");
     return {
         ...withCredentials(stored, connections.get(stored.host)),
         ...pickIfKnown(programInputs, "onUnreachable"),
         ...pickIfKnown(programInputs, "allowStrandedWorkers"),
         ...pickIfKnown(programInputs, "waitFor"),
+        ...pickIfKnown(programInputs, "defaults"),
         cluster: { ...stored.cluster, ...pickIfKnown(programInputs["cluster"], "minControllers"), controllers },
+        ...(drain && { drain: { ...stored.drain, ...drain } }),
         ...(lock && { lock: { ...stored.lock, ...lock } }),
         ...(preflight && { preflight: { ...stored.preflight, ...preflight } }),
     };

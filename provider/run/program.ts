@@ -15,6 +15,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { haveCommonAddress } from "../model/addresses";
+import { requestsMaintenance } from "../model/maintenance";
 import { type RawObject, objectOrEmpty, containsUnknown, isObject, isMissing } from "../model/raw-object";
 import type { BootstrapTicket } from "../model/bootstrap";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
@@ -226,6 +227,7 @@ export class Program {
         entry.clusterId = clusterId;
         entry.isReplacement = isReplaced;
         if (!isReplaced) entry.machineId = machineId;
+        entry.awaitsDrain = !isReplaced && requestsDrain(olds, news);
         entry.progress = isReplaced || status === "joining" ? "pending" : "joined";
     }
 
@@ -241,7 +243,8 @@ export class Program {
     /** Records a successful create or update. The status "joining" means that the join is still unfinished. */
     recordApplied(outs: NodeOutputs): void {
         const { status, clusterId, machineId } = outs;
-        if (status !== "joining") this.updateEntryIfKnown(outs, { clusterId, machineId, progress: "joined" });
+        if (status !== "joining")
+            this.updateEntryIfKnown(outs, { clusterId, machineId, progress: "joined", awaitsDrain: false });
     }
 
     /** Records that Pulumi has called `delete`. In a destroy, these calls are the only evidence of its extent. */
@@ -317,7 +320,11 @@ export class Program {
     }
 
     componentOf(node: NodeResourceId): Component | undefined {
-        return this.components.get(this.lifecycleOf(node).component ?? "");
+        return this.findComponent(this.lifecycleOf(node).component);
+    }
+
+    findComponent(prefix = ""): Component | undefined {
+        return this.components.get(prefix);
     }
 
     /** If the user has removed this stored node from a component's `hosts`, returns that component. */
@@ -455,4 +462,9 @@ function toReplacedNode(olds: NodeOutputs, { inputs, storedLifecycle }: CheckRec
     const { protect: _, ...stored } = storedLifecycle ?? parseLifecycle(olds.lifecycle);
     const { retainOnDelete } = parseLifecycle(inputs["lifecycle"]);
     return { ...olds, lifecycle: { ...stored, ...(retainOnDelete && { retainOnDelete }) } };
+}
+
+function requestsDrain(olds: NodeOutputs, news: RawObject): boolean {
+    const { version } = objectOrEmpty(news["k0s"]);
+    return requestsMaintenance(olds, news) || (news["upgrade"] === "in-place" && version !== olds.k0sVersion);
 }

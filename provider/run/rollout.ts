@@ -101,6 +101,11 @@ export class Rollout {
         return canaryTurn === undefined ? run() : canaryTurn.result;
     }
 
+    /** True if no update is running or queued. Pulumi may still start more. */
+    get isIdle(): boolean {
+        return this.phases.size === 0;
+    }
+
     recordCanaryPassed({ group }: TurnQueue): void {
         this.groupsPastCanary.add(group);
     }

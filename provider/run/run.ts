@@ -71,6 +71,7 @@ export class Run {
     /** By cluster ID: the state of the rolling update. */
     private readonly rollouts = new Map<string | undefined, Rollout>();
     private readonly drainMemories = new Map<string, DrainMemory>();
+    private readonly withdrawals = new Map<string | undefined, Map<string, unknown>>();
     private readonly backups = new Map<string, RunBackups>();
     /**
      * The stored outputs of workers, by cluster and machine ID. They let another node's operation connect to a worker
@@ -134,7 +135,7 @@ export class Run {
     }
 
     drainMemoryOf(clusterId: string): DrainMemory {
-        const memory = this.drainMemories.get(clusterId) ?? { baselines: new Map() };
+        const memory = this.drainMemories.get(clusterId) ?? { baselines: new Map(), cordonedNames: new Set() };
         this.drainMemories.set(clusterId, memory);
         return memory;
     }
@@ -177,6 +178,19 @@ export class Run {
         const backups = this.backups.get(clusterId) ?? {};
         this.backups.set(clusterId, backups);
         return backups;
+    }
+
+    /** See `Withdrawals.receipts`. */
+    withdrawalsOf(clusterId: string | undefined): Map<string, unknown> {
+        const receipts = this.withdrawals.get(clusterId) ?? new Map<string, unknown>();
+        this.withdrawals.set(clusterId, receipts);
+        return receipts;
+    }
+
+    findControllerOutputs(clusterId: string, memberId = ""): RawObject | undefined {
+        return [...this.latestOutputs.values()].find(
+            (outputs) => outputs["clusterId"] === clusterId && outputs["memberId"] === memberId,
+        );
     }
 
     findWorkerOutputs(clusterId: string, machineId: string): RawObject | undefined {

@@ -74,7 +74,7 @@ export interface MkeControlPlaneArgs extends ControllerInputs {
     /**
      * Points `kubeconfig` at the first usable controller if the first one is not usable. The kubeconfig then changes, so set
      * `clusterIdentifier` on the Kubernetes provider first, or it can replace everything it deployed. Has no effect if the
-     * cluster has an external address. Default `false`, which only warns.
+     * cluster has an external address. Default: `true` with `defaults: "v1"`; otherwise `false`, which only warns.
      */
     kubeconfigFailover?: pulumi.Input<boolean>;
     /**

@@ -34,8 +34,8 @@ interface WorkerPoolArgs extends Omit<MkeWorkerPoolArgs, "hosts" | "machine" | "
     hosts: Readonly<Record<string, WorkerArgs>>;
 }
 
-/** A control plane and its worker pools. `connection`, `k0s` and `upgrade` apply to each of them unless it sets its own. */
-export interface ClusterComponentArgs extends Pick<NodeArgs, "connection" | "k0s" | "upgrade"> {
+/** A control plane and its worker pools. `defaults`, `connection`, `k0s` and `upgrade` apply to each of them unless it sets its own. */
+export interface ClusterComponentArgs extends Pick<NodeArgs, "defaults" | "connection" | "k0s" | "upgrade"> {
     /** The controllers. */
     controlPlane: ControlPlaneArgs;
     /** Worker pools, by name. Default: none. */

@@ -12,6 +12,7 @@ describe("parseIntent", () => {
         machine: { nodeName: "w1" },
         hasSecretCommands: true,
         hosts: '[{"key":"w1"}]',
+        hostCount: 3,
         settings: { onUnreachable: "fail" },
         minControllers: 3,
         joinsFirst: true,

@@ -17,6 +17,10 @@ export const POOL_ANNOTATION = "pulumi-mke/pool";
 export const CORDON_ANNOTATION = "pulumi-mke/cordoned";
 /** The `key:Effect` of the `drain.evictTaint` that pulumi-mke has set and must remove. */
 export const EVICT_TAINT_ANNOTATION = "pulumi-mke/evict-taint";
+/** Kubernetes takes a Node with this label out of the load balancers of Services. */
+export const BALANCER_EXCLUSION_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
+/** Present if pulumi-mke has set `BALANCER_EXCLUSION_LABEL` for a drain, and must remove it. */
+export const BALANCER_EXCLUSION_ANNOTATION = "pulumi-mke/excluded-from-balancers";
 /** The comma-separated keys of the labels that pulumi-mke has set. It removes only these. */
 export const LABELS_ANNOTATION = "pulumi-mke/labels";
 

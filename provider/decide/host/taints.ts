@@ -103,7 +103,7 @@ function isSameTaint(a: NodeTaint, b: NodeTaint): boolean {
 }
 
 const DEPARTING_TAINT_KEY = "pulumi-mke/departing";
-/** Keeps evicted pods off the other Nodes that the same run removes, if the remaining Nodes have room. */
+/** Keeps evicted pods off the other Nodes that the same run drains, if the remaining Nodes have room. */
 export const DEPARTING_TAINT: NodeTaint = { key: DEPARTING_TAINT_KEY, effect: "PreferNoSchedule" };
 
 export function hasDepartingTaint({ taints }: Pick<NodeObject, "taints">): boolean {

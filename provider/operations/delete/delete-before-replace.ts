@@ -10,6 +10,7 @@
 import { toRefusedError } from "../../decide/plans/refusal";
 import { checkRunGuards } from "../../decide/plans/run-guards";
 import { expandControllers } from "../../inputs/controllers";
+import { poolOf } from "../../model/defaults";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
 import { resolveMaxUnavailable } from "../../model/pool";
 import type { ReplacementTurn } from "../../run/replacement-turns";
@@ -98,8 +99,8 @@ function checkAndPlanTurn(run: Run, oldState: NodeOutputs): Promise<ReplacementT
  * whether it runs workloads.
  */
 function replacementLimitFor({ program }: Run, node: NodeInputs): number | undefined {
-    const { role, pool } = node;
-    if (role !== "worker") return 1;
+    if (node.role !== "worker") return 1;
+    const pool = poolOf(node);
     // If the pool's workers are standalone resources, its size is unknown here. A percentage in `maxUnavailable` then
     // allows one replacement at a time.
     return pool && resolveMaxUnavailable(pool.maxUnavailable, program.componentOf(node)?.hosts.length ?? 0);

@@ -13,12 +13,13 @@ import { openHost } from "../../adapters/ssh/pool";
 import { readEnvList } from "../../basics/env-list";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { directoriesToStore, withHostPaths } from "../../decide/host/layout";
+import { DEFAULT_POOL } from "../../model/defaults";
 import { ALLOW_SETTINGS_ENV } from "../../model/settings/table";
 import { unavailablePoolNodes, unavailableLimitFor } from "../../decide/state/pool";
 import { hasPartialChanges, ownHostOf } from "../../decide/tasks/facts";
 import { haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
-import { nodeKindOf, type PoolInputs } from "../../model/inputs";
+import { nodeKindOf } from "../../model/inputs";
 import type { RawObject } from "../../model/raw-object";
 import { acceptedDegradedFromEnv } from "../../run/permissions";
 import type { Run } from "../../run/run";
@@ -30,9 +31,6 @@ import { peersOf } from "./peers";
 import type { Session } from "./session";
 import { openTarget } from "./target";
 import type { ReconcileRound } from "./task";
-
-/** Workers without `maxUnavailable` are upgraded, or restarted by `restartTriggers`, one at a time. */
-export const DEFAULT_POOL: PoolInputs = { name: "upgrade", maxUnavailable: 1 };
 
 /**
  * Waits for a slot of the node's pool, and holds the slot while `action` runs. A node without a pool does not wait.

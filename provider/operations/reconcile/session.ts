@@ -62,7 +62,7 @@ export interface ManagedNode extends TrackedNode {
     usesCurrentCredentials?: boolean;
     /** Hosts of the dead nodes (see `DeadNode`) that this operation has already tried to remove. */
     readonly attemptedRemovals: string[];
-    /** This operation completes a join that began earlier in this run, so cancellation treats the node as changed. */
+    /** This operation completes a join or cleans up after an earlier one, so cancellation treats the node as changed. */
     readonly isUnderway?: true;
     /**
      * Checks whether the operation may still proceed after waiting in a queue. Another node may have failed meanwhile.

@@ -21,8 +21,10 @@ import { unavailableLimitFor } from "../../decide/state/pool";
 import { isHealthyBaseline } from "../../decide/state/system-pods";
 import type { Plan } from "../../decide/tasks/facts";
 import { departingNodes, type NodeUpdate } from "../../decide/tasks/update";
+import { DEFAULT_POOL, poolOf } from "../../model/defaults";
 import { driftOf, otherDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
 import type { ObservedOutputs } from "../../model/outputs";
 import { updateNode } from "../../pipelines/update-node";
 import type { TurnQueue } from "../../run/rollout";
@@ -30,7 +32,7 @@ import { isHealthWaived } from "../../stages/node/node-host";
 import type { HostOperation } from "../../stages/operation";
 import { withAddedDrift } from "../../state/outputs";
 import { finishOperation } from "../observed-outputs";
-import { DEFAULT_POOL, hostOperationOf } from "../reconcile/operation";
+import { hostOperationOf } from "../reconcile/operation";
 import { isConnectionLost } from "../reconcile/retry-policy";
 import type { ReconcileRound } from "../reconcile/task";
 
@@ -82,10 +84,15 @@ export function blockedTurnOf({ blockers, awaitsControllerJoin }: NodeUpdate): B
  * - a restart that the `restartTriggers` input asks for (`changes.restart`);
  * - pointing a healthy kubelet at another API server (`repair.isPreventive`).
  *
- * It does not apply to an update that only changes k0s settings (safety.md 21).
+ * An update that only changes k0s settings is limited only under `defaults: "v1"` (safety.md 21).
  */
-function usesDefaultPool(plan: NodeUpdate): boolean {
-    return hasUpgradeOrMaintenance(plan) || plan.changes.restart || plan.repair.isPreventive === true;
+function usesDefaultPool(plan: NodeUpdate, inputs: NodeInputs): boolean {
+    return (
+        poolOf(inputs) === DEFAULT_POOL ||
+        hasUpgradeOrMaintenance(plan) ||
+        plan.changes.restart ||
+        plan.repair.isPreventive === true
+    );
 }
 
 /** Chooses the node's queue. Nodes with the same `group` share a queue, and `limit` of them may update at once. */
@@ -94,7 +101,7 @@ export function rolloutQueueOf({ session: { run }, facts: { inputs, nodeName, cl
     // `group` and `limit`, and run one at a time per node kind.
     const { isResumed } = plan;
     if (inputs.role !== "worker") return { group: "controllers", limit: 1, isResumed };
-    const { pool = usesDefaultPool(plan) ? DEFAULT_POOL : undefined } = inputs;
+    const { pool = usesDefaultPool(plan, inputs) ? DEFAULT_POOL : undefined } = inputs;
     if (pool !== undefined)
         return { group: `pool ${pool.name}`, limit: unavailableLimitFor(pool, nodeName, cluster.nodes), isResumed };
     // With the limit "canary", workers update one at a time until a worker passes its health checks. The rest then
@@ -110,7 +117,11 @@ export function turnOperationOf(round: TurnRound): HostOperation {
     // exactly as the program specifies them.
     const inputs = hasUpgradeOrMaintenance(plan) ? facts.requested : facts.inputs;
     return hostOperationOf(
-        { ...round, usesDefaultPool: usesDefaultPool(plan), departingNodeNames: departingNodes(facts).nodeNames },
+        {
+            ...round,
+            usesDefaultPool: usesDefaultPool(plan, inputs),
+            departingNodeNames: departingNodes(facts).nodeNames,
+        },
         { inputs: { ...inputs, drain: { ...inputs.drain, onFailure: "fail" } } },
     );
 }

@@ -3,16 +3,19 @@ import { Deadline } from "../../basics/deadline";
 import { silentLog } from "../../basics/log";
 import { bestEffort } from "../../basics/best-effort";
 import { connectCluster } from "../../cluster/helper";
+import { DEPARTING_TAINT } from "../../decide/host/taints";
 import { expandControllers } from "../../inputs/controllers";
 import { haveCommonAddress } from "../../model/addresses";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
 import { otherClusterError } from "../../model/refusals";
 import { upgradeTarget } from "../../model/upgrade";
 import type { Run } from "../../run/run";
+import { liftAllTaints } from "../../stages/node/departing-taint";
 import { markRetainedInputsSecret } from "../../state/deferred-update";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { needsMaintenance } from "../../state/pending-maintenance";
 import { isBehind } from "../../state/worker-settings";
+import { cleanUpAfter } from "../reconcile/clean-up";
 import { shortTimeoutSeconds } from "../reconcile/target";
 import { retireOldControllers } from "../upgrade/retire-controllers";
 import { defersCutOff, requireControllersDone, revisionAfterUpdate } from "./follow-controllers";
@@ -43,6 +46,8 @@ export async function update(run: Run, id: string, olds: NodeOutputs, newInputs:
     // be disrupted. `participant` represents this node in the rolling update.
     const rolloutEntry = rolloutEntryOf(request);
     const { rollout, participant } = rolloutEntry;
+    const participate = (action: () => Promise<UpdateResult>): Promise<UpdateResult> =>
+        rollout.participate(participant, action).finally(() => rollout.isIdle && liftRolloutTaints(run, olds, inputs));
     const revision = run.controllerStates.revisionOf(olds.clusterId);
     const followsControllers = isBehind(olds, revision, inputs.defaults);
     requireControllersDone(request, revision);
@@ -51,15 +56,21 @@ export async function update(run: Run, id: string, olds: NodeOutputs, newInputs:
     // `updateOrDefer`, the last argument lists the kinds of work to skip in this update.
     if (olds.status === "joining") result = await updateOrDefer(rolloutEntry, request, POSTPONE_ALL_BUT_REPAIR);
     else if (isUpgrade || needsMaintenance(olds, newInputs))
-        result = await rollout.participate(participant, () =>
-            stopRolloutOnFailure(request, runUpgradeOrMaintenance(rolloutEntry, request)),
-        );
+        result = await participate(() => stopRolloutOnFailure(request, runUpgradeOrMaintenance(rolloutEntry, request)));
     else if (isStateOnlyUpdate(olds, inputs) && !followsControllers) result = storeInputs(request);
-    else result = await rollout.participate(participant, () => updateOrDefer(rolloutEntry, request, ["upgrade"]));
+    else result = await participate(() => updateOrDefer(rolloutEntry, request, ["upgrade"]));
     const outs = { ...result.outs, workerSettings: revisionAfterUpdate(request, result.outs, revision) };
     run.controllerStates.recordApplied(outs, olds, { defersCutOff: defersCutOff(outs, newInputs) });
     // An update that is deferred to a later run keeps old input values in its outputs. Those values may be secrets.
     return { ...result, outs: markRetainedInputsSecret(reportVersionMismatch(outs), newInputs) };
+}
+
+/** Pulumi does not announce the end of a run, so the last running update lifts the taints. A later drain restores them. */
+async function liftRolloutTaints(run: Run, state: NodeOutputs, inputs: NodeInputs): Promise<void> {
+    const memory = run.drainMemoryOf(state.clusterId ?? "");
+    if (memory.hasTaintedNodes !== true) return;
+    memory.hasTaintedNodes = false;
+    await cleanUpAfter({ run, inputs, state }, `Nodes may keep the taint ${DEPARTING_TAINT.key}`, liftAllTaints);
 }
 
 /** True if saving the new inputs in the Pulumi state is enough, as for a change of `onUnreachable`. */

@@ -4,6 +4,7 @@ import { RefusedError } from "../../basics/errors";
 import type { HeldLock } from "../../lock";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
+import { excludeFromBalancers, includeInBalancers } from "./balancer-exclusion";
 import type { KubeletWatch } from "./kubelet-watch";
 import { type Operation, runsWorkloads } from "../operation";
 import { withDrainPolicy } from "./drain-policy";
@@ -21,7 +22,7 @@ const UNCORDON_STAGE = "un-cordoning";
 
 /**
  * Sets the cordon and its annotation in one patch. The annotation records that pulumi-mke may undo the cordon
- * (safety.md 13). A Node that another client has cordoned is left unchanged.
+ * (safety.md 13). A Node that another client has cordoned keeps that cordon.
  */
 export const cordonNode = stage(
     CORDON_STAGE,
@@ -30,9 +31,11 @@ export const cordonNode = stage(
         const { id, cluster, nodeName } = operation;
         const node = await cluster.kube.node(nodeName);
         if (node !== undefined) requireSameMachine(operation, node);
-        if (node?.unschedulable === true && node.annotations[CORDON_ANNOTATION] === undefined)
-            return nothingToDo("cordoned already");
-        await cluster.kube.setUnschedulable(nodeName, true, { [CORDON_ANNOTATION]: id });
+        const hasOtherCordon = node?.unschedulable === true && node.annotations[CORDON_ANNOTATION] === undefined;
+        if (!hasOtherCordon) await cluster.kube.setUnschedulable(nodeName, true, { [CORDON_ANNOTATION]: id });
+        operation.drainMemory?.cordonedNames.add(nodeName);
+        if (node !== undefined) await excludeFromBalancers(operation, node);
+        return hasOtherCordon ? nothingToDo("cordoned already") : undefined;
     },
     { retriesApi: true },
 );
@@ -65,6 +68,7 @@ export const uncordonNode = stage(
         if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
         const node = await cluster.kube.node(nodeName);
         await removeDrainTaints(operation, node);
+        await includeInBalancers(operation, node);
         if (node?.unschedulable !== true && node?.annotations[CORDON_ANNOTATION] === undefined)
             return nothingToDo("not cordoned");
         await makeSchedulable(operation);
@@ -80,6 +84,7 @@ export const removeOwnCordon = stage(
         const { cluster, heldLock, nodeName } = operation;
         const node = runsWorkloads(operation) ? await cluster.kube.node(nodeName) : undefined;
         await removeDrainTaints(operation, node);
+        await includeInBalancers(operation, node);
         if (node?.annotations[CORDON_ANNOTATION] === undefined) return nothingToDo("not cordoned by pulumi-mke");
         await heldLock.assertHeld();
         await makeSchedulable(operation);

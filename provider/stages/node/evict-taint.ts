@@ -1,4 +1,5 @@
 /** `drain.evictTaint` removes the pods that a drain leaves running, such as those of DaemonSets. */
+import { isDeepStrictEqual } from "node:util";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { ApiError } from "../../basics/errors";
 import { formatCount, shortList } from "../../basics/text";
@@ -91,12 +92,14 @@ async function removeEvictTaint(operation: Operation, node: NodeObject | undefin
 
 /** Kubernetes itself sets and removes taints at any moment, so a conflict is retried. */
 export async function changeTaints(
-    { cluster: { kube }, nodeName }: Operation,
+    { cluster: { kube }, nodeName }: Pick<Operation, "cluster" | "nodeName">,
     change: (node: NodeObject) => readonly NodeTaint[],
 ): Promise<void> {
     for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
         const node = await kube.node(nodeName);
-        if (node === undefined || (await kube.taintNode(nodeName, change(node), node.resourceVersion))) return;
+        // A concurrent drain may have made the same change.
+        if (node === undefined || isDeepStrictEqual(change(node), node.taints)) return;
+        if (await kube.taintNode(nodeName, change(node), node.resourceVersion)) return;
     }
     const what = `Node ${nodeName} was modified by another client during each of ${MAX_ATTEMPTS} attempts`;
     throw new ApiError({ stage: STAGE, what, retryable: true });

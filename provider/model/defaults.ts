@@ -1,0 +1,58 @@
+/** The values that the input `defaults: "v1"` gives to other inputs. docs/inputs.md has the table of all its effects. */
+import type { PoolInputs } from "./inputs";
+import { resolveMaxUnavailable } from "./pool";
+import { isMissing, isObject, objectOrEmpty, type RawObject, UNKNOWN } from "./raw-object";
+
+/** Workers without `maxUnavailable` are upgraded, or restarted by `restartTriggers`, one at a time. */
+export const DEFAULT_POOL: PoolInputs = { name: "upgrade", maxUnavailable: 1 };
+
+/**
+ * The limit on a worker's restarts and delete-first replacements. "v1" does not fill in the input `pool`, because a
+ * change of that input has to be written to the Node.
+ */
+export function poolOf<Pool>({
+    pool,
+    defaults,
+}: {
+    readonly pool?: Pool;
+    readonly defaults?: unknown;
+}): Pool | PoolInputs | undefined {
+    return pool ?? (defaults === "v1" ? DEFAULT_POOL : undefined);
+}
+
+/** The `drain.protection` that a program asks for, if any. An explicit `onFailure: "continue"` waives that of "v1". */
+export function requestedProtection(defaults: unknown, { protection, onFailure }: RawObject): unknown {
+    return protection ?? (defaults === "v1" && onFailure !== "continue" ? "strict" : undefined);
+}
+
+/**
+ * Fills in the values of "v1" as if the program had written them, before validation. The component's settings in
+ * `intent` get them too, because they govern the removal of a host that the program has dropped.
+ */
+export function withSelectedDefaults(news: RawObject): RawObject {
+    const intent = objectOrEmpty(news["intent"]);
+    const { settings, hostCount } = intent;
+    // The size of a pool of standalone nodes is unknown, so a percentage gives 1.
+    const poolSize = typeof hostCount === "number" ? hostCount : 0;
+    return {
+        ...withDrainDefaults(news, poolSize),
+        ...(news["defaults"] === "v1" && isMissing(news["preview"]) && { preview: "live" }),
+        ...(isObject(settings) && { intent: { ...intent, settings: withDrainDefaults(settings, poolSize) } }),
+    };
+}
+
+function withDrainDefaults(inputs: RawObject, poolSize: number): RawObject {
+    const { defaults, pool } = inputs;
+    const drain = inputs["drain"] ?? {};
+    if (defaults !== "v1" || !isObject(drain)) return inputs;
+    const protection = requestedProtection(defaults, drain);
+    const concurrency = drain["concurrency"] ?? concurrencyFor(objectOrEmpty(pool)["maxUnavailable"], poolSize);
+    return { ...inputs, drain: { ...drain, concurrency, ...(protection !== undefined && { protection }) } };
+}
+
+/** An invalid limit gives 1, so that validation reports only the input that the user wrote. */
+function concurrencyFor(limit: unknown, poolSize: number): number {
+    if (limit === UNKNOWN || (typeof limit !== "number" && typeof limit !== "string")) return 1;
+    const count = resolveMaxUnavailable(limit, poolSize);
+    return Number.isInteger(count) && count > 1 ? count : 1;
+}
