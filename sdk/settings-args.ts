@@ -44,7 +44,7 @@ export interface DrainArgs {
      * What stops the removal of a healthy node. `strict` (recommended): a lost volume, or a workload that does not recover,
      * except for anti-affine replicas that outnumber the remaining nodes.
      * `standard`: the same in a replacement, with exceptions; a shrink mostly warns. `none`: nothing, so data may be erased with only a
-     * warning. Default `standard`.
+     * warning. Default `standard`, or `strict` with `defaults: "v1"`.
      */
     protection?: Input<"strict" | "standard" | "none">;
     /** Cordon and drain the node before removal. If false, its pods stop without being evicted. Default true. */
@@ -63,7 +63,7 @@ export interface DrainArgs {
     onFailure?: Input<"continue" | "fail">;
     /**
      * Maximum number of nodes draining at once in the cluster, including those of other stacks. Must be at least 1.
-     * A removal that may move or recreate volumes uses 1. Default 1.
+     * A removal that may move or recreate volumes uses 1. Default 1, or `maxUnavailable` with `defaults: "v1"`.
      */
     concurrency?: Input<number>;
     /**
@@ -210,12 +210,18 @@ export interface HookArgs {
      */
     afterUpgrade?: Input<readonly Input<string>[]>;
     /**
-     * Commands that run after the drain and before a running k0s stops: for a restart, an upgrade, a maintenance or a removal. Use
-     * them to take the node out of a load balancer. Default: none.
+     * Commands that take the node out of a load balancer, and wait until it receives no new connections. They run before
+     * `beforeStop`. If a run removes several controllers, they run on all of them at once, possibly ahead of a controller's
+     * `beforeRemove` and drain, so they must not stop k0s. Requires `afterStart`. Default: none.
+     */
+    leaveBalancer?: Input<readonly Input<string>[]>;
+    /**
+     * Commands that run after the drain and before a running k0s stops: for a restart, an upgrade, a maintenance or a removal.
+     * Default: none.
      */
     beforeStop?: Input<readonly Input<string>[]>;
     /**
-     * Commands that undo `beforeStop`. They run when the change has ended, also if it has failed, and after a join. They must
+     * Commands that undo `leaveBalancer` and `beforeStop`. They run when the change has ended, also if it has failed, and after a join. They must
      * succeed if there is nothing to undo. Default: none.
      */
     afterStart?: Input<readonly Input<string>[]>;

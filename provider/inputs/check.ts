@@ -147,6 +147,7 @@ function checkCombinations(inputs: RawObject, report: ReportProblem): void {
     checkBackupDestination(objectOrEmpty(inputs["backup"]), report);
     checkRegistryCredentials(objectOrEmpty(inputs["registry"]), report);
     checkDrainSettings(objectOrEmpty(inputs["drain"]), report);
+    checkBalancerHooks(objectOrEmpty(inputs["hooks"]), report);
     checkDirectories(inputs, report);
     checkControllerLimits(objectOrEmpty(inputs["cluster"]), report);
     checkKubeletOnlyInputs(inputs, report);
@@ -254,6 +255,16 @@ function checkDrainSettings(drain: RawObject, report: ReportProblem): void {
         report("drain.deleteLocalData", 'cannot be "recreate" with drain.enabled: false');
     if (typeof deleteAfter === "number" && typeof timeout === "number" && deleteAfter >= timeout)
         report("drain.deleteBlockedPodsAfter", "must be less than drain.timeout");
+}
+
+function checkBalancerHooks({ leaveBalancer, afterStart = [] }: RawObject, report: ReportProblem): void {
+    if (
+        Array.isArray(leaveBalancer) &&
+        leaveBalancer.length > 0 &&
+        Array.isArray(afterStart) &&
+        afterStart.length === 0
+    )
+        report("hooks.leaveBalancer", "requires hooks.afterStart, which puts the node back into the load balancer");
 }
 
 function checkDirectories(inputs: RawObject, report: ReportProblem): void {

@@ -116,6 +116,7 @@ const hooks = object(
         // The hooks below have no default, because a default would cause a diff in stacks that predate them.
         beforeUpgrade: { shape: commands.shape },
         afterUpgrade: { shape: commands.shape },
+        leaveBalancer: { shape: commands.shape },
         beforeStop: { shape: commands.shape },
         afterStart: { shape: commands.shape },
     },

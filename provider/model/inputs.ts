@@ -190,6 +190,7 @@ export interface HookInputs {
     readonly afterRemove: readonly string[];
     readonly beforeUpgrade?: readonly string[];
     readonly afterUpgrade?: readonly string[];
+    readonly leaveBalancer?: readonly string[];
     readonly beforeStop?: readonly string[];
     readonly afterStart?: readonly string[];
 }

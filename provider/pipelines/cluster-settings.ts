@@ -25,7 +25,7 @@ import { writeManagedFiles } from "../stages/files/managed-files";
 import { waitForWorkingCluster, endTrialIfNodeIsDown } from "../stages/health/cluster-trial";
 import { waitForProcesses } from "../stages/health/processes";
 import { extendLockLease } from "../stages/hold-lock";
-import { runAfterStart, runBeforeStop } from "../stages/hooks";
+import { runAfterStart, runBeforeStop, runLeaveBalancer } from "../stages/hooks";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import { reconcileControlPlaneTaint } from "../stages/node/mark-node";
 import { clearPendingSettings, markPendingSettings, unmarkPendingSettings } from "../stages/node/pending-settings";
@@ -92,7 +92,7 @@ async function restartController(controller: HostOperation, verify?: Steps<HostO
     throwIfNodeRenamed(operation);
     try {
         await runSteps(operation, [
-            [runBeforeStop, prepareToStop, extendLockLease],
+            [runLeaveBalancer, runBeforeStop, prepareToStop, extendLockLease],
             step(restartWithNewSettings, { stopped: false }, () => undefined),
             [waitForK0sAfterRestart, verifyAfterRestart, waitForProcesses, waitForKubelet, verify],
         ]);

@@ -2,16 +2,17 @@
  * The removal of a controller or a worker. A drain can be undone, but leaving etcd and resetting the host cannot. So the
  * node leaves only after its workloads have recovered elsewhere (safety.md 38):
  *
- * check → drain → wait for recovery → `hooks.beforeStop` → check again ║ leave → finish
+ * check → drain → wait for recovery → `hooks.leaveBalancer` → `hooks.beforeStop` → check again ║ leave → finish
  *
  * A failure or Ctrl-C before ║ returns the node to service: the Node is uncordoned, and the user's `hooks.afterStart`
- * commands undo the user's `hooks.beforeStop` commands.
+ * commands undo those two hooks.
  */
 import { bestEffort } from "../basics/best-effort";
 import { throwIfCancelled } from "../basics/cancel-scope";
 import { ownershipMarkerOf } from "../decide/state/identity";
 import { protectsWorkloads } from "../decide/workloads/protection";
 import { runAfterStart, runBeforeStop } from "../stages/hooks";
+import { leaveBalancer } from "../stages/membership/leave-balancer";
 import { liftDepartingTaints } from "../stages/node/departing-taint";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";
 import type { HostContext, Operation } from "../stages/operation";
@@ -56,7 +57,7 @@ export const drainAndRemove = action(removeNode, listTitles);
 
 async function removeNode(operation: Operation, removal: Removal, sequence: RemovalSequence): Promise<void> {
     const { cluster, handover, inputs } = operation;
-    const { watch, hostToStop } = sequence;
+    const { watch } = sequence;
     // False for a broken node and in `pulumi destroy`. Such a removal does not wait for workloads.
     const isProtected = protectsWorkloads(handover);
     const slots = new RemovalSlots(operation);
@@ -81,7 +82,7 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
         if (drainRecord === undefined) await slots.releaseDrainSlot();
 
         phase = "stopping";
-        await runSteps(operation, runOn(hostToStop, runBeforeStop));
+        await runSteps(operation, stopHooksOf(sequence));
         await runRemovalPhaseChecks(operation, { ...removal, drainRecord }, "erase");
         if (isProtected) throwIfCancelled("removing the node", { isReversible: true });
         if (drainRecord !== undefined && !needsNodeDeletion) await deleteDrainRecord(cluster.kube, drainRecord);
@@ -104,6 +105,10 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
     await liftDepartingTaints(operation, { hasFailed: false });
 }
 
+function stopHooksOf({ hostToStop }: RemovalSequence): Steps<Operation> {
+    return hostToStop && [step(leaveBalancer, hostToStop), runOn(hostToStop, runBeforeStop)];
+}
+
 /** The stages of `removeNode` that run whatever pods the Node has, for the dry run. */
 function listTitles(operation: Operation, removal: Removal, sequence: RemovalSequence): string[] {
     const drains = sequence.shouldDrain && operation.inputs.drain.enabled;
@@ -115,7 +120,7 @@ function listTitles(operation: Operation, removal: Removal, sequence: RemovalSeq
         ]),
         ...(drains ? listDrainTitles(operation, { drainSlot: operation.heldLock }, { isRemoval: true }) : []),
         ...titlesOf(operation, [
-            runOn(sequence.hostToStop, runBeforeStop),
+            stopHooksOf(sequence),
             step(runRemovalPhaseChecks, removal, "erase"),
             sequence.leave,
             sequence.finish,

@@ -18,7 +18,7 @@ import { requireNoRevertedPeer } from "../stages/checks/setting-effects";
 import { takeBaseline, tolerateSystemPods } from "../stages/health/baseline";
 import { beginClusterTrial, waitForWorkingCluster } from "../stages/health/cluster-trial";
 import { hasUpgradeHooks } from "../stages/health/node-pods";
-import { hasHook, runAfterUpgrade, runBeforeUpgrade, runBeforeStop } from "../stages/hooks";
+import { hasHook, runAfterUpgrade, runBeforeUpgrade, runBeforeStop, runLeaveBalancer } from "../stages/hooks";
 import { runVerification, waitForCommands } from "../stages/maintenance/commands";
 import { completeMaintenance, recordMaintenance } from "../stages/maintenance/progress";
 import { backUpBefore, backUpBeforeUpgrade } from "../stages/membership/backup";
@@ -46,7 +46,7 @@ export interface UpdatePhases {
     /** Records the turn on the host and in annotations, so that a later run can resume it. */
     readonly recording: Steps<HostOperation>;
     readonly draining: Steps<HostOperation>;
-    /** Runs `hooks.beforeStop`, and applies the changes that the plan lists in `sequence`. */
+    /** Runs `hooks.leaveBalancer` and `hooks.beforeStop`, and applies the changes that the plan lists in `sequence`. */
     readonly changing: Steps<HostOperation>;
     /** Updates labels and taints, runs `hooks.afterStart` and uncordons the Node. */
     readonly returning: Steps<HostOperation>;
@@ -101,7 +101,7 @@ export function phasesOf(operation: HostOperation, update: CheckedUpdate): Updat
             isOnTrial && trial.captureFrom(beginClusterTrial, reconfigure.value?.changes ?? []),
         ],
         draining: needsTurn && drain && step(drainInSlot, { isUpdate: true }),
-        changing: [update.stopsK0s && runBeforeStop, step(changeNode, update, verification)],
+        changing: [update.stopsK0s && [runLeaveBalancer, runBeforeStop], step(changeNode, update, verification)],
         returning: step(relabelAndUncordon, update),
         verifying: endsTurn && step(verifyInService, update),
         checkingCluster: isOnTrial && [

@@ -16,7 +16,7 @@ import { formatCount } from "../basics/text";
 import type { HookInputs, NodeInputs } from "../model/inputs";
 import { redactCommandOutput, redactSecrets } from "../model/secrets";
 import type { InstallContext, HostContext } from "./operation";
-import { type TimeLimit, loggedStage, onlyIf, stage } from "./stage";
+import { type Action, type TimeLimit, loggedStage, onlyIf, stage } from "./stage";
 
 type Hook = keyof HookInputs;
 
@@ -25,6 +25,11 @@ const ifConfigured = (hook: Hook) => (context: Pick<HostContext, "inputs">) => h
 
 export function hasHook({ inputs }: Pick<HostContext, "inputs">, hook: Hook): boolean {
     return (inputs.hooks[hook] ?? []).length > 0;
+}
+
+/** The hook that takes this node out of a load balancer, to name in advice. */
+export function balancerHookOf(context: Pick<HostContext, "inputs">): Hook {
+    return hasHook(context, "leaveBalancer") ? "leaveBalancer" : "beforeStop";
 }
 
 /** Milliseconds between attempts while an earlier command is still running on the host. */
@@ -100,19 +105,24 @@ export const runAfterUpgrade = onlyIf(
     ),
 );
 
-/** Runs before k0s is stopped. Skipped unless k0s is running and responsive. */
-export const runBeforeStop = onlyIf(
-    (context: HostContext) => ifConfigured("beforeStop")(context) && context.hostFacts.status.state === "responding",
-    loggedStage("running beforeStop", hookTimeout, (context: HostContext, deadline: Deadline) =>
-        runHook(
-            context,
-            "beforeStop",
-            // Only a delete has `currentHooks`.
-            `k0s was not stopped. ${context.currentHooks ? STORED_HOOK_ADVICE : RERUN_ADVICE}`,
-            deadline,
+/** A hook that runs before k0s is stopped. Skipped unless k0s is running and responsive. */
+function stopHook(hook: "leaveBalancer" | "beforeStop"): Action<HostContext> {
+    return onlyIf(
+        (context: HostContext) => hasHook(context, hook) && context.hostFacts.status.state === "responding",
+        loggedStage(`running ${hook}`, hookTimeout, (context: HostContext, deadline: Deadline) =>
+            runHook(
+                context,
+                hook,
+                // Only a delete has `currentHooks`.
+                `k0s was not stopped. ${context.currentHooks ? STORED_HOOK_ADVICE : RERUN_ADVICE}`,
+                deadline,
+            ),
         ),
-    ),
-);
+    );
+}
+
+export const runLeaveBalancer = stopHook("leaveBalancer");
+export const runBeforeStop = stopHook("beforeStop");
 
 export const runAfterStart = onlyIf(
     ifConfigured("afterStart"),

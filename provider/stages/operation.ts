@@ -1,5 +1,6 @@
 import type { Host, HostView } from "../adapters/host";
 import type { HostVolumes } from "../adapters/host/host-volumes";
+import type { RecordedNode } from "../decide/state/recorded-nodes";
 import type { NodeInCluster } from "../decide/state/unfinished-update";
 import type { RunBackups } from "../model/backups";
 import type { ClusterFacts, NodeObject } from "../model/cluster";
@@ -106,6 +107,19 @@ export interface Operation {
      * state. If a stored hook fails, the delete may fall back to the current hook.
      */
     readonly currentHooks?: Partial<HookInputs> | undefined;
+    /** Set only for a controller's delete. */
+    readonly withdrawals?: Withdrawals | undefined;
+}
+
+/** Lets the controllers that one run deletes leave their load balancer together. */
+export interface Withdrawals {
+    /** The etcd member of the operation's own controller. */
+    readonly memberId: string;
+    /** By member ID: the controllers that this run has withdrawn. The value is undefined until the hook has succeeded. */
+    readonly receipts: Map<string, unknown>;
+    /** The other controllers that this run deletes. */
+    readonly listFellows: () => RecordedNode[];
+    readonly open: (controller: RecordedNode) => Promise<HostContext>;
 }
 
 /** The program's other nodes in this cluster, as far as Pulumi has shown them to this run. */

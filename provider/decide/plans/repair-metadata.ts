@@ -1,8 +1,9 @@
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { NodeObject } from "../../model/cluster";
 import { ownershipMarkerOf, determineOwnership } from "../state/identity";
+import { isWithdrawn } from "../state/withdrawn-controllers";
 import type { Scenario } from "../tables/matrix";
-import { CORDON_ANNOTATION } from "../host/names";
+import { CORDON_ANNOTATION, BALANCER_EXCLUSION_ANNOTATION } from "../host/names";
 import { ownershipAnnotationsOf } from "./plan-common";
 import { otherDrift } from "../../model/drift";
 import { unrepairableDrift, REPAIR_DEFAULTS, type Repair, type RepairSituation } from "./repair-plan";
@@ -36,7 +37,7 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     // `mayReclaim`: the recorded owner is a resource of this stack that the program no longer declares.
     if (ownedBy === "other" && situation.mayReclaim !== true)
         return unrepairableDrift([withoutAdoptPolicy(why)], "other-owner");
-    const cordonMessages = cordonDrift(node);
+    const cordonMessages = [...cordonDrift(node), ...exclusionDrift(node)];
     const drift: string[] = [];
     if (tokenComparison === "other") drift.push("the node's ownership token differs from the one in state");
     if (marker === undefined) drift.push("the host has no ownership marker");
@@ -44,6 +45,8 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
         drift.push(`Node ${nodeName} has no owner annotation`);
     drift.push(...cordonMessages);
     if (hasDrainTaint(node)) drift.push(`Node ${nodeName} still has the taint of an interrupted drain`);
+    if (isWithdrawn(cluster, state))
+        drift.push("an interrupted removal has left the controller out of its load balancer");
     drift.push(
         ...apiServerAnnotationDrift(host, node),
         ...labelDrift(node, situation.labels),
@@ -72,6 +75,12 @@ function cordonDrift(node: NodeObject | undefined): string[] {
     return node.unschedulable
         ? [`Node ${node.name} is still cordoned by an interrupted pulumi-mke operation`]
         : [`Node ${node.name} has a stale pulumi-mke cordon annotation`];
+}
+
+function exclusionDrift(node: NodeObject | undefined): string[] {
+    return node?.annotations[BALANCER_EXCLUSION_ANNOTATION] === undefined
+        ? []
+        : [`Node ${node.name} is still excluded from load balancers by an interrupted drain`];
 }
 
 /** A missing Node is reported separately. */

@@ -48,6 +48,7 @@ import {
 import { withReplacementQueue } from "./delete-before-replace";
 import { deleteContextOf } from "./delete-context";
 import { waitForResumedRemovals, handoverOf } from "./handover";
+import { settleWithdrawals, withdrawalsFor } from "./joint-withdrawal";
 
 /** Pulumi saves no outputs from a failed delete, so the state shows a healthy node until the next refresh. */
 const KEEP_NODE_ADVICE =
@@ -69,10 +70,12 @@ export async function remove(run: Run, state: NodeOutputs): Promise<void> {
     const node: NodeToDelete = newNode(run, run.removalInputs(state), state);
     // A delete-before-replace first waits in a queue with the other replacements. An ordinary delete starts at once.
     await withReplacementQueue(run, state, () => run.inFlight.track(node, "remove", () => deleteNode(node))).catch(
-        (error: unknown) => {
+        async (error: unknown) => {
+            await settleWithdrawals(node, { hasFailed: true });
             throw error instanceof MkeError ? withAdviceOnFailure(error, node) : error;
         },
     );
+    await settleWithdrawals(node, { hasFailed: false });
 }
 
 function withAdviceOnFailure(error: MkeError, { run, state, progress }: NodeToDelete): MkeError {
@@ -121,7 +124,11 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
             if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });
             // The handover says which nodes, if any, take over this node's workloads.
             const handover = handoverOf(run, state, round.facts, plan);
-            await removeNode({ ...round, plan }, { handover, currentHooks: run.program.sharedHooks(state) });
+            const withdrawals = withdrawalsFor({ ...round, plan }, state);
+            await removeNode(
+                { ...round, plan },
+                { handover, withdrawals, currentHooks: run.program.sharedHooks(state) },
+            );
             if (plan.resetRefusal !== undefined) throw notResetError(node.inputs.host, plan.resetRefusal);
         },
         // Called instead of `plan` and `apply` if this node is the cluster's only controller, k0s cannot start, and the

@@ -34,6 +34,7 @@ import type { DeadNode, ManagedNode, SessionPurpose, Session } from "./session";
 import { type PersistentState, type StablePlan, planUntilStable } from "./plan-until-stable";
 import { logOf } from "./target";
 import type { AbandonClusterHandler, ReconcileRound, Task } from "./task";
+import { returnStrayControllers } from "./withdrawals";
 
 /** Runs a task that changes a node: an add, an update or a removal. */
 export function reconcile<P extends Plan, T>(node: ManagedNode, task: Task<P, T>): Promise<T> {
@@ -156,6 +157,7 @@ async function replanAndApply<P extends Plan, T>(
     hasNoOperationsAhead: () => boolean,
 ): Promise<RoundOutcome<T>> {
     const { node, run, log } = session;
+    await returnStrayControllers(session, held, task.action, preliminary.facts.cluster);
     const { facts, plan } = await gatherAndPlan(session, task, { held }, preliminary.persistentState);
     if (mayJoin(task) && avoidNewerHelper(node, facts)) return { retryReason: "helper-newer" };
     if (isSkipDeletePlan(plan)) return skipDelete<T>(plan, log);

@@ -21,7 +21,7 @@ import type { ReconcileRound } from "./task";
  * `handover` says which nodes take over the workloads. `currentHooks` are the hooks in the current program, to which a
  * delete may fall back if a hook from the state fails.
  */
-interface RemovalOptions extends Pick<Operation, "handover" | "currentHooks"> {
+interface RemovalOptions extends Pick<Operation, "handover" | "currentHooks" | "withdrawals"> {
     /** The kind of operation to save with the progress, so that a later run can resume it. */
     readonly recordAs?: "remove" | "rebuild";
     /**

@@ -13,6 +13,7 @@ import { PORTS } from "../../adapters/k0s/paths";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { ConnectionError, reasonOf, RefusedError, TimeoutError, nothingChangedNote } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
+import { balancerHookOf, hasHook } from "../hooks";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
@@ -87,9 +88,10 @@ function adviceForClosedPaths({ inputs, clusterFacts }: HostOperation, closedPat
     const hosts = closedPaths
         .filter(({ to, port }) => port !== PORTS.etcdPeer && peers.includes(to))
         .map(({ to }) => to);
-    if (hosts.length === 0 || (inputs.hooks.beforeStop ?? []).length === 0) return OPEN_PORTS_ADVICE;
+    const hook = balancerHookOf({ inputs });
+    if (hosts.length === 0 || !hasHook({ inputs }, hook)) return OPEN_PORTS_ADVICE;
     return (
-        `If a restart or removal of ${[...new Set(hosts)].join(" or ")} was interrupted, its \`hooks.beforeStop\` is still in effect: ` +
+        `If a restart or removal of ${[...new Set(hosts)].join(" or ")} was interrupted, its \`hooks.${hook}\` is still in effect: ` +
         `run the commands of \`hooks.afterStart\` on that host, then run \`pulumi up\` again. Otherwise: ${OPEN_PORTS_ADVICE}`
     );
 }

@@ -16,6 +16,7 @@ import { hasResponse, isInRotation, respondingMembers } from "../../decide/state
 import { type AddressSample, haveCommonAddress } from "../../model/addresses";
 import type { Member } from "../../model/cluster";
 import { markAllPassed, HEALTH_CHECK, type NodeHealth, acceptDegradedAdvice } from "../../model/health";
+import { balancerHookOf } from "../hooks";
 import { requiredHealthOf } from "../node/node-host";
 import type { HostOperation } from "../operation";
 import { loggedStage, onlyIf } from "../stage";
@@ -59,7 +60,7 @@ export const waitForBalancerRotation = onlyIf(
                 host: operation.inputs.host,
                 deadline,
                 interval: 2000,
-                advice: `Check this target's health in the load balancer, and that \`hooks.afterStart\` undoes \`hooks.beforeStop\`. ${acceptDegradedAdvice(operation.nodeName)}`,
+                advice: `Check this target's health in the load balancer, and that \`hooks.afterStart\` undoes \`hooks.${balancerHookOf(operation)}\`. ${acceptDegradedAdvice(operation.nodeName)}`,
                 poll: () =>
                     HEALTH_CHECK.balanced in requiredHealthOf(operation)
                         ? probeRotation(operation)

@@ -1,0 +1,92 @@
+/** Takes departing controllers out of the load balancer together, and puts them back (safety.md 40). */
+import { isDeepStrictEqual } from "node:util";
+import { reasonOf } from "../../basics/errors";
+import { settleAll } from "../../basics/settle-all";
+import { classifyCoverage } from "../../decide/state/external-address";
+import type { RecordedNode } from "../../decide/state/recorded-nodes";
+import { findActiveEtcdMember, WITHDRAWN_ANNOTATION } from "../../decide/state/withdrawn-controllers";
+import type { AddressSample } from "../../model/addresses";
+import { tryParseMemberId } from "../../model/cluster";
+import { sampleExternalAddress } from "../checks/external-address";
+import { hasHook, runAfterStart, runLeaveBalancer } from "../hooks";
+import type { HostContext, Operation, Withdrawals } from "../operation";
+import { action } from "../stage";
+
+type ClusterContext = Pick<Operation, "cluster" | "clusterFacts" | "heldLock">;
+
+/** Runs `hooks.leaveBalancer` for a removal, unless another controller's delete has already done so. */
+export const leaveBalancer = action(
+    async (operation: Operation, host: HostContext) => {
+        const { withdrawals, log } = operation;
+        if (withdrawals === undefined || !hasHook(host, "leaveBalancer")) return runLeaveBalancer(host);
+        const { memberId, receipts } = withdrawals;
+        if (isDeepStrictEqual(receipts.get(memberId), receiptOf(host)))
+            return log.line("already out of the load balancer");
+        const fellows = await selectDispensable(operation, withdrawals);
+        // A fellow's own delete repeats a failed hook, and reports the error with the right advice.
+        const withdrawFellow = (fellow: RecordedNode): Promise<void> =>
+            withdrawals
+                .open(fellow)
+                .then((fellowHost) => withdraw(operation, withdrawals, fellowHost, fellow.memberId ?? ""))
+                .catch((error: unknown) =>
+                    log.line(`${fellow.host} leaves the load balancer in its own turn: ${reasonOf(error)}`),
+                );
+        await settleAll(withdraw(operation, withdrawals, host, memberId), ...fellows.map(withdrawFellow));
+    },
+    (_, host) => runLeaveBalancer.titles(host),
+);
+
+/** The fellows, if every IP address of the balancer provably works without them and without this controller. */
+async function selectDispensable(
+    operation: Operation,
+    { memberId, listFellows, receipts }: Withdrawals,
+): Promise<RecordedNode[]> {
+    const fellows = listFellows();
+    const waiting = fellows.filter((fellow) => !receipts.has(fellow.memberId ?? ""));
+    if (waiting.length === 0) return [];
+    const leavingIds = [{ memberId }, ...fellows].flatMap((node) => tryParseMemberId(node.memberId) ?? []);
+    const remainingIds = operation.clusterFacts.members.map(({ id }) => id).filter((id) => !leavingIds.includes(id));
+    const isCovered = (samples: readonly AddressSample[]): boolean =>
+        leavingIds.every((stoppingId) => classifyCoverage(samples, { stoppingId, remainingIds }) === "covered");
+    if (isCovered(await sampleExternalAddress(operation, isCovered))) return waiting;
+    operation.log.line(
+        "controllers leave the load balancer one at a time, because it is not proven to work without all of them",
+    );
+    return [];
+}
+
+/** Annotates first, so that the run after a kill finds the controller. */
+async function withdraw(
+    context: ClusterContext,
+    { receipts }: Withdrawals,
+    host: HostContext,
+    memberId: string,
+): Promise<void> {
+    if (!hasHook(host, "leaveBalancer")) return;
+    receipts.set(memberId, undefined);
+    await annotate(context, memberId, memberId);
+    await runLeaveBalancer(host);
+    receipts.set(memberId, receiptOf(host));
+}
+
+export async function returnToBalancer(context: ClusterContext, host: HostContext, memberId: string): Promise<void> {
+    await context.heldLock.assertHeld();
+    await runAfterStart(host);
+    await annotate(context, memberId, null);
+}
+
+async function annotate(
+    { cluster, clusterFacts, heldLock }: ClusterContext,
+    memberId: string,
+    value: string | null,
+): Promise<void> {
+    const object = findActiveEtcdMember(clusterFacts, { memberId });
+    if (object === undefined) return;
+    await heldLock.assertHeld();
+    await cluster.kube.patchEtcdMember(object.name, object.uid, { annotations: { [WITHDRAWN_ANNOTATION]: value } });
+}
+
+/** The hook must run again if the controller's own commands differ, or if a reboot may have undone them. */
+function receiptOf({ inputs, hostFacts }: HostContext): unknown {
+    return [inputs.hooks.leaveBalancer, hostFacts.bootId, hostFacts.status.state];
+}
