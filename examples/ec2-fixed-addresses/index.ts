@@ -15,8 +15,8 @@ export const { members, drift } = new MkeControlPlane(
         bootstrap: true,
         k0s: { version: "v1.36.3+k0s.2" },
         strategy: "in-place",
-        drain: { protection: "strict" },
-        preview: "live",
+        // Encrypted, and on the machine that runs Pulumi, so that backups outlive the instances.
+        backup: { directory: "backups", passphrase: config.requireSecret("backupPassphrase") },
         machine: (name, options, privateIp) => {
             const args = {
                 ami: config.require("ami"),

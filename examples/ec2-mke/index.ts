@@ -38,8 +38,8 @@ export const { members, drift } = new MkeControlPlane("controller", {
     hosts: zones,
     cluster: { id: config.require("clusterId") },
     hooks,
-    drain: { protection: "strict" },
-    preview: "live",
+    // Encrypted, and on the machine that runs Pulumi, so that backups outlive the instances.
+    backup: { directory: "backups", passphrase: config.requireSecret("backupPassphrase") },
     machine: (name, options, zone) => {
         // A zone keeps the controller that mkectl installed until its setting is removed.
         const existing = config.get(`existing-${zone}`);

@@ -48,8 +48,8 @@ const controlPlane = new MkeControlPlane(
         k0s: { version: "v1.36.3+k0s.2" },
         k0sConfig: { spec: { api: { externalAddress: balancer.dnsName } } },
         hooks,
-        drain: { protection: "strict" },
-        preview: "live",
+        // Encrypted, and on the machine that runs Pulumi, so that backups outlive the instances.
+        backup: { directory: "backups", passphrase: config.requireSecret("backupPassphrase") },
         machine: (name, options, zone) => {
             const type = config.get("controllerType") ?? "m6i.xlarge";
             const { privateIp } = instance(name, zone, type, { ...options, replaceOnChanges });
@@ -65,8 +65,6 @@ const workers = new MkeWorkerPool(
         cluster: controlPlane.cluster,
         connection,
         hosts: ["a", "b"],
-        drain: { protection: "strict" },
-        preview: "live",
         // Each worker has its own size, so that workers can be resized one at a time and keep their disks.
         machine: (name, options, zone) => ({
             host: instance(name, zone, config.get(`workerType-${zone}`) ?? "m6i.2xlarge", options).privateIp,

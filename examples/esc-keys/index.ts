@@ -7,8 +7,8 @@ const config = new pulumi.Config();
 const connection = { user: "root" };
 
 new MkeWorkerPool("worker", {
+    defaults: "v1",
     cluster: { controllers: config.requireObject<string[]>("controllers"), connection },
     connection,
     hosts: config.requireObject<string[]>("workers"),
-    drain: { protection: "strict" },
 });

@@ -3,19 +3,16 @@ import * as pulumi from "@pulumi/pulumi";
 import { getClusterOutput, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 
 const connection = { user: "root", privateKey: new pulumi.Config().requireSecret("privateKey") };
-const drain = { protection: "strict" } as const;
 
 const controlPlane = new MkeControlPlane("controller", {
     defaults: "v1",
     connection,
     hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"],
     bootstrap: true,
-    drain,
-    kubeconfigFailover: true,
     k0s: { version: "v1.36.3+k0s.2" },
 });
 const { cluster, kubeconfig } = controlPlane;
-const workers = new MkeWorkerPool("worker", { cluster, connection, drain, hosts: ["10.77.0.21", "10.77.0.22"] });
+const workers = new MkeWorkerPool("worker", { cluster, connection, hosts: ["10.77.0.21", "10.77.0.22"] });
 
 const provider = new kubernetes.Provider("cluster", {
     kubeconfig,

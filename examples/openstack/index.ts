@@ -37,8 +37,6 @@ const { cluster } = new MkeControlPlane(
         hosts: ["a", "b", "c"],
         bootstrap: true,
         k0s: { version: "v1.36.3+k0s.2" },
-        drain: { protection: "strict" },
-        preview: "live",
         // Port security drops packets with pod addresses, so Calico wraps them in VXLAN. `mtu` is the network's, usually 1450, less 50.
         k0sConfig: {
             spec: { network: { provider: "calico", calico: { mode: "vxlan", overlay: "Always", mtu: 1400 } } },
@@ -57,8 +55,6 @@ new MkeWorkerPool(
         cluster,
         connection,
         hosts: ["a", "b"],
-        drain: { protection: "strict" },
-        preview: "live",
         // Each worker has its own size, so that workers can be resized one at a time and keep their disks.
         machine: (name, options, key) =>
             server(name, config.require(`workerFlavor-${key}`), { ...options, replaceOnChanges: REBUILDS }),

@@ -13,17 +13,15 @@ workers = config.get_object("workers") or []
 
 cluster = mke.Cluster(
     "prod",
+    defaults="v1",
     connection={"user": "root", "private_key": config.require_secret("privateKey")},
     control_plane={
         "hosts": {address: {"host": address} for address in controllers},
-        "drain": {"protection": "strict"},
     },
     pools={
         "worker": {
             "hosts": {address: {"host": address} for address in workers},
             "labels": {"zone": "a"},
-            "max_unavailable": 1,
-            "drain": {"protection": "strict"},
         },
     },
 )

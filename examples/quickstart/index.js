@@ -23,18 +23,18 @@ const connection = {
     sudoPassword: config.getSecret("sudoPassword"),
 };
 const cluster = { controllers: [config.require("controller")], connection };
-const drain = { protection: "strict" };
+const shared = { defaults: "v1", cluster, connection };
 
 // Each waits for the one before it, also when several have to be replaced: three controllers become two, then three again.
 let previous;
 const controllers = (config.getObject("controllers") ?? []).map((host) => {
     const dependsOn = previous === undefined ? [] : [previous];
-    previous = new mke.MkeControllerNode(`controller-${host}`, { cluster, host, connection, drain }, { dependsOn });
+    previous = new mke.MkeControllerNode(`controller-${host}`, { ...shared, host }, { dependsOn });
     return previous;
 });
 
 const workers = (config.getObject("workers") ?? []).map(
-    (host) => new mke.MkeWorkerNode(`worker-${host}`, { cluster, host, connection, drain }),
+    (host) => new mke.MkeWorkerNode(`worker-${host}`, { ...shared, host }),
 );
 
 const summary = (nodes) => nodes.map(({ nodeName, status, drift }) => ({ nodeName, status, drift }));

@@ -26,7 +26,11 @@ describeEngine("the examples with machines of a cloud", (start) => {
             ...{ "mke:ami": image, "mke:image": image, "mke:privateKey": sim.privateKey },
             ...{ "mke:vpc": "vpc", "mke:natGateway": "nat", "mke:zone": "a", "mke:keyName": "key" },
             ...{ ...inZones("subnetCidr"), ...inZones("natGateway"), ...inZones("subnet") },
-            ...{ "mke:region": "region", "mke:securityGroup": "group" },
+            ...{
+                "mke:region": "region",
+                "mke:securityGroup": "group",
+                "mke:backupPassphrase": "correct horse battery staple",
+            },
             ...{ "mke:subnetCidr": "10.77.0.0/16", "mke:adminCidr": "10.78.0.0/24" },
             ...{ "mke:controllerFlavor": "large", "mke:workerFlavor-a": "large", "mke:workerFlavor-b": "large" },
             ...{ "mke:keyPair": "key", "mke:router": "router", "mke:dnsServer": "10.78.0.2" },

@@ -64,7 +64,7 @@ function withWait(source: string, seconds: number): string {
 }
 
 /** The hooks with which the `ec2` example takes a controller out of its load balancer. */
-export async function balancerHooks(waitSeconds = 30): Promise<Record<"beforeStop" | "afterStart", string[]>> {
+export async function balancerHooks(waitSeconds = 30): Promise<Record<"leaveBalancer" | "afterStart", string[]>> {
     const exported = await asProgram(withWait(textOf("ec2", "balancer.ts"), waitSeconds), { "@pulumi/aws": {} })();
-    return (exported as { hooks: Record<"beforeStop" | "afterStart", string[]> }).hooks;
+    return (exported as { hooks: Record<"leaveBalancer" | "afterStart", string[]> }).hooks;
 }
