@@ -45,6 +45,17 @@ describe("the live preview of a replacement", () => {
         assert.match(await scene.preview("w1", { host: UNKNOWN }), /^w1: warning: .* would be refused: .*volume disk/m);
     });
 
+    it('fails for that volume, or for a budget, under "v1" although the new host is unknown', async () => {
+        await scene.adopt(["w1"]);
+        const edit = { defaults: "v1", host: UNKNOWN };
+        assert.match(await scene.preview("w1", edit), /the removal of \S+ is permitted/);
+        addDatabase(scene.sim, "w1", 2);
+        await assert.rejects(scene.preview("w1", edit), { message: /would be refused: .*volume disk/ });
+        const discarding = { ...edit, drain: { rules: [{ selector: "app=db", volumes: "discard" }] } };
+        await assert.rejects(scene.preview("w1", discarding), { message: /budget shop\/db holds db-0/ });
+        assert.match(await scene.preview("w1", { ...edit, drain: UNKNOWN }), /warning: .* would be refused/);
+    });
+
     it("warns of that budget and of local volumes if the removal runs last and protects nothing", async () => {
         await scene.adopt(["w1"], MUST_DRAIN);
         addDatabase(scene.sim, "w1", 2);

@@ -49,12 +49,17 @@ export class DemoCluster {
     }
 
     /** The Pulumi program that declares these nodes. Hosts are keyed by position, so a new address replaces a node. */
-    program({ controllers, workers }: Nodes, drain: DrainArgs): PulumiFn {
+    program({ controllers, workers }: Nodes, drain: DrainArgs = {}): PulumiFn {
         const commonArgs = { connection: this.sim.connectionArgs("c1"), drain };
         const hostsOf = (names: readonly string[]): Record<string, string> =>
             Object.fromEntries(names.map((name, index) => [index + 1, this.sim.getHost(name).address]));
         return async () => {
-            const controlPlaneArgs = { ...commonArgs, role: "controller", hosts: hostsOf(controllers) } as const;
+            const controlPlaneArgs = {
+                ...commonArgs,
+                defaults: "v1",
+                role: "controller",
+                hosts: hostsOf(controllers),
+            } as const;
             const { cluster } = new MkeControlPlane("controller", controlPlaneArgs);
             new MkeWorkerPool("worker", { ...commonArgs, cluster, hosts: hostsOf(workers) });
         };

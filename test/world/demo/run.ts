@@ -7,19 +7,16 @@ import { HOW_TO_GET_PULUMI, obtainPulumi } from "./pulumi-cli";
 import { differences, takeSnapshot } from "./snapshot";
 import { measureTraffic, type RequestLog } from "./traffic";
 
-/** With this drain setting, the provider refuses a removal that would lose a volume. */
-const STRICT = { protection: "strict" } as const;
-
 async function adopt(cluster: DemoCluster, engine: Engine): Promise<void> {
-    printStep('1. pulumi up: adopt three controllers and three workers, with drain.protection: "strict"');
-    await engine.up(cluster.program(OLD_NODES, STRICT));
+    printStep('1. pulumi up: adopt three controllers and three workers, with defaults: "v1"');
+    await engine.up(cluster.program(OLD_NODES));
     printResults(await cluster.verify(OLD_NODES));
 }
 
 async function refuseDataLoss(cluster: DemoCluster, engine: Engine): Promise<void> {
     printStep("2. pulumi up without w3: refused, because a database volume exists only on that host");
     const before = takeSnapshot(cluster.sim);
-    const program = cluster.program({ ...OLD_NODES, workers: ["w1", "w2"] }, STRICT);
+    const program = cluster.program({ ...OLD_NODES, workers: ["w1", "w2"] });
     await assert.rejects(engine.up(program), /exists only on Node w3/);
     assert.deepEqual(differences(before, takeSnapshot(cluster.sim)), []);
     printResults(["refused as expected; no file, service, etcd member, Node, pod or claim has changed"]);
@@ -30,7 +27,7 @@ async function replaceAllNodes(cluster: DemoCluster, engine: Engine): Promise<vo
         "3. pulumi up with six new hosts and drain.rules: recreate the database's replicas, and move the wiki's volume",
     );
     const rules = [{ selector: "app=db", volumes: "recreate", synced: "ready" }, { volumes: "move" }] as const;
-    const program = cluster.program(NEW_NODES, { ...STRICT, rules });
+    const program = cluster.program(NEW_NODES, { rules });
     const traffic = await measureTraffic(cluster, () => engine.up(program));
     const { minServing, replicas } = cluster.database;
     printResults([
