@@ -299,7 +299,7 @@ function checkKubeletOnlyInputs(
 }
 
 /** Kubernetes allows a Node only one taint with a given key and effect. */
-function checkUniqueTaints(inputs: RawObject, report: ReportProblem): void {
+export function checkUniqueTaints(inputs: RawObject, report: ReportProblem): void {
     const taintIdentities = new Set<string>();
     for (const input of ["taints", "startupTaints"]) {
         const taints = inputs[input];
