@@ -3,6 +3,7 @@
  * uses these exports by name, so they must never be renamed or removed.
  */
 import { engineAddress, watchEngine } from "./basics/engine";
+import { createJoinTokenProvider } from "./join-token-provider";
 import type { RawObject } from "./model/raw-object";
 import { type NodeProvider, createNodeProvider } from "./node-provider";
 import { stopOnCancel } from "./run/cancel";
@@ -22,6 +23,7 @@ if (engineAddress(process.argv) !== undefined) stopOnCancel(run);
 export const controller: NodeProvider = createNodeProvider("controller", run);
 export const worker: NodeProvider = createNodeProvider("worker", run);
 export const bootstrap: NodeProvider = bootstrapProvider;
+export const joinToken: NodeProvider = createJoinTokenProvider(run);
 
 /**
  * To tell a replacement from `pulumi destroy`, the node providers need the list of all nodes that the program declares.

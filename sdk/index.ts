@@ -39,6 +39,7 @@ export type { HostsFromFile, HostsFromFileOptions, Named } from "./hosts-file";
 export { hostsFromFile } from "./hosts-file";
 export { MkeControllerNode } from "./controller-node";
 export { MkeWorkerNode } from "./worker-node";
+export { type JoinTokenK0sArgs, MkeJoinToken, type MkeJoinTokenArgs } from "./join-token";
 export type { HostArgs, Hosts, Machine, MachineOptions, MakeMachine } from "./components/hosts";
 export { MkeControlPlane, type MkeControlPlaneArgs } from "./components/control-plane";
 export { MkeWorkerPool, type MkeWorkerPoolArgs } from "./components/worker-pool";

@@ -74,14 +74,9 @@ export function buildNodeProperties(name: string, args: NodeArgs, parent?: pulum
 }
 
 export function inputsWithSecrets(name: string, args: NodeArgs, parent?: pulumi.Resource): Record<string, unknown> {
-    const connection = connectionWithSecrets(args.connection ?? {});
     return {
-        ...args,
-        ...unrecognisedArgsAsSecrets(args),
+        ...argsWithSecrets(args, NODE_FIELDS.controller),
         ...inheritedDefaults(args),
-        connection,
-        cluster: clusterWithSecrets(args.cluster, connection),
-        ...(args.environment !== undefined && { environment: mapObjectInput(args.environment, markValuesSecret) }),
         ...(args.files !== undefined && { files: filesWithChecksums(args.files) }),
         ...markFieldSecret(args, "registry", "password"),
         ...markFieldSecret(args, "backup", "passphrase"),
@@ -90,19 +85,32 @@ export function inputsWithSecrets(name: string, args: NodeArgs, parent?: pulumi.
     };
 }
 
+/** Marks the secrets that nodes and join tokens have in common. `fields` has a key for each valid input. */
+export function argsWithSecrets(
+    args: Pick<NodeArgs, "cluster" | "connection" | "environment">,
+    fields: object,
+): Record<string, unknown> {
+    const connection = connectionWithSecrets(args.connection ?? {});
+    return {
+        ...args,
+        ...unrecognisedArgsAsSecrets(args, fields),
+        connection,
+        cluster: clusterWithSecrets(args.cluster, connection),
+        ...(args.environment !== undefined && { environment: mapObjectInput(args.environment, markValuesSecret) }),
+    };
+}
+
 /**
  * Marks unrecognised arguments as secret. `check` rejects them, and Pulumi prints the whole value of a rejected
  * property, which could expose the key in a misspelt `conection` or a misplaced `privateKey`.
  */
-function unrecognisedArgsAsSecrets(args: object): Record<string, unknown> {
-    const unrecognised = Object.entries(args).filter(
-        ([name, value]) => !(name in NODE_FIELDS.controller) && value !== undefined,
-    );
+function unrecognisedArgsAsSecrets(args: object, fields: object): Record<string, unknown> {
+    const unrecognised = Object.entries(args).filter(([name, value]) => !(name in fields) && value !== undefined);
     return Object.fromEntries(unrecognised.map(([name, value]) => [name, sdk.secret(value)]));
 }
 
 /** Returns `{ [name]: args[name] }` with `field` marked secret, or `{}` if that input is not set. */
-function markFieldSecret(
+export function markFieldSecret(
     args: object,
     name: "registry" | "backup" | "k0s",
     field: string,
@@ -124,7 +132,7 @@ function markValuesSecret<T extends object>(variables: T): T {
 }
 
 /** Marks a URL as secret only if it contains credentials, so that a preview shows other URLs. */
-function secretIfCredentials(url: unknown): unknown {
+export function secretIfCredentials(url: unknown): unknown {
     return mapInput(url, (resolvedValue) =>
         typeof resolvedValue === "string" && urlHasCredentials(resolvedValue)
             ? sdk.secret(resolvedValue)

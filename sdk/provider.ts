@@ -27,3 +27,4 @@ function withLogFlush(methods: provider.NodeProvider): provider.NodeProvider {
 export const controller: provider.NodeProvider = withLogFlush(provider.controller);
 export const worker: provider.NodeProvider = withLogFlush(provider.worker);
 export const bootstrap: provider.NodeProvider = withLogFlush(provider.bootstrap);
+export const joinToken: provider.NodeProvider = withLogFlush(provider.joinToken);

@@ -32,6 +32,15 @@ export const bootstrapStub: pulumi.dynamic.ResourceProvider = {
     delete: (id, outs) => require("pulumi-mke/provider").bootstrap.delete(id, outs),
 };
 
+export const joinTokenStub: pulumi.dynamic.ResourceProvider = {
+    check: (olds, news) => require("pulumi-mke/provider").joinToken.check(olds, news),
+    diff: (id, olds, news) => require("pulumi-mke/provider").joinToken.diff(id, olds, news),
+    create: (inputs) => require("pulumi-mke/provider").joinToken.create(inputs),
+    read: (id, outs) => require("pulumi-mke/provider").joinToken.read(id, outs),
+    update: (id, olds, news) => require("pulumi-mke/provider").joinToken.update(id, olds, news),
+    delete: (id, outs) => require("pulumi-mke/provider").joinToken.delete(id, outs),
+};
+
 export const manifestStub: pulumi.dynamic.ResourceProvider = {
     check: (_olds, news) => require("pulumi-mke/provider").manifest.check(news),
     create: () => Promise.resolve({ id: "manifest", outs: {} }),

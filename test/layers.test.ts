@@ -34,6 +34,7 @@ const MAY_USE: Readonly<Record<string, readonly string[]>> = {
     inspect: ["operations", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run", "hosts-file"],
     restore: ["operations", "pipelines", "stages", "decide", "cluster", "adapters", "lock"],
     preview: ["inspect", "operations", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run"],
+    "join-token": ["inspect", "operations", "stages", "decide", "cluster", "adapters", "inputs", "state", "run"],
     operations: ["pipelines", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run"],
 };
 /** Every folder may import these, except that `basics` imports no other folder. */

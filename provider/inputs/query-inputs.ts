@@ -40,7 +40,7 @@ const HOURS_PER_YEAR = 8760;
 
 const { connection, cluster } = NODE_FIELDS.worker;
 
-const commonFields: Fields = {
+export const commonFields: Fields = {
     ...(connection && { connection }),
     ...(cluster && { cluster }),
     timeout: { shape: number({ min: 1, expected: "1 second or more" }), fallback: 60 },

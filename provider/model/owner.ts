@@ -35,8 +35,12 @@ export function nodeResourceType(kind: NodeKind): string {
 
 /** The Pulumi URN of the node resource with this owner. */
 export function buildNodeUrn(owner: string, kind: NodeKind): string {
+    return buildResourceUrn(owner, nodeResourceType(kind));
+}
+
+export function buildResourceUrn(owner: string, type: string): string {
     const { stack, parents, name } = parseOwner(owner);
-    return buildUrn(stack, `${parents === "" ? "" : `${parents}$`}${nodeResourceType(kind)}`, name);
+    return buildUrn(stack, `${parents === "" ? "" : `${parents}$`}${type}`, name);
 }
 
 /** Builds a URN. `type` must include the parents' types, as in `parentType$childType`. */

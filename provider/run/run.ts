@@ -7,6 +7,7 @@ import { ControllerStates } from "./controller-states";
 import { mergeDrainSettings, withRemainingSettings } from "./drain-settings";
 import { FailureLog } from "./failures";
 import { InFlightOperations } from "./in-flight";
+import { KnownJoinTokens } from "./join-tokens";
 import { parseControllers, KnownControllers } from "./known-controllers";
 import { unreachableHostsFromEnv, RemovalPermissions, withCurrentSettings } from "./permissions";
 import { parseResourceId, Program } from "./program";
@@ -43,6 +44,7 @@ export class Run {
     /** The controller addresses and credentials seen in any resource. */
     readonly controllers = new KnownControllers();
     readonly controllerStates = new ControllerStates();
+    readonly joinTokens = new KnownJoinTokens();
     /**
      * The ownership tokens that this process has seen or created. Each create generates a random token, and stores it
      * both in the state and on the host. A delete may find a token on its host that is not its own. If that token is in

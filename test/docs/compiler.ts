@@ -23,6 +23,7 @@ declare module "@pulumi/aws" {
         const RouteTable: Creates<{ vpcId: Value; routes?: { cidrBlock?: Value; natGatewayId?: Value }[] }>;
         const RouteTableAssociation: Creates<{ routeTableId: Value; subnetId?: Value }>;
         const SecurityGroup: Creates<{ vpcId?: Value }>;
+        const LaunchTemplate: new (name: string, args: object) => pulumi.CustomResource & { latestVersion: pulumi.Output<number> };
         class Instance extends pulumi.CustomResource {
             constructor(name: string, args: InstanceArgs, options?: pulumi.CustomResourceOptions);
             readonly privateIp: pulumi.Output<string>;
@@ -32,6 +33,9 @@ declare module "@pulumi/aws" {
             filters?: { name: pulumi.Input<string>; values: pulumi.Input<string>[] }[];
             instanceStateNames?: pulumi.Input<string>[];
         }): pulumi.Output<{ ids: string[] }>;
+    }
+    export namespace autoscaling {
+        const Group: new (name: string, args: object, options?: object) => { name: pulumi.Output<string> };
     }
     export namespace lb {
         type WithArn = pulumi.CustomResource & Record<"arn" | "dnsName", pulumi.Output<string>>;

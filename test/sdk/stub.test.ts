@@ -9,7 +9,7 @@ import { serializedStub } from "../world/support/stub-text";
  * `stub.<kind>.txt` is what `@pulumi/pulumi` 3.248.0 and 3.276.0 both make of `sdk/stub.ts`.
  */
 describe("the text stored with a resource", () => {
-    for (const kind of ["controller", "worker", "bootstrap"] as const) {
+    for (const kind of ["controller", "worker", "bootstrap", "joinToken"] as const) {
         it(`is the one of every earlier version (${kind})`, async () => {
             const { text } = await serializedStub(kind);
             assert.equal(text, readFileSync(join(root, `test/sdk/stub.${kind}.txt`), "utf8"));

@@ -8,13 +8,20 @@ const MAX_KUBECONFIG_BYTES = 1024 * 1024;
  * 1.30 – 1.36) that contains a bootstrap token, `<id>.<secret>`. Error messages never include the token.
  */
 export function parseJoinTokenId(token: string): string {
-    let kubeconfig: string;
+    const id = /^\s*token:\s*["']?([a-z0-9]{6})\.[a-z0-9]{16}["']?\s*$/m.exec(decodeToken(token))?.[1];
+    if (id === undefined) throw new Error("the join token contains no bootstrap token");
+    return id;
+}
+
+/** The URL that a token's holder joins through. */
+export function parseJoinTokenServer(token: string): string | undefined {
+    return /^\s*server:\s*["']?([^\s"']+)/m.exec(decodeToken(token))?.[1];
+}
+
+function decodeToken(token: string): string {
     try {
-        kubeconfig = gunzipSync(Buffer.from(token, "base64"), { maxOutputLength: MAX_KUBECONFIG_BYTES }).toString();
+        return gunzipSync(Buffer.from(token, "base64"), { maxOutputLength: MAX_KUBECONFIG_BYTES }).toString();
     } catch {
         throw new Error("the output of k0s is not a join token");
     }
-    const id = /^\s*token:\s*["']?([a-z0-9]{6})\.[a-z0-9]{16}["']?\s*$/m.exec(kubeconfig)?.[1];
-    if (id === undefined) throw new Error("the join token contains no bootstrap token");
-    return id;
 }

@@ -29,7 +29,7 @@ export function buildScriptBody(name: ScriptName): string {
     );
 }
 
-function loadScript(name: string): string {
+export function loadScript(name: string): string {
     const cached = cache.get(name);
     if (cached !== undefined) return cached;
     const text = readFileSync(join(__dirname, "scripts", `${name}.sh`), "utf8");

@@ -4,13 +4,26 @@ import { CONFIG_PATH, TOKEN_PATH } from "./paths";
 
 const KUBELET_EXTRA_ARGS = "--kubelet-extra-args=";
 
+type FlagInputs = Pick<
+    NodeInputs,
+    | "role"
+    | "dataDir"
+    | "kubeletRootDir"
+    | "installFlags"
+    | "labels"
+    | "taints"
+    | "startupTaints"
+    | "nodeName"
+    | "privateAddress"
+>;
+
 /**
  * The flags of `k0s install controller|worker` for a joining node, in the order in which they appear in the unit.
  * `clusterFlags`, which the cluster requires, precede the user's flags. All `--kubelet-extra-args` values are merged,
  * because k0s accepts that flag only once (observed.md 8).
  */
 export function buildInstallFlags(
-    inputs: NodeInputs,
+    inputs: FlagInputs,
     peerAddress: string,
     clusterFlags: readonly string[] = [],
 ): string[] {
@@ -24,7 +37,7 @@ export function buildInstallFlags(
     return [...flags, ...buildKubeletFlags(inputs, peerAddress), ...clusterFlags, ...userFlags];
 }
 
-function buildKubeletFlags(inputs: NodeInputs, peerAddress: string): string[] {
+function buildKubeletFlags(inputs: FlagInputs, peerAddress: string): string[] {
     if (inputs.role === "controller") return [];
     const labels = kubeletLabels(inputs.labels);
     const taints = [...inputs.taints, ...(inputs.startupTaints ?? [])];
@@ -36,7 +49,7 @@ function buildKubeletFlags(inputs: NodeInputs, peerAddress: string): string[] {
     return flags;
 }
 
-function buildKubeletExtraArgs(inputs: NodeInputs, peerAddress: string): string[] {
+function buildKubeletExtraArgs(inputs: FlagInputs, peerAddress: string): string[] {
     // `peerAddress` takes the place of the first node IP.
     const [, ...otherNodeIps] = nodeIps(inputs);
     const args: string[] = [];

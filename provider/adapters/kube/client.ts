@@ -141,6 +141,11 @@ class KubeClient implements Kube {
         await this.requester.find(({ core }) => core.readNamespacedSecret({ namespace, name }));
     }
 
+    async hasBootstrapToken(id: string): Promise<boolean> {
+        const secret = { namespace: "kube-system", name: `bootstrap-token-${id}` };
+        return (await this.requester.find(({ core }) => core.readNamespacedSecret(secret))) !== undefined;
+    }
+
     now(): number {
         const { now, address: host } = this.transport;
         if (now !== undefined) return now;

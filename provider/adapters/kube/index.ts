@@ -43,6 +43,8 @@ export interface Kube {
      * Fails if the API server cannot decrypt the Secret. Discards the content, and succeeds if the Secret is missing.
      */
     requireReadableSecret(namespace: string, name: string): Promise<void>;
+    /** True if the Secret of the join token with this ID exists. */
+    hasBootstrapToken(id: string): Promise<boolean>;
     /**
      * The API server's time in epoch milliseconds, accurate to a second: its latest `Date` header plus the time elapsed
      * since. Object ages are measured against it (safety.md 22). Throws an ApiError if no response has had that header.

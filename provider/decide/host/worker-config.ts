@@ -6,6 +6,9 @@ import type { NodeInputs } from "../../model/inputs";
 import { isBeforeMinor, minorsBehind } from "../../model/k0s-version";
 import { DEFAULT_WORKER_PROFILE, type WorkerConfig } from "../../model/worker-config";
 
+export const MISSING_PROFILE_ADVICE =
+    "correct `--profile`, or add the profile to `spec.workerProfiles` in the controllers' `k0sConfig`";
+
 export function workerProfileOf(flags: readonly string[]): string {
     return lastFlagValue(flags, "--profile") ?? DEFAULT_WORKER_PROFILE;
 }

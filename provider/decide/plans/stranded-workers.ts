@@ -47,6 +47,18 @@ export function describeStrandedWorkers(
         );
 }
 
+/** True if the removal of some controller would strand a worker that has joined through this external address. */
+export function isAddressOfOneController(cluster: ClusterFacts, externalAddress: string): boolean {
+    const futureWorker = { name: "", annotations: {} };
+    return cluster.members.some(({ peerHosts }) => {
+        const addresses = { leavingAddresses: peerHosts, fixedAddresses: peerHosts };
+        return (
+            describeApiDependency(futureWorker, cluster, addresses, { apiAccess: "external", externalAddress }).length >
+            0
+        );
+    });
+}
+
 /**
  * The API server that a worker uses. Undefined unless k0s responds to `k0s status`. When k0s
  * stops, it deletes the kubeconfig for the node-local load balancer, so the remaining files are misleading.
@@ -125,7 +137,7 @@ function describeStaleBalancer(name: string, cluster: ClusterFacts, leavingAddre
 
 /** Returns a message if this worker may depend on the leaving controller, and an empty list otherwise. */
 function describeApiDependency(
-    { name, annotations }: NodeObject,
+    { name, annotations }: Pick<NodeObject, "name" | "annotations">,
     cluster: ClusterFacts,
     {
         leavingAddresses,

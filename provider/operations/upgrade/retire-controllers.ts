@@ -20,6 +20,15 @@ export async function retireOldControllers(run: Run, worker: NodeInputs): Promis
     const targetVersion = upgradeTarget(worker);
     if (worker.role !== "worker" || targetVersion === undefined) return;
     const controllerHosts = worker.cluster.controllers.map(({ host }) => host);
+    await retireControllersBehind(run, targetVersion, controllerHosts);
+}
+
+/** `controllerHosts` are the cluster's controllers in the current program. */
+export async function retireControllersBehind(
+    run: Run,
+    targetVersion: string,
+    controllerHosts: readonly string[],
+): Promise<void> {
     // `old` is the state of the replaced node (c1), and `host` is the address of its replacement (c2). With
     // `deletesFirst`, Pulumi itself deletes the old node before it creates the replacement.
     const blocksWorkerUpgrade = ({ old, host, deletesFirst }: Replacement): boolean =>

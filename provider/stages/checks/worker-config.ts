@@ -1,10 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { apiAccessOf } from "../../adapters/k0s/api-address";
+import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import {
     cgroupV1Problems,
     exceedsSupportedSkew,
+    MISSING_PROFILE_ADVICE,
     needsCgroupV1Profile,
     workerProfileOf,
 } from "../../decide/host/worker-config";
@@ -67,11 +69,14 @@ async function findProfileProblems(operation: HostOperation, deadline: Deadline)
     const profile = workerProfileOf(installFlags);
     const name = `ConfigMap kube-system/${workerConfigName(profile, version)}`;
     const upgradeAdvice = `set \`k0s.version\` to ${controllerVersion}`;
-    const config = await waitForProfile(operation, profile, deadline.within(PUBLISH_TIMEOUT_MS));
+    // Controllers publish only their own version's profiles, so waiting would not help an older node.
+    const config = await (isOlderThanControllers(operation)
+        ? cluster.kube.mke.workerConfig(profile, version)
+        : waitForProfile(cluster.kube, profile, version, deadline));
     if (config === undefined) {
         const fix = isOlderThanControllers(operation)
             ? `only controllers of the same minor version create it, so ${upgradeAdvice}`
-            : "correct `--profile`, or add the profile to `spec.workerProfiles` in the controllers' `k0sConfig`";
+            : MISSING_PROFILE_ADVICE;
         return [`k0s ${version} cannot start without ${name}, which does not exist: ${fix}`];
     }
     const hasOnlyStaleApiServers =
@@ -88,14 +93,15 @@ async function findProfileProblems(operation: HostOperation, deadline: Deadline)
     return problems;
 }
 
-/** Does not wait if the node is a minor version behind: controllers publish only their own version's profiles. */
-async function waitForProfile(
-    operation: HostOperation,
+/** Returns undefined if k0s does not publish the profile in time. */
+export async function waitForProfile(
+    kube: Kube,
     profile: string,
+    version: string,
     deadline: Deadline,
 ): Promise<WorkerConfig | undefined> {
-    const read = (): Promise<WorkerConfig | undefined> =>
-        operation.cluster.kube.mke.workerConfig(profile, joinVersionOf(operation));
-    while (!isOlderThanControllers(operation) && !deadline.expired && (await read()) === undefined) await sleep(1000);
+    const limit = deadline.within(PUBLISH_TIMEOUT_MS);
+    const read = (): Promise<WorkerConfig | undefined> => kube.mke.workerConfig(profile, version);
+    while (!limit.expired && (await read()) === undefined) await sleep(1000);
     return read();
 }

@@ -3,24 +3,11 @@ import { CommandError } from "../../basics/errors";
 import type { Host } from "../../adapters/host";
 import type { NodeInputs } from "../../model/inputs";
 import { parseProxySettings } from "../../model/proxy";
+import { RELEASES_URL, releaseUrls } from "../../model/release";
 
-const RELEASES_URL = "https://github.com/k0sproject/k0s/releases/download";
 const DOWNLOAD_ADVICE =
     "Check that `k0s.version` is a k0s release and that the host can reach github.com, if necessary through `HTTPS_PROXY` " +
     "in `environment`, or specify `k0s.downloadUrl`, `k0s.localPath` or `k0s.ociArtifact`.";
-
-export interface ReleaseUrls {
-    /** The binary's name in the list of checksums. */
-    readonly asset: string;
-    readonly binary: string;
-    readonly checksums: string;
-}
-
-export function releaseUrls(version: string, arch: string, baseUrl: string = RELEASES_URL): ReleaseUrls {
-    const asset = `k0s-${version}-${arch}`;
-    const directory = `${baseUrl}/${encodeURIComponent(version)}`;
-    return { asset, binary: `${directory}/${encodeURIComponent(asset)}`, checksums: `${directory}/sha256sums.txt` };
-}
 
 interface DownloadTarget {
     readonly target: Host;

@@ -32,6 +32,11 @@ export class ProviderProcess extends SimulatedProcess {
         return (this.load("bootstrap-provider") as { bootstrapProvider: NodeProvider }).bootstrapProvider;
     }
 
+    get joinToken(): NodeProvider {
+        const loaded = this.load("join-token-provider") as typeof import("../../../provider/join-token-provider");
+        return loaded.createJoinTokenProvider(this.run);
+    }
+
     get restore(): typeof restore {
         return (this.load("restore/index") as { restore: typeof restore }).restore;
     }

@@ -1,6 +1,13 @@
 /** A short notation for the Pulumi program of a scene, and its translation into the SDK's components. */
 import type { CustomResource } from "@pulumi/pulumi";
-import { MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerPool, type MkeWorkerPoolArgs } from "pulumi-mke";
+import {
+    MkeControlPlane,
+    type MkeControlPlaneArgs,
+    MkeJoinToken,
+    type MkeJoinTokenArgs,
+    MkeWorkerPool,
+    type MkeWorkerPoolArgs,
+} from "pulumi-mke";
 import type { Simulation } from "../sim";
 import { register, type Registrations } from "./sdk-program";
 import { connectionVia } from "./setup";
@@ -25,6 +32,8 @@ export interface SceneProgram {
     readonly args?: Readonly<Record<string, Partial<MkeWorkerPoolArgs>>>;
     /** The inputs of single hosts, by the host's name. */
     readonly per?: Readonly<Record<string, SharedInputs>>;
+    /** The inputs of a join token with the name `token`. Default: the program has none. */
+    readonly token?: Partial<MkeJoinTokenArgs> | undefined;
 }
 
 export function namesIn(hosts: string): string[] {
@@ -40,7 +49,7 @@ export function hostsOf(program: SceneProgram): string[] {
 }
 
 export function registerProgram(sim: Simulation, stack: Stack, program: SceneProgram): Promise<Registrations> {
-    const { cp, pools = {}, all, plane, args, per } = program;
+    const { cp, pools = {}, all, plane, args, per, token } = program;
     const entryOf = (name: string): string | { host: string } => {
         const host = sim.getHost(name).address;
         return per?.[name] ? { host, ...per[name] } : host;
@@ -57,6 +66,7 @@ export function registerProgram(sim: Simulation, stack: Stack, program: ScenePro
             ([name, hosts]) =>
                 new MkeWorkerPool(name, { ...shared, cluster, hosts: hostsInput(hosts), ...args?.[name] }),
         );
-        return [controlPlane, ...workerPools].flatMap(({ nodes }) => Object.values<CustomResource>(nodes));
+        const resources = [controlPlane, ...workerPools].flatMap(({ nodes }) => Object.values<CustomResource>(nodes));
+        return token === undefined ? resources : [...resources, new MkeJoinToken("token", { cluster, ...token })];
     });
 }

@@ -281,5 +281,6 @@ export class Stack {
 }
 
 function providerOf({ process }: Command, name: string, { role }: RawObject): NodeProvider {
+    if (name === "token") return process.joinToken;
     return name.endsWith("-bootstrap") ? process.bootstrap : process.providers[nodeKindOf(role)];
 }

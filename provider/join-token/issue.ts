@@ -1,0 +1,104 @@
+/** Creates, updates and refreshes a join token. */
+import { parseJoinTokenServer } from "../adapters/host/join-token";
+import { renderUserData } from "../adapters/host/user-data";
+import { MkeError, reasonOf, RefusedError } from "../basics/errors";
+import { omitUndefined } from "../basics/omit-undefined";
+import { describeExpiry, type JoinTokenPlan, planJoinToken } from "../decide/plans/plan-join-token";
+import type { IssuedToken, JoinTokenInputs, JoinTokenState } from "../model/join-token";
+import { compareVersions } from "../model/k0s-version";
+import { retireControllersBehind } from "../operations/upgrade/retire-controllers";
+import type { Run } from "../run/run";
+import { clusterOf, logOf, withIssuingCluster, withListedCluster } from "./connect";
+import { gatherJoinFacts, observeToken, requirePlan } from "./observe";
+
+const WITH_RETRIES = { shouldRetryConnect: true };
+
+/** A killed create can leave a token in the cluster until it expires. Its secret was never stored or handed out. */
+export async function create(run: Run, inputs: JoinTokenInputs): Promise<JoinTokenState> {
+    await retireReplacedControllers(run, inputs);
+    return withListedCluster(
+        inputs,
+        async (connection, deadline) => {
+            const { helperController, helperControllerFacts, kube } = connection;
+            const { k0sPath, dataDir, clusterId, caFingerprint } = helperControllerFacts;
+            const plan = requirePlan(planJoinToken(await gatherJoinFacts(connection, inputs, deadline), inputs));
+            const { joinAddress } = plan;
+            // For k0s, 0 means no expiry.
+            const expirySeconds = inputs.expiresAfter === false ? 0 : inputs.expiresAfter * 3600;
+            const expiry = expirySeconds > 0 && {
+                expiresAt: new Date(kube.now() + expirySeconds * 1000).toISOString(),
+            };
+            const { token, id: tokenId } = await helperController.createJoinToken(
+                { k0sPath, dataDir, role: "worker", expirySeconds },
+                deadline,
+            );
+            const server = parseJoinTokenServer(token);
+            if (server !== joinAddress) {
+                await helperController.invalidateJoinToken(k0sPath, dataDir, tokenId, deadline);
+                throw new RefusedError({
+                    stage: "creating a join token",
+                    host: helperController.address,
+                    what: `k0s issued a token for ${server}, but its k0s.yaml specifies ${joinAddress}`,
+                    advice: "The token was revoked. Restart the controllers with `restartTriggers`, so that they load k0s.yaml.",
+                });
+            }
+            for (const warning of plan.warnings) logOf(inputs).warn(warning);
+            return buildState(inputs, plan, { token, tokenId, clusterId, caFingerprint, joinAddress, ...expiry });
+        },
+        WITH_RETRIES,
+    );
+}
+
+/** Keeps the token, and renders its user data again. */
+export async function update(run: Run, state: JoinTokenState, inputs: JoinTokenInputs): Promise<JoinTokenState> {
+    await retireReplacedControllers(run, inputs);
+    const { plan, replacementReason } = await withListedCluster(
+        inputs,
+        (connection, deadline) => observeToken(connection, state, inputs, deadline),
+        WITH_RETRIES,
+    );
+    // `diff` did not reach the cluster, and an update cannot turn into a replacement.
+    if (replacementReason !== undefined)
+        throw new RefusedError({
+            stage: "updating the join token",
+            what: replacementReason,
+            advice: "Run `pulumi up` again, which replaces the token.",
+        });
+    for (const warning of requirePlan(plan).warnings) logOf(inputs).warn(warning);
+    return buildState(inputs, requirePlan(plan), state);
+}
+
+/** Only records drift. An error would abort the refresh of the whole stack. */
+export async function refresh(run: Run, state: JoinTokenState): Promise<JoinTokenState> {
+    const reasons = await withIssuingCluster(run, state, (connection, deadline) =>
+        observeToken(connection, state, state, deadline),
+    ).then(
+        ({ replacementReason, updateReason }) => [replacementReason, updateReason],
+        (error: unknown) => {
+            if (!(error instanceof MkeError)) throw error;
+            return [describeExpiry(state, Date.now()), `the token could not be checked: ${reasonOf(error)}`];
+        },
+    );
+    const drift = reasons.filter((reason) => reason !== undefined);
+    for (const reason of drift) logOf(state).warn(reason);
+    return { ...state, drift };
+}
+
+/** Like a worker, the user data can move to a new minor version only after the replaced controllers have left. */
+async function retireReplacedControllers(run: Run, inputs: JoinTokenInputs): Promise<void> {
+    const hosts = clusterOf(inputs).controllers.map(({ host }) => host);
+    const controllers = run.controllerStates.listInCluster(run.controllers.findClusterId(hosts));
+    const [version] = controllers.flatMap(({ outs }) => outs.k0sVersion ?? []).sort(compareVersions);
+    if (version !== undefined) await retireControllersBehind(run, version, hosts);
+}
+
+/** Carries over no old input: Pulumi encrypts an output only if the current input of that name is secret. */
+function buildState(
+    inputs: JoinTokenInputs,
+    plan: JoinTokenPlan,
+    { token, tokenId, clusterId, caFingerprint, joinAddress, expiresAt }: IssuedToken,
+): JoinTokenState {
+    const userData = renderUserData(inputs, plan, token);
+    const issued = { token, tokenId, clusterId, caFingerprint, joinAddress, ...omitUndefined({ expiresAt }) };
+    return { ...inputs, ...issued, k0sVersion: plan.k0sVersion, userData, drift: [] };
+}

@@ -1,0 +1,86 @@
+/** Reads the facts that a join token depends on, and compares a stored token with them. Changes nothing. */
+import { renderUserData } from "../adapters/host/user-data";
+import { externalServerOf } from "../adapters/k0s/api-address";
+import type { Deadline } from "../basics/deadline";
+import { RefusedError } from "../basics/errors";
+import { readCluster } from "../cluster/cluster-view";
+import type { ClusterConnection } from "../cluster/helper";
+import { workerProfileOf } from "../decide/host/worker-config";
+import {
+    chooseWorkerVersion,
+    findReplacementReason,
+    joinAddressOf,
+    type JoinFacts,
+    type JoinTokenPlan,
+    planJoinToken,
+} from "../decide/plans/plan-join-token";
+import { isRefusal, type Refusal } from "../decide/plans/refusal";
+import { apiServerNamesToResolve } from "../decide/plans/stranded-workers";
+import type { JoinTokenInputs, JoinTokenState } from "../model/join-token";
+import { DEFAULT_WORKER_PROFILE } from "../model/worker-config";
+import { waitForProfile } from "../stages/checks/worker-config";
+import { clusterOf } from "./connect";
+
+export async function gatherJoinFacts(
+    connection: ClusterConnection,
+    inputs: JoinTokenInputs,
+    deadline: Deadline,
+): Promise<JoinFacts> {
+    const { config, helperController, kube } = connection;
+    const externalServer = externalServerOf(config);
+    const cluster = await readCluster(connection, {}, deadline);
+    const names = apiServerNamesToResolve([externalServer && joinAddressOf(externalServer)]);
+    const resolved = names.size === 0 ? [] : await helperController.resolve([...names.keys()], deadline);
+    const k0sVersion = chooseWorkerVersion(
+        cluster,
+        clusterOf(inputs).controllers.map(({ host }) => host),
+    );
+    const profile = workerProfileOf(inputs.installFlags);
+    return {
+        cluster: { ...cluster, resolvedApiHosts: Object.fromEntries(resolved) },
+        externalServer,
+        k0sVersion,
+        isProfileMissing:
+            profile !== DEFAULT_WORKER_PROFILE &&
+            (await waitForProfile(kube, profile, k0sVersion, deadline)) === undefined,
+    };
+}
+
+export interface TokenObservation {
+    readonly plan: JoinTokenPlan | Refusal;
+    readonly replacementReason: string | undefined;
+    readonly updateReason: string | undefined;
+}
+
+export async function observeToken(
+    connection: ClusterConnection,
+    state: JoinTokenState,
+    inputs: JoinTokenInputs,
+    deadline: Deadline,
+): Promise<TokenObservation> {
+    const facts = await gatherJoinFacts(connection, inputs, deadline);
+    const plan = planJoinToken(facts, inputs);
+    return {
+        plan,
+        replacementReason: findReplacementReason(state, facts, await connection.kube.hasBootstrapToken(state.tokenId)),
+        updateReason: isRefusal(plan) ? plan.what : describeStaleUserData(state, plan),
+    };
+}
+
+function describeStaleUserData(state: JoinTokenState, plan: JoinTokenPlan): string | undefined {
+    if (plan.k0sVersion !== state.k0sVersion)
+        return `the user data installs k0s ${state.k0sVersion}, but the controllers run ${plan.k0sVersion}`;
+    return renderUserData(state, plan, state.token) === state.userData
+        ? undefined
+        : "the user data predates the controllers' flags or this version of pulumi-mke";
+}
+
+export function requirePlan(plan: JoinTokenPlan | Refusal): JoinTokenPlan {
+    if (!isRefusal(plan)) return plan;
+    throw new RefusedError({
+        stage: "planning the join token",
+        what: plan.what,
+        output: plan.evidence.join("\n"),
+        advice: plan.advice,
+    });
+}

@@ -1,0 +1,65 @@
+/** Deletes a join token. It counts as revoked only once the issuing cluster reports that its Secret is gone. */
+import type { Deadline } from "../basics/deadline";
+import { CommandError, MkeError, RefusedError } from "../basics/errors";
+import { shellQuoteIfNeeded } from "../basics/shell";
+import type { ClusterConnection } from "../cluster/helper";
+import { NoClusterError } from "../cluster/no-helper";
+import { hasSurelyExpired } from "../decide/plans/plan-join-token";
+import { JOIN_TOKEN_TYPE, type JoinTokenState } from "../model/join-token";
+import { buildResourceUrn } from "../model/owner";
+import type { Run } from "../run/run";
+import { logOf, withIssuingCluster } from "./connect";
+
+const STAGE = "revoking the join token";
+
+export async function revoke(run: Run, state: JoinTokenState): Promise<void> {
+    const { tokenId, clusterId, joinAddress } = state;
+    const log = logOf(state);
+    if (run.destroyedClusters.has(clusterId))
+        return log.line(`token ${tokenId} was destroyed with its cluster`, "quiet");
+    try {
+        const isRevoked = await withIssuingCluster(run, state, (connection, deadline) =>
+            invalidate(connection, state, deadline),
+        );
+        if (isRevoked) return log.line(`revoked token ${tokenId}`, "quiet");
+    } catch (error) {
+        if (!(error instanceof MkeError)) throw error;
+        if (hasSurelyExpired(state, Date.now())) return log.line(`token ${tokenId} has expired`, "quiet");
+        const isRebuilt = run.joinTokens.applied.some(
+            (token) => token.joinAddress === joinAddress && token.clusterId !== clusterId,
+        );
+        if (!isRebuilt && !(error instanceof NoClusterError)) throw notRevokedError(error, state);
+    }
+    log.warn(
+        `token ${tokenId} was not revoked: its controllers were reset, or another cluster has taken their place. ` +
+            `If cluster ${clusterId} still exists, run \`k0s token invalidate ${tokenId}\` on one of its controllers.`,
+    );
+}
+
+/** Returns false if this is not the token's cluster. */
+async function invalidate(
+    { helperController, helperControllerFacts, kube }: ClusterConnection,
+    { tokenId, clusterId }: JoinTokenState,
+    deadline: Deadline,
+): Promise<boolean> {
+    if (helperControllerFacts.clusterId !== clusterId) return false;
+    const { k0sPath, dataDir } = helperControllerFacts;
+    await helperController.invalidateJoinToken(k0sPath, dataDir, tokenId, deadline);
+    if (await kube.hasBootstrapToken(tokenId))
+        throw new CommandError({ stage: STAGE, host: helperController.address, what: "its Secret still exists" });
+    return true;
+}
+
+function notRevokedError({ details }: MkeError, { tokenId, expiresAt, owner }: JoinTokenState): RefusedError {
+    const urn = shellQuoteIfNeeded(buildResourceUrn(owner, JOIN_TOKEN_TYPE));
+    return new RefusedError({
+        stage: STAGE,
+        host: details.host,
+        what: `token ${tokenId} may stay valid ${expiresAt === undefined ? "forever" : `until ${expiresAt}`}: ${details.what}`,
+        output: details.output,
+        advice:
+            "Run the command again when a controller is reachable. If the controllers or their keys have changed, first run " +
+            "`pulumi up` with the token in the program. If the cluster is gone for good, or after " +
+            `\`k0s token invalidate ${tokenId}\` on a controller, run \`pulumi state delete ${urn}\`.`,
+    });
+}
