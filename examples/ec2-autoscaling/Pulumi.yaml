@@ -1,0 +1,3 @@
+name: ec2-autoscaling
+description: Controllers on EC2 instances, and workers from an Auto Scaling group
+runtime: nodejs
