@@ -7,7 +7,7 @@ const REJECT_CHECKS = `INPUT -p tcp --dport ${HEALTH_PORT} -j REJECT --reject-wi
 
 /** A controller fails its health checks before it stops, and waits: the balancer may send it new connections for another 129 s. */
 export const hooks = {
-    beforeStop: [`iptables -w -C ${REJECT_CHECKS} 2>/dev/null || iptables -w -I ${REJECT_CHECKS}`, "sleep 130"],
+    leaveBalancer: [`iptables -w -C ${REJECT_CHECKS} 2>/dev/null || iptables -w -I ${REJECT_CHECKS}`, "sleep 130"],
     afterStart: [`if iptables -w -C ${REJECT_CHECKS} 2>/dev/null; then iptables -w -D ${REJECT_CHECKS}; fi`],
 };
 
@@ -48,7 +48,7 @@ export function createBalancer({ vpcId, ports, ...placement }: BalancerArgs): Ba
                 healthyThreshold: 2,
                 unhealthyThreshold: 2,
             },
-            // Lets requests in flight finish during `beforeStop`.
+            // Lets requests in flight finish during `leaveBalancer`.
             targetHealthStates: [{ enableUnhealthyConnectionTermination: false, unhealthyDrainingInterval: 300 }],
         });
         const listener = new aws.lb.Listener(`api-${listenPort}`, {
