@@ -18,10 +18,9 @@ import { HostsFolder, pulumiMke } from "./command";
 /** Runs a generated program; returns the key files it read, and its resources' arguments without those that it always adds. */
 function execute(program: string, env: RawObject = {}): { resources: RawObject[]; keys: Set<string> } {
     const result = { resources: [] as RawObject[], keys: new Set<string>() };
-    function Resource(_name: string, { adopt: _, drain, ...args }: RawObject): void {
-        const { protection, ...settings } = drain as RawObject;
-        assert.equal(protection, settings["onFailure"] === "continue" ? undefined : "strict");
-        result.resources.push({ ...args, ...(Object.keys(settings).length > 0 && { drain: settings }) });
+    function Resource(_name: string, { adopt: _, defaults, ...args }: RawObject): void {
+        assert.equal(defaults, "v1");
+        result.resources.push(args);
     }
     const readFileSync = (path: string): string => {
         result.keys.add(path);
