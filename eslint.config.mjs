@@ -34,7 +34,12 @@ export default tseslint.config(
         files: [
             ...["sdk/stub.ts", "sdk/program-sdk.ts", "sdk/functions.ts", "sdk/hosts-file.ts"],
             "sdk/components/empty-control-plane.ts",
-            ...["provider/node-provider.ts", "provider/bootstrap-provider.ts", "provider/inputs/check.ts"],
+            ...[
+                "provider/node-provider.ts",
+                "provider/bootstrap-provider.ts",
+                "provider/join-token-provider.ts",
+                "provider/inputs/check.ts",
+            ],
             ...["provider/preview/review.ts", "provider/preview/stored-nodes.ts"],
         ],
         rules: { "@typescript-eslint/no-require-imports": "off" },

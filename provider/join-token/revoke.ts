@@ -15,16 +15,24 @@ const STAGE = "revoking the join token";
 export async function revoke(run: Run, state: JoinTokenState): Promise<void> {
     const { tokenId, clusterId, joinAddress } = state;
     const log = logOf(state);
-    if (run.destroyedClusters.has(clusterId))
-        return log.line(`token ${tokenId} was destroyed with its cluster`, "quiet");
+    if (run.destroyedClusters.has(clusterId)) {
+        log.line(`token ${tokenId} was destroyed with its cluster`, "quiet");
+        return;
+    }
     try {
         const isRevoked = await withIssuingCluster(run, state, (connection, deadline) =>
             invalidate(connection, state, deadline),
         );
-        if (isRevoked) return log.line(`revoked token ${tokenId}`, "quiet");
+        if (isRevoked) {
+            log.line(`revoked token ${tokenId}`, "quiet");
+            return;
+        }
     } catch (error) {
         if (!(error instanceof MkeError)) throw error;
-        if (hasSurelyExpired(state, Date.now())) return log.line(`token ${tokenId} has expired`, "quiet");
+        if (hasSurelyExpired(state, Date.now())) {
+            log.line(`token ${tokenId} has expired`, "quiet");
+            return;
+        }
         const isRebuilt = run.joinTokens.applied.some(
             (token) => token.joinAddress === joinAddress && token.clusterId !== clusterId,
         );
