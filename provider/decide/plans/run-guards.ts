@@ -34,6 +34,7 @@ import { createClusterFilter, findUnjoinedNodes, type ClusterContext } from "../
 import { recordedControllers, recordedWorkers } from "../state/recorded-nodes";
 import { annotatedSuccessorOwners, findNodeOfResource } from "../workloads/successors";
 import { type Refusal, refuse } from "./refusal";
+import { withUnmanagedNodeAdvice } from "../state/autoscaled";
 
 export interface RemovalFacts {
     /** Undefined if the host does not respond. */
@@ -266,7 +267,11 @@ function refuseIncompleteDestroy(context: NodeDeleteContext, cluster: ClusterFac
         : 'its `onDestroy` is not "reset"';
     return refuseDelete(
         `the program drops every controller, but the last one could not be removed, because ${reason}`,
-        `Put the controllers back into the program. To destroy the cluster, remove its workers first. ${DESTROY_CLUSTER_ADVICE}`,
+        withUnmanagedNodeAdvice(
+            `Put the controllers back into the program. To destroy the cluster, remove its workers first. ${DESTROY_CLUSTER_ADVICE}`,
+            remainingNodes,
+            cluster,
+        ),
     );
 }
 
@@ -291,7 +296,11 @@ function refuseDestroyBesideForeignNodes(context: NodeDeleteContext, cluster: Cl
     if (foreignNames.length === 0) return undefined;
     return refuseDelete(
         `this run is removing the control plane, but its last controller could not be removed, because Nodes that this stack does not own remain: ${shortList(foreignNames)}`,
-        "Remove those nodes first, for example by destroying their stack. To keep the cluster and remove only some controllers, target one per run.",
+        withUnmanagedNodeAdvice(
+            "Remove those nodes first, for example by destroying their stack. To keep the cluster and remove only some controllers, target one per run.",
+            foreignNames,
+            cluster,
+        ),
     );
 }
 

@@ -2,8 +2,9 @@
  * Autoscaled Nodes are NotReady while they start and terminate, which does not make the cluster unhealthy
  * (safety.md 22).
  */
-import type { NodeObject } from "../../model/cluster";
+import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import { OWNER_ANNOTATION } from "../host/names";
+import { isWorker } from "../plans/stranded-workers";
 
 /** A Node that has not become Ready by this age has failed to start. */
 const STARTUP_MS = 5 * 60_000;
@@ -23,7 +24,26 @@ const TERMINATION_TAINTS = [
  * time.
  */
 export function isScalingInOrOut(node: NodeObject, now: number): boolean {
-    return !(OWNER_ANNOTATION in node.annotations) && (isStarting(node, now) || isTerminating(node));
+    return isUnmanaged(node) && (isStarting(node, now) || isTerminating(node));
+}
+
+/**
+ * Adds a way forward if some of the named Nodes, which block a destroy, are workers of no stack. They may still be
+ * Ready, because the same destroy has only just terminated their machines.
+ */
+export function withUnmanagedNodeAdvice(advice: string, names: readonly string[], cluster: ClusterFacts): string {
+    const unmanaged = cluster.nodes.filter(
+        (node) => names.includes(node.name) && isUnmanaged(node) && isWorker(node, cluster),
+    );
+    if (unmanaged.length === 0) return advice;
+    return (
+        `${advice} The Node of a terminated machine remains until it is deleted: if the workers that no stack manages are gone, ` +
+        `run \`k0s kubectl delete node ${unmanaged.map(({ name }) => name).join(" ")}\` on a controller.`
+    );
+}
+
+function isUnmanaged({ annotations }: NodeObject): boolean {
+    return !(OWNER_ANNOTATION in annotations);
 }
 
 /** True if the Node is new, its kubelet posts status, and its Ready condition has not changed since it registered. */

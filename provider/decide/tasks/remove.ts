@@ -12,6 +12,7 @@ import { DELETE_ORDER_ADVICE, type Refusal, refuse } from "../plans/refusal";
 import { isErasedHostOf, livenessOf, findNodeAndMember } from "../state/dead-nodes";
 import { isOtherMachine } from "../state/identity";
 import { type Facts, toMatrixSituation, decideWithGuards, type Plan, type Situation } from "./facts";
+import { withUnmanagedNodeAdvice } from "../state/autoscaled";
 
 /**
  * Seconds to wait for a node to count as dead: a minute without heartbeats, plus the time that Kubernetes needs to
@@ -65,7 +66,7 @@ function decideDestroyCluster(facts: Facts): DestroyClusterPlan | SkipDeletePlan
     return {
         ...refuse(`other Nodes still exist: ${plan.otherNodes.join(", ")}`, []),
         stage: "removing the last controller",
-        advice: `Remove them first. ${DELETE_ORDER_ADVICE}`,
+        advice: withUnmanagedNodeAdvice(`Remove them first. ${DELETE_ORDER_ADVICE}`, plan.otherNodes, facts.cluster),
         mayResolveInRun: true,
     };
 }
