@@ -36,6 +36,11 @@ describe("examples", () => {
         assert.equal(hooksOf("ec2-mke"), hooksOf("ec2"));
     });
 
+    it("have the same network and balancer with and without autoscaling", () => {
+        for (const file of ["balancer.ts", "network.ts"])
+            assert.equal(textOf("ec2-autoscaling", file), textOf("ec2", file));
+    });
+
     it("are what the Python guide shows", () => {
         assert.deepEqual(blocksOf("docs/guides/other-languages.md", /^python$/), [textOf("python", "__main__.py")]);
     });
