@@ -48,7 +48,7 @@ const controlPlane = new MkeControlPlane(
             spec: {
                 api: { externalAddress: balancer.dnsName },
                 // A launch template cannot turn off EC2's source check, which drops kube-router's pod traffic.
-                network: { provider: "calico", calico: { mode: "vxlan" } },
+                network: { provider: "calico", calico: { mode: "vxlan", overlay: "Always" } },
             },
         },
         hooks,
