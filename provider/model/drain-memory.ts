@@ -8,6 +8,15 @@ export interface DrainMemory {
     hasTaintedNodes?: boolean;
     /** The Nodes whose drain this run has begun. */
     readonly cordonedNames: Set<string>;
+    /** The drains that are running under `defaults: "v1"`, by the name of their Node. */
+    readonly runningDrains: Map<string, readonly DrainShare[]>;
     /** The moves that the check before a removal has planned, by the name of the leaving Node. */
     plannedMoves?: Map<string, readonly PlannedMove[]>;
+}
+
+/** A drain evicts `count` pods of the workload or disruption budget `name`. Concurrent drains may evict `limit` in all. */
+export interface DrainShare {
+    readonly name: string;
+    readonly count: number;
+    readonly limit: number;
 }

@@ -137,7 +137,11 @@ export class Run {
     }
 
     drainMemoryOf(clusterId: string): DrainMemory {
-        const memory = this.drainMemories.get(clusterId) ?? { baselines: new Map(), cordonedNames: new Set() };
+        const memory = this.drainMemories.get(clusterId) ?? {
+            baselines: new Map(),
+            cordonedNames: new Set(),
+            runningDrains: new Map(),
+        };
         this.drainMemories.set(clusterId, memory);
         return memory;
     }

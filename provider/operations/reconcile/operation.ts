@@ -26,6 +26,7 @@ import type { Run } from "../../run/run";
 import { type HostOperation, newProgress, type Operation } from "../../stages/operation";
 import { inputsFromOutputs } from "../../state/outputs";
 import { throwIfStopped } from "./cancellation";
+import { withoutConflictingDrains } from "./concurrent-drains";
 import { withSlot } from "./locks";
 import { peersOf } from "./peers";
 import type { Session } from "./session";
@@ -92,7 +93,13 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
         backups: run.backupsOf(cluster.helperControllerFacts.clusterId),
         withDrainSlot: (action, concurrency = inputs.drain.concurrency) => {
             const hasBegun = hasStartedChanges || node.progress.hostChanged;
-            return withSlot(session, { drain: concurrency }, hasBegun, action);
+            return withSlot(session, { drain: concurrency }, hasBegun, (slot) =>
+                withoutConflictingDrains(
+                    operation,
+                    () => throwIfStopped(node, hasBegun),
+                    () => action(slot),
+                ),
+            );
         },
         drainMemory: run.drainMemoryOf(cluster.helperControllerFacts.clusterId),
         hasExplicitDrainTimeout: run.hasExplicitDrainTimeout(inputs, node.state),

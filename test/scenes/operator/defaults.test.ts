@@ -71,6 +71,22 @@ describeScenes('defaults: "v1"', __filename, [
             assert.ok(times.length >= 2 && Math.max(...times) - Math.min(...times) < 2, times.join());
         },
     },
+    {
+        title: "drains workers in turn if they share a small workload, or a budget",
+        start: { ...two, pools: { pool: "w1 w2 w3" }, args: { pool: { maxUnavailable: 3 } } },
+        async play(scene) {
+            const pair = scene.apps.add({ name: "pair", replicas: 2, on: ["w1", "w2"] });
+            scene.apps.add({
+                name: "slow",
+                replicas: 3,
+                on: ["w1", "w2", "w3"],
+                startSeconds: 110,
+                budget: { maxUnavailable: 1 },
+            });
+            await scene.up({ pools: { pool: "w4 w5 w6" } });
+            assert.equal(pair.minServing, 1);
+        },
+    },
     ...(["replace-first", "in-place"] as const).map((strategy) => ({
         title: `excludes the draining worker from balancers, and taints those that await their reboot (${strategy})`,
         start: { ...four, all: { strategy } },
