@@ -100,5 +100,5 @@ function buildState(
 ): JoinTokenState {
     const userData = renderUserData(inputs, plan, token);
     const issued = { token, tokenId, clusterId, caFingerprint, joinAddress, ...omitUndefined({ expiresAt }) };
-    return { ...inputs, ...issued, k0sVersion: plan.k0sVersion, userData, drift: [] };
+    return { ...inputs, ...issued, k0sVersion: plan.k0sVersion, clusterFlags: plan.clusterFlags, userData, drift: [] };
 }

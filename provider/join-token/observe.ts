@@ -1,5 +1,5 @@
 /** Reads the facts that a join token depends on, and compares a stored token with them. Changes nothing. */
-import { renderUserData } from "../adapters/host/user-data";
+import { isDeepStrictEqual } from "node:util";
 import { externalServerOf } from "../adapters/k0s/api-address";
 import type { Deadline } from "../basics/deadline";
 import { RefusedError } from "../basics/errors";
@@ -70,9 +70,10 @@ export async function observeToken(
 function describeStaleUserData(state: JoinTokenState, plan: JoinTokenPlan): string | undefined {
     if (plan.k0sVersion !== state.k0sVersion)
         return `the user data installs k0s ${state.k0sVersion}, but the controllers run ${plan.k0sVersion}`;
-    return renderUserData(state, plan, state.token) === state.userData
+    // The text is not compared, so that a package upgrade alone changes no launch template.
+    return isDeepStrictEqual(plan.clusterFlags, state.clusterFlags)
         ? undefined
-        : "the user data predates the controllers' flags or this version of pulumi-mke";
+        : "the user data predates the controllers' flags";
 }
 
 export function requirePlan(plan: JoinTokenPlan | Refusal): JoinTokenPlan {

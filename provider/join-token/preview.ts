@@ -14,7 +14,7 @@ import type { JoinTokenInputs, JoinTokenState } from "../model/join-token";
 import { containsUnknown, objectOrEmpty, type RawObject } from "../model/raw-object";
 import { parseControllers } from "../run/known-controllers";
 import type { Run } from "../run/run";
-import type { DiffResult } from "../state/diff";
+import { type DiffResult, changedInputs, isStateOnlyChange } from "../state/diff";
 import { clusterOf, logOf, withListedCluster } from "./connect";
 import { gatherJoinFacts, observeToken, requirePlan, type TokenObservation } from "./observe";
 
@@ -106,9 +106,14 @@ function reachableCluster(state: JoinTokenState, inputs: JoinTokenInputs): JoinT
 
 /** The inputs of the controllers that Pulumi has yet to create or change. In an update, those finish before the token. */
 function pendingControllers({ program, controllerStates }: Run): RawObject[] {
-    return program.checkedInputs().filter(({ role, owner }) => {
+    return program.checkedInputs().filter((inputs) => {
+        const { role, owner } = inputs;
         const controller = controllerStates.find(String(owner));
-        return role !== "worker" && (controller === undefined || controller.pendingStep !== undefined);
+        if (role === "worker" || controller === undefined) return role !== "worker";
+        if (controller.pendingStep !== "update") return controller.pendingStep === "replace";
+        const changed = changedInputs({ ...controller.outs }, inputs);
+        const mayUpgrade = changed.includes("k0s") || changed.includes("upgrade");
+        return mayUpgrade || controller.outs.drift.length > 0 || !isStateOnlyChange(changed);
     });
 }
 

@@ -3,7 +3,6 @@ import type { Deadline } from "../basics/deadline";
 import { CommandError, MkeError, RefusedError } from "../basics/errors";
 import { shellQuoteIfNeeded } from "../basics/shell";
 import type { ClusterConnection } from "../cluster/helper";
-import { NoClusterError } from "../cluster/no-helper";
 import { hasSurelyExpired } from "../decide/plans/plan-join-token";
 import { JOIN_TOKEN_TYPE, type JoinTokenState } from "../model/join-token";
 import { buildResourceUrn } from "../model/owner";
@@ -36,10 +35,10 @@ export async function revoke(run: Run, state: JoinTokenState): Promise<void> {
         const isRebuilt = run.joinTokens.applied.some(
             (token) => token.joinAddress === joinAddress && token.clusterId !== clusterId,
         );
-        if (!isRebuilt && !(error instanceof NoClusterError)) throw notRevokedError(error, state);
+        if (!isRebuilt) throw notRevokedError(error, state);
     }
     log.warn(
-        `token ${tokenId} was not revoked: its controllers were reset, or another cluster has taken their place. ` +
+        `token ${tokenId} was not revoked: another cluster has taken the place of its controllers. ` +
             `If cluster ${clusterId} still exists, run \`k0s token invalidate ${tokenId}\` on one of its controllers.`,
     );
 }

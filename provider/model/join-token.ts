@@ -37,6 +37,8 @@ export interface IssuedToken {
 
 export interface JoinTokenState extends JoinTokenInputs, IssuedToken {
     readonly k0sVersion: string;
+    /** The flags that `userData` has taken from the controllers. */
+    readonly clusterFlags: readonly string[];
     readonly userData: string;
     readonly drift: readonly string[];
 }

@@ -143,8 +143,8 @@ describeScenes("a join token", __filename, [
             assert.equal(stateOf(scene).clusterId, rebuilt.id);
             assert.match(scene.warnings, /was not revoked/);
             resetK0s(sim.getHost("c2"));
-            assert.equal(await scene.destroy(ONLY_TOKEN), "");
-            assert.match(scene.warnings, /was not revoked/);
+            // A reset controller may only have been replaced.
+            assert.match(await scene.destroy(ONLY_TOKEN), /may stay valid[^]*pulumi state delete/);
         },
     },
     {
