@@ -1,8 +1,13 @@
 /** Live preview (`PULUMI_MKE_PREVIEW=live`) of a node's removal, for both deletes and replacements. */
 import { shortList } from "../basics/text";
+import { refuseUnmanagedNodes } from "../decide/plans/initial-checks";
 import { predictCluster } from "../decide/plans/live-preview";
-import { isRefusal } from "../decide/plans/refusal";
+import { isRefusal, type Refusal } from "../decide/plans/refusal";
+import { livenessOf } from "../decide/state/dead-nodes";
 import { recordedControllers } from "../decide/state/recorded-nodes";
+import { refuseUnreachable } from "../decide/state/unreachable";
+import { type Facts, toMatrixSituation } from "../decide/tasks/facts";
+import type { DestroyClusterPlan, RemovalDecision } from "../decide/tasks/remove";
 import type { ClusterFacts } from "../model/cluster";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
 import type { Handover } from "../model/handover";
@@ -51,7 +56,7 @@ export function checkRemoval(
     let hostsJoiningFirst: readonly string[] = [];
     return withDryRun(run, withPreviewTimeouts(inputs), state, {
         predictCluster: ({ cluster }) => {
-            hostsJoiningFirst = [...earlierChanges.joined, ...pendingJoins(removal, cluster)];
+            hostsJoiningFirst = [...new Set([...earlierChanges.joined, ...pendingJoins(removal, cluster)])];
             return predictCluster(cluster, { removed: earlierChanges.removed, joined: hostsJoiningFirst });
         },
         // The successors have not joined yet, so only `pulumi up` can check them.
@@ -74,6 +79,10 @@ export function checkRemoval(
                 isTentative,
                 isHostUnreachable: host === undefined,
             };
+            const { facts } = existingNodePlans;
+            const blocker = inputs.defaults === "v1" && !isTentative && refuseOverDeadMachine(facts, plan, removal);
+            if (blocker)
+                report.addRefusal(`the replacement of ${inputs.host}`, inputs.host, blocker, { earlierSteps: [] });
             // This is the only controller now, so the dry run plans to destroy the cluster. In the real run, other
             // controllers join first.
             if (isOnlyController && hostsJoiningFirst.length > 0)
@@ -93,12 +102,12 @@ export function checkRemoval(
             // A refusal may no longer apply in the real run, so check the drain then too, if the host is reachable.
             const willDrain = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;
             // "v1" does not count on another resource of the run to relax a budget. No budget keeps a broken node.
-            const isBudgetFinal =
+            const isFinal =
                 inputs.defaults === "v1" &&
                 plan.kind === "remove" &&
-                isStillInService(existingNodePlans.facts, plan) &&
+                isStillInService(facts, plan) &&
                 (!isTentative || removal.hasCertainLosses === true);
-            const drainContext = isBudgetFinal
+            const drainContext = isFinal
                 ? { ...forecastContext, runsLast: false, isTentative: false }
                 : forecastContext;
             if (willDrain)
@@ -106,6 +115,20 @@ export function checkRemoval(
             return true;
         },
     });
+}
+
+/** A dead machine that stops a replacement only after its new machines have been created: the old one, or an unmanaged worker. */
+function refuseOverDeadMachine(
+    facts: Facts,
+    plan: RemovalDecision | DestroyClusterPlan,
+    { runsLast }: PlannedRemoval,
+): Refusal | undefined {
+    if (plan.kind === "remove") return isStillInService(facts, plan) ? refuseUnmanagedNodes(facts) : undefined;
+    const liveness = livenessOf(facts.state, facts.cluster);
+    // A new machine at the same address would prove that the old one is gone, which needs no permission.
+    return isRefusal(plan) && runsLast && liveness.livenessState === "dead"
+        ? refuseUnreachable(toMatrixSituation(facts), liveness)
+        : undefined;
 }
 
 /** The listed controllers that are not etcd members yet. They join before Pulumi starts its final deletes. */

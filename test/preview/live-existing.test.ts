@@ -46,14 +46,38 @@ describe("the live preview of a replacement", () => {
     });
 
     it('fails for that volume, or for a budget, under "v1" although the new host is unknown', async () => {
-        await scene.adopt(["w1"]);
-        const edit = { defaults: "v1", host: UNKNOWN };
-        assert.match(await scene.preview("w1", edit), /the removal of \S+ is permitted/);
+        await scene.adopt(["w1"], { defaults: "v1" });
+        const preview = (drain: unknown): Promise<string> => {
+            scene.newRun();
+            return scene.preview("w1", { defaults: "v1", host: UNKNOWN, drain, intent: {} });
+        };
+        assert.match(await preview({}), /the removal of \S+ is permitted/);
         addDatabase(scene.sim, "w1", 2);
-        await assert.rejects(scene.preview("w1", edit), { message: /would be refused: .*volume disk/ });
-        const discarding = { ...edit, drain: { rules: [{ selector: "app=db", volumes: "discard" }] } };
-        await assert.rejects(scene.preview("w1", discarding), { message: /budget shop\/db holds db-0/ });
-        assert.match(await scene.preview("w1", { ...edit, drain: UNKNOWN }), /warning: .* would be refused/);
+        await assert.rejects(preview({}), { message: /would be refused: .*volume disk/ });
+        await assert.rejects(preview({ rules: [{ selector: "app=db", volumes: "discard" }] }), {
+            message: /budget shop\/db holds db-0/,
+        });
+        assert.match(await preview(UNKNOWN), /warning: .* would be refused/);
+    });
+
+    it('fails under "v1" for the Node of a terminated instance that no stack manages', async () => {
+        await scene.adopt(["w1"], { defaults: "v1" });
+        scene.host("w2");
+        scene.sim.addJoinedNode("w2", "worker");
+        scene.sim.getHost("w2").powerOff();
+        scene.sim.advance(400);
+        await assert.rejects(scene.preview("w1", { defaults: "v1", host: UNKNOWN }), {
+            message: /kubectl delete node w2/,
+        });
+    });
+
+    it('fails under "v1" for a dead machine whose removal is not permitted', async () => {
+        await scene.adopt(["w1"], { defaults: "v1" });
+        scene.sim.getHost("w1").powerOff();
+        scene.sim.advance(400);
+        await assert.rejects(scene.preview("w1", { defaults: "v1", host: UNKNOWN }), {
+            message: /PULUMI_MKE_REMOVE_UNREACHABLE/,
+        });
     });
 
     it("warns of that budget and of local volumes if the removal runs last and protects nothing", async () => {

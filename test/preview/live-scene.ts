@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { afterEach, beforeEach } from "mocha";
 import { logInto } from "../../provider/basics/log";
 import { check } from "../../provider/inputs/check";
+import { withSelectedDefaults } from "../../provider/model/defaults";
 import type { RawObject } from "../../provider/model/raw-object";
 import type { NodeKind } from "../../provider/model/inputs";
 import { previewLive } from "../../provider/preview/live";
@@ -109,7 +110,8 @@ export class LiveScene {
         return this.show({ action: "delete", kind: kindOf(name), owner, host, remainingNodeInputs });
     }
 
-    private checked(kind: NodeKind, given: RawObject): RawObject {
+    private checked(kind: NodeKind, written: RawObject): RawObject {
+        const given = withSelectedDefaults(written);
         const { inputs, failures } = check(kind, given);
         assert.deepEqual(failures, []);
         this.run.program.recordCheck(kind, {}, given, inputs);

@@ -2,6 +2,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import type { RemovalContext } from "../../model/manifest";
 import type { VersionFacts } from "../host/component-versions";
+import { isUnmanaged } from "../state/autoscaled";
 import {
     collectAdvice,
     clusterProblems,
@@ -12,6 +13,7 @@ import {
 import { exemptDeparting } from "../state/departing-nodes";
 import { type Refusal, refuse } from "./refusal";
 import { checkGuards } from "./guards";
+import { isWorker } from "./stranded-workers";
 
 /** The facts for the checks that precede every operation. */
 export interface InitialCheckFacts extends Pick<
@@ -51,4 +53,20 @@ export function refuseUnhealthyCluster(
         ...refuse(persistentProblems.map(({ what }) => what).join("; "), [], firstRunbookTopic(persistentProblems)),
         ...omitUndefined({ advice }),
     };
+}
+
+/** Refuses over the NotReady workers that no stack manages, such as terminated instances. No step of a run repairs those. */
+export function refuseUnmanagedNodes({
+    cluster,
+    inputs,
+}: Pick<InitialCheckFacts, "cluster" | "inputs">): Refusal | undefined {
+    const managed = [
+        ...cluster.nodes.filter((node) => !isUnmanaged(node) || !isWorker(node, cluster)),
+        ...cluster.controlNodes,
+    ];
+    const refusal = refuseUnhealthyCluster(
+        { cluster, inputs },
+        { nodeNames: managed.map(({ name }) => name), memberIds: cluster.members.map(({ id }) => id) },
+    );
+    return refusal && { ...refusal, failsWithoutWaiting: true };
 }

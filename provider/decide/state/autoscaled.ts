@@ -42,7 +42,7 @@ export function withUnmanagedNodeAdvice(advice: string, names: readonly string[]
     );
 }
 
-function isUnmanaged({ annotations }: NodeObject): boolean {
+export function isUnmanaged({ annotations }: NodeObject): boolean {
     return !(OWNER_ANNOTATION in annotations);
 }
 

@@ -43,7 +43,11 @@ describe("what README and the guides print, previewed by the engine", function (
     let shared: Engine;
 
     const start = async (): Promise<Engine> => {
-        const engine = await Engine.start(findPulumi() ?? "", { fastStart: true });
+        // A live preview would contact the printed addresses.
+        const engine = await Engine.start(findPulumi() ?? "", {
+            fastStart: true,
+            env: { PULUMI_MKE_PREVIEW: "offline" },
+        });
         engines.push(engine);
         return engine;
     };
