@@ -3,6 +3,7 @@ import * as pulumi from "@pulumi/pulumi";
 
 /** k0s's join API. Closing it fails the health check while the Kubernetes API keeps serving. */
 const HEALTH_PORT = 9443;
+const KONNECTIVITY_PORT = 8132;
 const REJECT_CHECKS = `INPUT -p tcp --dport ${HEALTH_PORT} -j REJECT --reject-with tcp-reset`;
 
 /** A controller fails its health checks before it stops, and waits: the balancer may send it new connections for another 129 s. */
@@ -43,7 +44,8 @@ export function createBalancer({ vpcId, ports, ...placement }: BalancerArgs): Ba
             preserveClientIp: "false",
             healthCheck: {
                 protocol: "TCP",
-                port: String(HEALTH_PORT),
+                // Konnectivity's agents must reach a departing controller too, or its calls to webhooks fail.
+                port: String(port === KONNECTIVITY_PORT ? port : HEALTH_PORT),
                 interval: 10,
                 healthyThreshold: 2,
                 unhealthyThreshold: 2,

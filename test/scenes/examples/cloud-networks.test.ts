@@ -81,6 +81,8 @@ describe("the networks of the cloud examples", () => {
             of(/^TargetGroup$/).map(({ args }) => [args["port"], args["preserveClientIp"]]),
             [6443, 8132, 9443].map((port) => [port, "false"]),
         );
+        const healthPorts = of(/^TargetGroup$/).map(({ args }) => (args["healthCheck"] as { port: string }).port);
+        assert.deepEqual(healthPorts, ["9443", "8132", "9443"]);
         const { dependsOn } = of(/^MkeControlPlane$/)[0]?.machine as { dependsOn: Declared[] };
         assert.equal(dependsOn.filter(({ type }) => type === "TargetGroupAttachment").length, 3);
     });
