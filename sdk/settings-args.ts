@@ -211,8 +211,9 @@ export interface HookArgs {
     afterUpgrade?: Input<readonly Input<string>[]>;
     /**
      * Commands that take the node out of a load balancer, and wait until it receives no new connections. They run before
-     * `beforeStop`. If a run removes several controllers, they run on all of them at once, possibly ahead of a controller's
-     * `beforeRemove` and drain, so they must not stop k0s. Requires `afterStart`. Default: none.
+     * `beforeStop`, and in a removal during the drain. If a run removes several controllers, they run on all of them at once,
+     * possibly ahead of a controller's `beforeRemove`. They must not stop k0s, or take konnectivity (port 8132) out of the
+     * balancer. Requires `afterStart`. Default: none.
      */
     leaveBalancer?: Input<readonly Input<string>[]>;
     /**

@@ -2,7 +2,7 @@
  * The removal of a controller or a worker. A drain can be undone, but leaving etcd and resetting the host cannot. So the
  * node leaves only after its workloads have recovered elsewhere (safety.md 38):
  *
- * check → drain → wait for recovery → `hooks.leaveBalancer` → `hooks.beforeStop` → check again ║ leave → finish
+ * check → drain, beside `hooks.leaveBalancer` → wait for recovery → `hooks.beforeStop` → check again ║ leave → finish
  *
  * A failure or Ctrl-C before ║ returns the node to service: the Node is uncordoned, and the user's `hooks.afterStart`
  * commands undo those two hooks.
@@ -11,7 +11,7 @@ import { bestEffort } from "../basics/best-effort";
 import { throwIfCancelled } from "../basics/cancel-scope";
 import { ownershipMarkerOf } from "../decide/state/identity";
 import { protectsWorkloads } from "../decide/workloads/protection";
-import { runAfterStart, runBeforeStop } from "../stages/hooks";
+import { runAfterStart, runBeforeStop, hasHook, runLeaveBalancer } from "../stages/hooks";
 import { leaveBalancer } from "../stages/membership/leave-balancer";
 import { liftDepartingTaints } from "../stages/node/departing-taint";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";
@@ -47,7 +47,7 @@ export interface RemovalSequence {
  * How far the removal has got, which determines what `rollBackRemoval` must undo.
  * - `checking`: the drain has not begun.
  * - `draining`: the Node may be cordoned.
- * - `stopping`: `hooks.beforeStop` may have run.
+ * - `stopping`: `hooks.leaveBalancer` or `hooks.beforeStop` may have run.
  * - `leaving`: the irreversible steps have begun.
  * - `left`: the irreversible steps have finished.
  */
@@ -57,11 +57,12 @@ export const drainAndRemove = action(removeNode, listTitles);
 
 async function removeNode(operation: Operation, removal: Removal, sequence: RemovalSequence): Promise<void> {
     const { cluster, handover, inputs } = operation;
-    const { watch } = sequence;
+    const { watch, hostToStop } = sequence;
     // False for a broken node and in `pulumi destroy`. Such a removal does not wait for workloads.
     const isProtected = protectsWorkloads(handover);
     const slots = new RemovalSlots(operation);
     let phase: RemovalProgress = "checking";
+    let withdrawal: Promise<void> | undefined;
     try {
         await settleMovesBeforeRemoval(operation);
         await runRemovalPhaseChecks(operation, removal, "cluster");
@@ -71,6 +72,9 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
         await runSteps(operation, sequence.begin);
 
         phase = "draining";
+        // The balancer's delay passes during the drain. A failure of the hook is thrown after the drain.
+        if (hostToStop && hasHook(hostToStop, "leaveBalancer")) withdrawal = leaveBalancer(operation, hostToStop);
+        withdrawal?.catch(() => undefined);
         const recorded = drainSlot && (await evictPods(operation, { drainSlot, watch }, isProtected));
         // Nothing can be awaited if the kubelet stopped during the drain, or if the successor has yet to join.
         const drainRecord = watch?.hasStopped === true || handover?.kind === "delete-first" ? undefined : recorded;
@@ -82,7 +86,8 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
         if (drainRecord === undefined) await slots.releaseDrainSlot();
 
         phase = "stopping";
-        await runSteps(operation, stopHooksOf(sequence));
+        await withdrawal;
+        await runSteps(operation, runOn(hostToStop, runBeforeStop));
         await runRemovalPhaseChecks(operation, { ...removal, drainRecord }, "erase");
         if (isProtected) throwIfCancelled("removing the node", { isReversible: true });
         if (drainRecord !== undefined && !needsNodeDeletion) await deleteDrainRecord(cluster.kube, drainRecord);
@@ -98,15 +103,13 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
         await slots.releaseAll();
     } catch (error) {
         await slots.releaseAll({ error });
+        await withdrawal?.catch(() => undefined);
+        if (withdrawal !== undefined && phase === "draining") phase = "stopping";
         const reportedError = await rollBackRemoval(operation, { ...removal, ...sequence, phase }, error);
         await liftDepartingTaints(operation, { hasFailed: true });
         throw reportedError;
     }
     await liftDepartingTaints(operation, { hasFailed: false });
-}
-
-function stopHooksOf({ hostToStop }: RemovalSequence): Steps<Operation> {
-    return hostToStop && [step(leaveBalancer, hostToStop), runOn(hostToStop, runBeforeStop)];
 }
 
 /** The stages of `removeNode` that run whatever pods the Node has, for the dry run. */
@@ -117,10 +120,11 @@ function listTitles(operation: Operation, removal: Removal, sequence: RemovalSeq
             step(runRemovalPhaseChecks, removal, "cluster"),
             step(runRemovalPhaseChecks, removal, "drain"),
             sequence.begin,
+            runOn(sequence.hostToStop, runLeaveBalancer),
         ]),
         ...(drains ? listDrainTitles(operation, { drainSlot: operation.heldLock }, { isRemoval: true }) : []),
         ...titlesOf(operation, [
-            stopHooksOf(sequence),
+            runOn(sequence.hostToStop, runBeforeStop),
             step(runRemovalPhaseChecks, removal, "erase"),
             sequence.leave,
             sequence.finish,

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { reasonOf } from "../../basics/errors";
 import { settleAll } from "../../basics/settle-all";
+import { shortList } from "../../basics/text";
 import { classifyCoverage } from "../../decide/state/external-address";
 import type { RecordedNode } from "../../decide/state/recorded-nodes";
 import { findActiveEtcdMember, WITHDRAWN_ANNOTATION } from "../../decide/state/withdrawn-controllers";
@@ -10,31 +11,31 @@ import { tryParseMemberId } from "../../model/cluster";
 import { sampleExternalAddress } from "../checks/external-address";
 import { hasHook, runAfterStart, runLeaveBalancer } from "../hooks";
 import type { HostContext, Operation, Withdrawals } from "../operation";
-import { action } from "../stage";
 
 type ClusterContext = Pick<Operation, "cluster" | "clusterFacts" | "heldLock">;
 
 /** Runs `hooks.leaveBalancer` for a removal, unless another controller's delete has already done so. */
-export const leaveBalancer = action(
-    async (operation: Operation, host: HostContext) => {
-        const { withdrawals, log } = operation;
-        if (withdrawals === undefined || !hasHook(host, "leaveBalancer")) return runLeaveBalancer(host);
-        const { memberId, receipts } = withdrawals;
-        if (isDeepStrictEqual(receipts.get(memberId), receiptOf(host)))
-            return log.line("already out of the load balancer");
-        const fellows = await selectDispensable(operation, withdrawals);
-        // A fellow's own delete repeats a failed hook, and reports the error with the right advice.
-        const withdrawFellow = (fellow: RecordedNode): Promise<void> =>
-            withdrawals
-                .open(fellow)
-                .then((fellowHost) => withdraw(operation, withdrawals, fellowHost, fellow.memberId ?? ""))
-                .catch((error: unknown) =>
-                    log.line(`${fellow.host} leaves the load balancer in its own turn: ${reasonOf(error)}`),
-                );
-        await settleAll(withdraw(operation, withdrawals, host, memberId), ...fellows.map(withdrawFellow));
-    },
-    (_, host) => runLeaveBalancer.titles(host),
-);
+export async function leaveBalancer(operation: Operation, host: HostContext): Promise<void> {
+    const { withdrawals, log } = operation;
+    if (withdrawals === undefined) return runLeaveBalancer(host);
+    const { memberId, receipts } = withdrawals;
+    if (isDeepStrictEqual(receipts.get(memberId), receiptOf(host))) return log.line("already out of the load balancer");
+    const fellows = await selectDispensable(operation, withdrawals);
+    if (fellows.length > 0)
+        log.line(
+            `${shortList(fellows.map((fellow) => fellow.host))} will leave the load balancer now, ahead of their removal`,
+            "quiet",
+        );
+    // A fellow's own delete repeats a failed hook, and reports the error with the right advice.
+    const withdrawFellow = (fellow: RecordedNode): Promise<void> =>
+        withdrawals
+            .open(fellow)
+            .then((fellowHost) => withdraw(operation, withdrawals, fellowHost, fellow.memberId ?? ""))
+            .catch((error: unknown) =>
+                log.line(`${fellow.host} leaves the load balancer in its own turn: ${reasonOf(error)}`),
+            );
+    await settleAll(withdraw(operation, withdrawals, host, memberId), ...fellows.map(withdrawFellow));
+}
 
 /** The fellows, if every IP address of the balancer provably works without them and without this controller. */
 async function selectDispensable(

@@ -66,6 +66,17 @@ describeScenes("hooks.leaveBalancer", __filename, [
         },
     },
     {
+        title: "runs during the drain, and is undone on every controller if that drain fails",
+        start: { ...start, role: "controller+worker", all: { drain: { timeout: 10, onFailure: "fail" } } },
+        async play(scene) {
+            const waves = watchWaves(scene);
+            scene.apps.add({ name: "held", replicas: 1, on: ["c2"], budget: { minAvailable: 1 } });
+            assert.match(await scene.tryUp(ONLY_C3), /disruption budget/);
+            assert.deepEqual(waves(), ["c1 c2"]);
+            await assertServed(scene, "c1 c2 c3");
+        },
+    },
+    {
         title: "puts the first controller back if Ctrl-C comes before its delete",
         start,
         async play(scene) {
