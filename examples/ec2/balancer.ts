@@ -3,7 +3,6 @@ import * as pulumi from "@pulumi/pulumi";
 
 /** k0s's join API. Closing it fails the health check while the Kubernetes API keeps serving. */
 const HEALTH_PORT = 9443;
-const KONNECTIVITY_PORT = 8132;
 const REJECT_CHECKS = `INPUT -p tcp --dport ${HEALTH_PORT} -j REJECT --reject-with tcp-reset`;
 
 /** A controller fails its health checks before it stops, and waits: the balancer may send it new connections for another 129 s. */
@@ -11,6 +10,8 @@ export const hooks = {
     leaveBalancer: [`iptables -w -C ${REJECT_CHECKS} 2>/dev/null || iptables -w -I ${REJECT_CHECKS}`, "sleep 130"],
     afterStart: [`if iptables -w -C ${REJECT_CHECKS} 2>/dev/null; then iptables -w -D ${REJECT_CHECKS}; fi`],
 };
+
+const KONNECTIVITY_PORT = 8132;
 
 export interface BalancerArgs {
     vpcId: pulumi.Input<string>;

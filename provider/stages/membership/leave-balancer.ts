@@ -19,7 +19,10 @@ export async function leaveBalancer(operation: Operation, host: HostContext): Pr
     const { withdrawals, log } = operation;
     if (withdrawals === undefined) return runLeaveBalancer(host);
     const { memberId, receipts } = withdrawals;
-    if (isDeepStrictEqual(receipts.get(memberId), receiptOf(host))) return log.line("already out of the load balancer");
+    if (isDeepStrictEqual(receipts.get(memberId), receiptOf(host))) {
+        log.line("already out of the load balancer");
+        return;
+    }
     const fellows = await selectDispensable(operation, withdrawals);
     if (fellows.length > 0)
         log.line(
