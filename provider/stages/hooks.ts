@@ -16,7 +16,7 @@ import { formatCount } from "../basics/text";
 import type { HookInputs, NodeInputs } from "../model/inputs";
 import { redactCommandOutput, redactSecrets } from "../model/secrets";
 import type { InstallContext, HostContext } from "./operation";
-import { type Action, type TimeLimit, loggedStage, onlyIf, stage } from "./stage";
+import { type TimeLimit, loggedStage, onlyIf, stage } from "./stage";
 
 type Hook = keyof HookInputs;
 
@@ -105,24 +105,28 @@ export const runAfterUpgrade = onlyIf(
     ),
 );
 
-/** A hook that runs before k0s is stopped. Skipped unless k0s is running and responsive. */
-function stopHook(hook: "leaveBalancer" | "beforeStop"): Action<HostContext> {
-    return onlyIf(
-        (context: HostContext) => hasHook(context, hook) && context.hostFacts.status.state === "responding",
-        loggedStage(`running ${hook}`, hookTimeout, (context: HostContext, deadline: Deadline) =>
-            runHook(
-                context,
-                hook,
-                // Only a delete has `currentHooks`.
-                `k0s was not stopped. ${context.currentHooks ? STORED_HOOK_ADVICE : RERUN_ADVICE}`,
-                deadline,
-            ),
-        ),
-    );
-}
+/** A hook that precedes a stop of k0s is skipped unless k0s is running and responsive. */
+const ifRunning = (hook: Hook) => (context: HostContext) =>
+    hasHook(context, hook) && context.hostFacts.status.state === "responding";
 
-export const runLeaveBalancer = stopHook("leaveBalancer");
-export const runBeforeStop = stopHook("beforeStop");
+const runStopHook = (hook: Hook) => (context: HostContext, deadline: Deadline) =>
+    // Only a delete has `currentHooks`.
+    runHook(
+        context,
+        hook,
+        `k0s was not stopped. ${context.currentHooks ? STORED_HOOK_ADVICE : RERUN_ADVICE}`,
+        deadline,
+    );
+
+export const runLeaveBalancer = onlyIf(
+    ifRunning("leaveBalancer"),
+    loggedStage("running leaveBalancer", hookTimeout, runStopHook("leaveBalancer")),
+);
+
+export const runBeforeStop = onlyIf(
+    ifRunning("beforeStop"),
+    loggedStage("running beforeStop", hookTimeout, runStopHook("beforeStop")),
+);
 
 export const runAfterStart = onlyIf(
     ifConfigured("afterStart"),
