@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { BALANCER_HOOKS, BLOCK_JOIN_PORT, isReset, ran, type Scene } from "../../world/engine/scene";
+import { BALANCER_ADDRESS, BALANCER_HOOKS, BLOCK_JOIN_PORT, isReset, ran, type Scene } from "../../world/engine/scene";
 import { describeScenes } from "./scenes";
 
 const DELAY = "sleep 130";
@@ -31,7 +31,9 @@ function watchWaves(scene: Scene, command = DELAY): () => string[] {
 
 async function assertServed(scene: Scene, hosts: string): Promise<void> {
     await scene.wait(30);
-    assert.equal(scene.served.join(" "), hosts);
+    // Not `scene.served`, because a balancer without healthy targets uses the unhealthy ones.
+    const healthy = scene.sim.world.network.targetGroups.get(BALANCER_ADDRESS)?.inState("healthy");
+    assert.equal(healthy?.map(({ name }) => name).join(" "), hosts);
 }
 
 describeScenes("hooks.leaveBalancer", __filename, [
