@@ -44,6 +44,8 @@ export interface StateScenario {
     readonly droppedWorker?: Machine;
     /** Gives every node except c1 the inputs in `CUSTOM`. */
     readonly isCustomized?: true;
+    /** The control plane sets `defaults: "v1"`, which the pool inherits. */
+    readonly defaults?: "v1";
     /** The control plane component creates the cluster on blank machines. */
     readonly isBootstrapped?: true;
     /** The `k0s.version` that the components upgrade to, after a first run with the simulation's default version. */
@@ -99,6 +101,7 @@ export const SCENES = {
     joined: JOINED,
     "component-lists": { ...JOINED, components: "lists" },
     "component-records": { ...JOINED, components: "records" },
+    "defaults-v1": { ...JOINED, components: "records", defaults: "v1" },
     customized: { ...JOINED, isCustomized: true },
     bootstrapped: { ...JOINED, components: "records", isBootstrapped: true },
     upgraded: { ...JOINED, components: "records", upgradesTo: UPGRADE_TARGET },
@@ -265,6 +268,7 @@ export function declareComponents(scene: StateScenario, connection: ConnectionAr
     });
     const { cluster, nodes } = new MkeControlPlane("controller", {
         ...common(controllers),
+        ...(scene.defaults && { defaults: scene.defaults }),
         ...(isRecords && { strategy: "in-place", onDestroy: "reset" }),
         ...(isBootstrapped && { bootstrap: true, k0s: { version: K0S_VERSION }, k0sConfig: K0S_CONFIG }),
     });
