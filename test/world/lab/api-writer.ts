@@ -44,17 +44,18 @@ export class ApiWriter {
 
     /**
      * Starts writing with the admin kubeconfig of the controller `admin`. Without `keepAlive`, each write opens a new
-     * connection.
+     * connection. With `servername`, certificates must be valid for that name instead of the server's address.
      */
     static async start(
         admin: Machine,
         servers: () => readonly Machine[],
-        { pauseMs = 50, keepAlive = true } = {},
+        { pauseMs = 50, keepAlive = true, servername = "" } = {},
     ): Promise<ApiWriter> {
         const { clusters, users } = parse(await runOn(admin, "cat /var/lib/k0s/pki/admin.conf")) as Kubeconfig;
         const decode = (base64 = ""): Buffer => Buffer.from(base64, "base64");
         const agent = new Agent({
             keepAlive,
+            servername,
             ca: decode(clusters[0].cluster["certificate-authority-data"]),
             cert: decode(users[0].user["client-certificate-data"]),
             key: decode(users[0].user["client-key-data"]),

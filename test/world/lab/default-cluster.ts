@@ -70,15 +70,21 @@ export async function addMachine(machine: Machine): Promise<void> {
  * Removes the lab's CNI configuration, which would make Nodes Ready before kube-router runs, and keeps DNS queries in
  * the lab.
  */
+export const DEFAULT_MACHINE_SETUP = `rm -f /etc/cni/net.d/10-lab.conflist /etc/resolv.conf && echo 'nameserver ${GATEWAY}' > /etc/resolv.conf`;
+
 export async function prepareMachine(machine: Machine): Promise<void> {
-    await runOn(machine, "rm -f /etc/cni/net.d/10-lab.conflist /etc/resolv.conf");
-    await runOn(machine, `echo 'nameserver ${GATEWAY}' > /etc/resolv.conf`);
+    await runOn(machine, DEFAULT_MACHINE_SETUP);
 }
 
-/** Builds the image bundle of a k0s binary, without the omitted images. */
+/** Builds the image bundle of a k0s binary, without the omitted images, and returns its path. */
+export async function bundleOf(k0s: K0sBinary, ...omitted: string[]): Promise<string> {
+    const path = join(BUNDLES, `${[k0s.version, ...omitted].join("-no-")}.tar`);
+    await buildBundle(k0s.localPath, path, omitted);
+    return path;
+}
+
 export async function releaseOf(k0s: K0sBinary, ...omitted: string[]): Promise<Release> {
-    const source = join(BUNDLES, `${[k0s.version, ...omitted].join("-no-")}.tar`);
-    await buildBundle(k0s.localPath, source, omitted);
+    const source = await bundleOf(k0s, ...omitted);
     return { k0s, files: { "/var/lib/k0s/images/bundle.tar": { source } } };
 }
 
@@ -117,10 +123,9 @@ export function defaultProgram({ controllers, workers, release, ...overrides }: 
 
 /**
  * The defaults of k0s, except that no image is pulled, Traefik replaces Envoy as the node-local load balancer,
- * kube-proxy keeps the host's conntrack limit, and CoreDNS exits gracefully. An `externalAddress` disables node-local
- * load balancing.
+ * kube-proxy keeps the host's conntrack limit, and CoreDNS exits gracefully.
  */
-export async function defaultConfig(externalAddress?: string): Promise<K0sConfig> {
+export async function offlineConfig({ nodeLocal }: { readonly nodeLocal: boolean }): Promise<K0sConfig> {
     const config = parseDocument(await readLabFile("k0s.yaml"));
     config.deleteIn(["spec", "api"]);
     config.deleteIn(["spec", "storage"]);
@@ -129,13 +134,19 @@ export async function defaultConfig(externalAddress?: string): Promise<K0sConfig
         coreDNS: { patches: [GRACEFUL_COREDNS] },
         kubeProxy: { conntrack: { maxPerCore: 0 } },
         nodeLocalLoadBalancing: {
-            enabled: externalAddress === undefined,
+            enabled: nodeLocal,
             type: "Traefik",
             traefik: { imagePullPolicy: "Never" },
         },
     });
-    if (externalAddress !== undefined) config.setIn(["spec", "api"], { externalAddress });
     return config.toJS() as K0sConfig;
+}
+
+/** Returns `offlineConfig` with the external address, or else with node-local load balancing. */
+export async function defaultConfig(externalAddress?: string): Promise<K0sConfig> {
+    if (externalAddress === undefined) return offlineConfig({ nodeLocal: true });
+    const config = await offlineConfig({ nodeLocal: false });
+    return { ...config, spec: { ...config.spec, api: { externalAddress } } };
 }
 
 /** Runs a step, prints its duration, and returns the duration in seconds. */

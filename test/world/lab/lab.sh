@@ -1,7 +1,9 @@
 #!/bin/bash
 # Manages test machines on a Linux host, as root. Each machine has its own systemd, sshd, network address and disk.
 #   lab.sh base                 build the shared root file system (once, about 40 s)
+#   lab.sh network              create the network and the shared root file system, without a machine
 #   lab.sh up NAME ADDRESS      create a machine, or power it on after "kill", e.g. up c1 10.77.0.11 (2-5 s)
+#   lab.sh up NAME ADDRESS CMD  the same, after running a shell command in the machine's file system
 #   lab.sh ssh ADDRESS CMD...   run a command on a machine as root
 #   lab.sh key                  print the path of the private key that root and the sudo user "lab" accept
 #   lab.sh hostkey NAME         print a machine's SSH host key ("ssh-ed25519 AAAA...")
@@ -112,7 +114,7 @@ pod_network() {
 running() { [ -s "$LAB_DIR/hosts/$1/pid" ] && [ "$(cat "/proc/$(cat "$LAB_DIR/hosts/$1/pid")/comm" 2>/dev/null)" = systemd-nspawn ]; }
 
 up() {
-  local name=$1 addr=$2 h=$LAB_DIR/hosts/$1 lower=$LAB_DIR/base
+  local name=$1 addr=$2 setup=$3 h=$LAB_DIR/hosts/$1 lower=$LAB_DIR/base
   if running "$name"; then echo "$name is already running" >&2; return 1; fi
   locked base
   locked bridge
@@ -127,6 +129,7 @@ up() {
   [ -e "$h/root/etc/ssh/.lab" ] || { rm -f "$h"/root/etc/ssh/ssh_host_*; ssh-keygen -A -f "$h/root" >/dev/null; touch "$h/root/etc/ssh/.lab"; }
   mkdir -p "$h/root/var/lib/k0s"
   locked pause_image "$h/root"
+  [ -z "$setup" ] || chroot "$h/root" sh -ec "$setup"
   # The kernel may not yet have removed the interface of an earlier machine with this name.
   ip link del "vb-$name" 2>/dev/null || true
   ( for c in $CGROUPS; do
@@ -205,7 +208,8 @@ down() {
 
 case ${1:-} in
   base) locked base ;;
-  up) up "$2" "$3" ;;
+  network) locked base; locked bridge ;;
+  up) up "$2" "$3" "${4:-}" ;;
   ssh) shift; shell "$@" ;;
   key) echo "$LAB_DIR/key" ;;
   hostkey) cut -d' ' -f1,2 "$LAB_DIR/hosts/$2/root/etc/ssh/ssh_host_ed25519_key.pub" ;;

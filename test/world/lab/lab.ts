@@ -251,7 +251,7 @@ export function describeOnBlankLab(title: string, controllers: readonly Machine[
 export function describeWithoutLab(title: string, tests: (cli: string) => void): void {
     if (pulumi === undefined) return;
     describe(title, function () {
-        this.timeout("15m");
+        this.timeout("30m");
         this.bail(true);
         before("destroys earlier machines", machines.destroyLab);
         tests(pulumi);

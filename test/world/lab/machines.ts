@@ -76,6 +76,16 @@ export async function bootMachine({ name, address }: Machine): Promise<void> {
     await runScript("lab.sh", "up", name, address);
 }
 
+/** Runs shell commands in a machine's file system and then boots it, so that no client can connect before they finish. */
+export async function bootMachineAfter(setup: string, { name, address }: Machine): Promise<void> {
+    await runScript("lab.sh", "up", name, address, setup);
+}
+
+/** Creates the gateway's address and the SSH key, for tests that need them before the first machine boots. */
+export async function createNetwork(): Promise<void> {
+    await runScript("lab.sh", "network");
+}
+
 /** Adds an address to this host on the machines' network, until the lab is destroyed. */
 export async function addGatewayAddress(address: string): Promise<void> {
     await run("ip", ["addr", "replace", `${address}/24`, "dev", process.env["LAB_BRIDGE"] ?? "mkelab0"]);
