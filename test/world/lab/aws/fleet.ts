@@ -1,0 +1,69 @@
+/** Gives each of moto's instances a lab machine, which boots, stops and is destroyed with it. */
+import { link, mkdir } from "node:fs/promises";
+import { join } from "node:path";
+import { DEFAULT_MACHINE_SETUP } from "../default-cluster";
+import { leftoversOn } from "../inspect";
+import { bootMachineAfter, destroyMachine, LAB_DIR, powerOff, runOn, writeFileCommand } from "../machines";
+import type { Account, Instance } from "./account";
+
+/** Creates the user of Ubuntu's images, who accepts the lab's key. */
+export const ADD_UBUNTU_USER = [
+    "useradd -m -s /bin/bash ubuntu",
+    "echo 'ubuntu ALL=(ALL) NOPASSWD:ALL' > /etc/sudoers.d/ubuntu",
+    "cp -r /root/.ssh /home/ubuntu/",
+    "chown -R ubuntu /home/ubuntu/.ssh",
+].join("; ");
+
+/** What every AMI contains, besides the lab's Debian. */
+export interface MachineImage {
+    /** The path of the default cluster's image bundle. */
+    readonly bundle: string;
+    /** Shell commands that run before each boot. */
+    readonly setup: string;
+}
+
+export class Fleet {
+    /** By instance ID, the files and processes of k0s that an instance still had when it was terminated. */
+    readonly leftovers = new Map<string, readonly string[]>();
+    private readonly known = new Map<string, Instance>();
+
+    constructor(
+        private readonly account: Account,
+        private readonly image: MachineImage,
+    ) {}
+
+    async sync(): Promise<void> {
+        const instances = await this.account.instances();
+        // Terminations come first, because a successor may have the same address.
+        for (const instance of this.known.values())
+            if (!instances.some(({ id }) => id === instance.id)) await this.terminate(instance);
+        for (const instance of instances) {
+            const previous = this.known.get(instance.id);
+            this.known.set(instance.id, instance);
+            if (previous === undefined) await this.launch(instance);
+            else if (previous.isRunning && !instance.isRunning) await powerOff(instance);
+            else if (!previous.isRunning && instance.isRunning) await bootMachineAfter(this.image.setup, instance);
+        }
+    }
+
+    private async launch(instance: Instance): Promise<void> {
+        const images = join(LAB_DIR, "hosts", instance.name, "data/images");
+        await mkdir(images, { recursive: true });
+        await link(this.image.bundle, join(images, "bundle.tar"));
+        await bootMachineAfter([DEFAULT_MACHINE_SETUP, ADD_UBUNTU_USER, this.image.setup].join("; "), instance);
+        console.log(`lab: launched ${instance.id} as ${instance.name}`);
+        const userData = await this.account.userDataOf(instance);
+        if (userData === "") return;
+        // Like cloud-init, this runs the script once, as root, from a service.
+        const start = "chmod 700 /root/user-data && systemd-run --unit=user-data --remain-after-exit /root/user-data";
+        await runOn(instance, `${writeFileCommand("/root/user-data", userData)} && ${start}`);
+    }
+
+    private async terminate(instance: Instance): Promise<void> {
+        const leftovers = await leftoversOn(instance);
+        await destroyMachine(instance);
+        this.known.delete(instance.id);
+        this.leftovers.set(instance.id, leftovers);
+        console.log(`lab: terminated ${instance.id}, which was ${instance.name}`);
+    }
+}

@@ -1,0 +1,53 @@
+"""Runs moto in the empty network namespace that moto.ts creates: moto-server.py SOCKET
+
+The tests are outside the namespace. They POST the JSON arguments of a boto3 method to /SERVICE/METHOD on the Unix socket.
+"""
+
+import functools
+import json
+import os
+import subprocess
+import sys
+from urllib.parse import urlparse
+
+import boto3
+from moto.ec2.models.instances import Instance
+from moto.ec2.models.subnets import Subnet
+from moto.server import ThreadedMotoServer
+from werkzeug import Request, Response, run_simple
+
+client = functools.cache(boto3.client)
+request_ip = Subnet.request_ip
+prep_nics = Instance.prep_nics
+
+
+def request_released_ip(subnet, ip, instance):
+    """EC2 releases a terminated instance's private address, which moto does not."""
+    holder = subnet._subnet_ips.get(ip)
+    if holder is not None and holder.state == "terminated":
+        subnet.del_subnet_ip(ip)
+    request_ip(subnet, ip, instance)
+
+
+def prep_nics_and_groups(instance, *args, **kwargs):
+    """EC2 reports the security groups of the primary network interface as the instance's, which moto does not."""
+    prep_nics(instance, *args, **kwargs)
+    instance.security_groups = list(instance.nics[0].group_set)
+
+
+@Request.application
+def call_boto(request):
+    _, service, method = request.path.split("/")
+    try:
+        result = getattr(client(service), method)(**json.loads(request.data))
+    except Exception as error:
+        return Response(str(error), status=500)
+    return Response(json.dumps(result, default=str))
+
+
+Subnet.request_ip = request_released_ip
+Instance.prep_nics = prep_nics_and_groups
+subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+endpoint = urlparse(os.environ["AWS_ENDPOINT_URL"])
+ThreadedMotoServer(endpoint.hostname, endpoint.port).start()
+run_simple(f"unix://{sys.argv[1]}", 0, call_boto)
