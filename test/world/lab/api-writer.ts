@@ -38,6 +38,7 @@ export class ApiWriter {
         private readonly agent: Agent,
         private readonly servers: () => readonly Machine[],
         private readonly pauseMs: number,
+        private readonly timeoutMs: number,
     ) {
         this.running = this.run();
     }
@@ -49,7 +50,7 @@ export class ApiWriter {
     static async start(
         admin: Machine,
         servers: () => readonly Machine[],
-        { pauseMs = 50, keepAlive = true, servername = "" } = {},
+        { pauseMs = 50, keepAlive = true, servername = "", timeoutMs = REQUEST_TIMEOUT_MS } = {},
     ): Promise<ApiWriter> {
         const { clusters, users } = parse(await runOn(admin, "cat /var/lib/k0s/pki/admin.conf")) as Kubeconfig;
         const decode = (base64 = ""): Buffer => Buffer.from(base64, "base64");
@@ -60,7 +61,7 @@ export class ApiWriter {
             cert: decode(users[0].user["client-certificate-data"]),
             key: decode(users[0].user["client-key-data"]),
         });
-        return new ApiWriter(agent, servers, pauseMs);
+        return new ApiWriter(agent, servers, pauseMs, timeoutMs);
     }
 
     get stats(): WriteStats {
@@ -113,7 +114,7 @@ export class ApiWriter {
         const headers = { "content-type": method === "PATCH" ? "application/merge-patch+json" : "application/json" };
         const options = { host: address, port: 6443, path, method, headers, agent: this.agent };
         return new Promise((resolve) => {
-            const outgoing = request({ ...options, signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) }, (response) => {
+            const outgoing = request({ ...options, signal: AbortSignal.timeout(this.timeoutMs) }, (response) => {
                 if ((response.statusCode ?? 0) > 404)
                     this.errors.push(`${new Date().toISOString()} HTTP ${String(response.statusCode)}`);
                 response.resume();

@@ -34,6 +34,13 @@ export const BUNDLES = join(LAB_DIR, "bundles");
 /** The install flags of the controllers. */
 export const DEFAULT_FLAGS = [...WORKER_FLAGS, "--disable-components=metrics-server,update-prober"];
 
+/** Six controllers that also run pods overload two cores, and requests then time out. */
+export const WITHOUT_PODS = {
+    role: "controller",
+    files: {},
+    installFlags: DEFAULT_FLAGS.filter((flag) => !flag.startsWith("--profile")),
+} as const;
+
 /** The patch in docs/guides/networking.md. Without it, an evicted CoreDNS exits before kube-proxy has removed its endpoint. */
 const GRACEFUL_COREDNS = {
     target: { kind: "Deployment", name: "coredns" },

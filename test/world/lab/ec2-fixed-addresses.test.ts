@@ -8,7 +8,7 @@ import {
     assertInstancesFormCluster,
     type Nodes,
 } from "./aws/outcomes";
-import { destroy, refreshAndExpectNoChanges, terminate } from "./aws/steps";
+import { allowDestroy, destroy, refreshAndExpectNoChanges, terminate } from "./aws/steps";
 import { addLabInputs, describeExample } from "./aws/suite";
 import { assertVotersInOneCluster, monitorCluster } from "./etcd-monitor";
 
@@ -67,6 +67,7 @@ describeExample({ name: "ec2-fixed-addresses", nodeLocal: true }, (lab) => {
     it("keeps encrypted backups outside the instances", () => assertEncryptedBackups(lab()));
 
     it("destroys the cluster before its instances", async () => {
+        await allowDestroy(lab());
         await destroy(lab());
         await assertErasedAndTerminated(lab(), controllers);
     });

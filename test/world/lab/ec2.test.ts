@@ -9,7 +9,14 @@ import {
     assertTargets,
     type Nodes,
 } from "./aws/outcomes";
-import { destroy, refreshAndExpectNoChanges, shortenDelay, terminate, withoutFailedRequest } from "./aws/steps";
+import {
+    allowDestroy,
+    destroy,
+    refreshAndExpectNoChanges,
+    shortenDelay,
+    terminate,
+    withoutFailedRequest,
+} from "./aws/steps";
 import { configureZones, describeExample } from "./aws/suite";
 import { readClusterId } from "./inspect";
 
@@ -80,6 +87,7 @@ describeExample({ name: "ec2" }, (lab) => {
     });
 
     it("destroys the cluster before its instances", async () => {
+        await allowDestroy(lab());
         await destroy(lab());
         await assertErasedAndTerminated(lab(), [...nodes.controllers, ...nodes.workers]);
     });

@@ -6,12 +6,12 @@ import { ApiWriter } from "./api-writer";
 import { assertCluster } from "./checks";
 import {
     addMachine,
-    DEFAULT_FLAGS,
     type DefaultCluster,
     defaultConfig,
     defaultProgram,
     releaseOf,
     timed,
+    WITHOUT_PODS,
 } from "./default-cluster";
 import { describeOnDefaultCluster } from "./default-suite";
 import { k0sUnderTest, k0sUpgradeOrSkip } from "./lab";
@@ -22,12 +22,6 @@ import { RebootEmulator } from "./reboot-emulator";
 const OLD = [c1, c2, c3] as const;
 const NEW = [c4, c5, c6] as const;
 const WRITER_OPTIONS = { pauseMs: 200, keepAlive: false };
-/** Six controllers that also run pods overload two cores, and requests then time out. */
-const WITHOUT_PODS = {
-    role: "controller",
-    files: {},
-    installFlags: DEFAULT_FLAGS.filter((flag) => !flag.startsWith("--profile")),
-} as const;
 
 describeOnDefaultCluster("controllers behind a network load balancer", OLD, (lab) => {
     let balancer: NetworkBalancer;

@@ -8,7 +8,6 @@ export interface Instance extends Machine {
     readonly id: string;
     readonly ami: string;
     readonly type: string;
-    readonly isRunning: boolean;
     readonly autoScalingGroup: string | undefined;
 }
 
@@ -17,7 +16,6 @@ interface InstanceDescription {
     readonly ImageId: string;
     readonly InstanceType: string;
     readonly PrivateIpAddress: string;
-    readonly State: { readonly Name: string };
     readonly Tags?: readonly { Key: string; Value: string }[];
 }
 
@@ -72,10 +70,10 @@ export class Account {
         return { first: first.ImageId, next: next.ImageId };
     }
 
-    /** Returns the instances that are not terminated, sorted by name. */
+    /** Returns the running instances, sorted by name. */
     async instances(): Promise<Instance[]> {
         type Described = { Reservations: { Instances: InstanceDescription[] }[] };
-        const args = { Filters: [{ Name: "instance-state-name", Values: ["running", "stopped"] }] };
+        const args = { Filters: [{ Name: "instance-state-name", Values: ["running"] }] };
         const { Reservations } = await this.moto.call<Described>("ec2/describe_instances", args);
         return Reservations.flatMap(({ Instances }) => Instances.map(instanceOf)).sort((a, b) =>
             a.name.localeCompare(b.name),
@@ -123,7 +121,6 @@ function instanceOf(described: InstanceDescription): Instance {
         address: described.PrivateIpAddress,
         ami: described.ImageId,
         type: described.InstanceType,
-        isRunning: described.State.Name === "running",
         autoScalingGroup: described.Tags?.find(({ Key }) => Key === "aws:autoscaling:groupName")?.Value,
     };
 }

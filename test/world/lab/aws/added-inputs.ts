@@ -5,6 +5,7 @@ import * as mke from "pulumi-mke";
 export interface AddedInputs {
     readonly MkeControlPlane?: Partial<mke.MkeControlPlaneArgs>;
     readonly MkeWorkerPool?: Partial<mke.MkeWorkerPoolArgs>;
+    readonly MkeJoinToken?: Partial<mke.MkeJoinTokenArgs>;
 }
 
 /** Wraps the constructors that later imports of pulumi-mke receive. */

@@ -1,9 +1,9 @@
-/** Gives each of moto's instances a lab machine, which boots, stops and is destroyed with it. */
+/** Gives each of moto's instances a lab machine, which is destroyed when the instance stops running. */
 import { link, mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { DEFAULT_MACHINE_SETUP } from "../default-cluster";
 import { leftoversOn } from "../inspect";
-import { bootMachineAfter, destroyMachine, LAB_DIR, powerOff, runOn, writeFileCommand } from "../machines";
+import { bootMachineAfter, destroyMachine, LAB_DIR, runOn, writeFileCommand } from "../machines";
 import type { Account, Instance } from "./account";
 
 /** Creates the user of Ubuntu's images, who accepts the lab's key. */
@@ -18,7 +18,7 @@ export const ADD_UBUNTU_USER = [
 export interface MachineImage {
     /** The path of the default cluster's image bundle. */
     readonly bundle: string;
-    /** Shell commands that run before each boot. */
+    /** Shell commands that run before the boot. */
     readonly setup: string;
 }
 
@@ -37,16 +37,11 @@ export class Fleet {
         // Terminations come first, because a successor may have the same address.
         for (const instance of this.known.values())
             if (!instances.some(({ id }) => id === instance.id)) await this.terminate(instance);
-        for (const instance of instances) {
-            const previous = this.known.get(instance.id);
-            this.known.set(instance.id, instance);
-            if (previous === undefined) await this.launch(instance);
-            else if (previous.isRunning && !instance.isRunning) await powerOff(instance);
-            else if (!previous.isRunning && instance.isRunning) await bootMachineAfter(this.image.setup, instance);
-        }
+        for (const instance of instances) if (!this.known.has(instance.id)) await this.launch(instance);
     }
 
     private async launch(instance: Instance): Promise<void> {
+        this.known.set(instance.id, instance);
         const images = join(LAB_DIR, "hosts", instance.name, "data/images");
         await mkdir(images, { recursive: true });
         await link(this.image.bundle, join(images, "bundle.tar"));

@@ -15,7 +15,11 @@ export interface Nodes {
 }
 
 /** Asserts that the cluster consists of exactly the account's instances: three controllers and this many workers. */
-export async function assertInstancesFormCluster({ account }: AwsLab, workerCount: number): Promise<Nodes> {
+export async function assertInstancesFormCluster(
+    { account }: AwsLab,
+    workerCount: number,
+    role: "controller" | "controller+worker" = "controller+worker",
+): Promise<Nodes> {
     const controllers: Instance[] = [];
     const workers: Instance[] = [];
     for (const instance of await account.instances()) {
@@ -24,7 +28,7 @@ export async function assertInstancesFormCluster({ account }: AwsLab, workerCoun
     }
     assert.deepEqual([controllers.length, workers.length], [3, workerCount]);
     const nodes = { controllers: controllers as [Instance, Instance, Instance], workers };
-    await assertCluster(nodes);
+    await assertCluster({ ...nodes, withoutKubelet: role === "controller" ? controllers : [] });
     return nodes;
 }
 

@@ -7,6 +7,9 @@ import { GATEWAY, type Machine } from "../machines";
 import type { Instance } from "./account";
 import type { AwsLab } from "./suite";
 
+/** Up to ten machines share the cores, so a response can take seconds while nodes import their images. */
+const REQUEST_TIMEOUT_MS = 10_000;
+
 /** Replaces the examples' wait for AWS's balancer with one that suffices for the lab's. */
 export async function shortenDelay({ stack }: AwsLab): Promise<void> {
     stack.addInputs({ MkeControlPlane: { hooks: await balancerHooks(30) } });
@@ -26,10 +29,13 @@ export async function terminate({ account, fleet, balancer }: AwsLab, instance: 
     });
 }
 
-/** Follows the teardown in the README of examples/ec2, and asserts that no instance or load balancer remains. */
-export async function destroy({ account, stack }: AwsLab): Promise<void> {
+/** Stores the permission to destroy the cluster, as the examples' READMEs describe. */
+export async function allowDestroy({ stack }: AwsLab): Promise<void> {
     stack.addInputs({ MkeControlPlane: { onDestroy: "reset" } });
     await stack.pulumi("up --skip-preview");
+}
+
+export async function destroy({ account, stack }: AwsLab): Promise<void> {
     await stack.pulumi("destroy --skip-preview");
     assert.deepEqual([await account.instances(), await account.balancerNames()], [[], []]);
 }
@@ -40,7 +46,7 @@ export async function destroy({ account, stack }: AwsLab): Promise<void> {
  */
 export async function withoutFailedRequest({ account }: AwsLab, admin: Machine, action: () => Promise<unknown>) {
     const [name = assert.fail("there is no load balancer")] = await account.balancerNames();
-    const options = { pauseMs: 200, keepAlive: false, servername: name };
+    const options = { pauseMs: 200, keepAlive: false, servername: name, timeoutMs: REQUEST_TIMEOUT_MS };
     const writer = await ApiWriter.start(admin, () => [{ name, address: GATEWAY }], options);
     await action().finally(() => writer.stop());
     console.log(`lab: requests through the balancer: ${JSON.stringify(writer.stats)}`);

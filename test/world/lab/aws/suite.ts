@@ -50,7 +50,11 @@ export function describeExample(example: Example, tests: (lab: () => AwsLab) => 
     });
 }
 
-async function startLab(cli: string, { name, nodeLocal = false }: Example, defer: (cleanUp: () => unknown) => void): Promise<AwsLab> {
+async function startLab(
+    cli: string,
+    { name, nodeLocal = false }: Example,
+    defer: (cleanUp: () => unknown) => void,
+): Promise<AwsLab> {
     await createNetwork();
     const moto = await Moto.start();
     defer(() => moto.stop());
