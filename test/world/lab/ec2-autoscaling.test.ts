@@ -1,5 +1,6 @@
 /** Runs examples/ec2-autoscaling, whose workers join by running the user data of an `MkeJoinToken`. */
 import assert from "node:assert/strict";
+import type { EngineEvent } from "@pulumi/pulumi/automation";
 import { before, it } from "mocha";
 import type { Instance } from "./aws/account";
 import {
@@ -9,6 +10,7 @@ import {
     assertTargets,
     type Nodes,
 } from "./aws/outcomes";
+import { assertDelayPaidOnce } from "./aws/removal-time";
 import {
     allowDestroy,
     destroy,
@@ -27,6 +29,7 @@ const JOIN_SECONDS = 240;
 
 describeExample({ name: "ec2-autoscaling" }, (lab) => {
     let nodes: Nodes;
+    let replacement: EngineEvent[];
 
     /** Waits until the group has this many instances, and each is a Ready Node with the token's label. */
     async function waitForWorkers(count: number): Promise<void> {
@@ -50,9 +53,8 @@ describeExample({ name: "ec2-autoscaling" }, (lab) => {
         await runOn(nodes.controllers[0], `k0s ${advice}`);
     }
 
-    before("configures the stack, with kube-router, controllers without pods and a shortened delay", async () => {
+    before("configures the stack, with kube-router and controllers without pods", async () => {
         await configureZones(lab());
-        await shortenDelay(lab());
         await lab().stack.engine.configure({ minWorkers: "1" });
         lab().stack.addInputs({
             MkeControlPlane: {
@@ -90,13 +92,15 @@ describeExample({ name: "ec2-autoscaling" }, (lab) => {
             (await stack.engine.outputs())["tokenExpiresAt"] ?? assert.fail("no expiry");
         const expiryBefore = await expiry();
         await withoutFailedRequest(lab(), old[0], async () => {
-            await stack.pulumi("up");
+            replacement = await stack.pulumi("up");
             nodes = await assertInstancesFormCluster(lab(), 1, WITHOUT_PODS.role);
         });
         await assertErasedAndTerminated(lab(), old);
         await assertTargets(lab(), nodes);
         assert.deepEqual([nodes.workers, await expiry()], [workers, expiryBefore]);
     });
+
+    it("waits for the balancer once for all three old controllers", () => assertDelayPaidOnce(replacement));
 
     it("joins another instance through the new controllers", async () => {
         await lab().account.scale(nodes.workers[0]?.autoScalingGroup ?? assert.fail("there is no group"), 2);
@@ -106,7 +110,8 @@ describeExample({ name: "ec2-autoscaling" }, (lab) => {
 
     it("keeps encrypted backups outside the instances", () => assertEncryptedBackups(lab()));
 
-    it("destroys the cluster once the Nodes of the group's instances are deleted", async () => {
+    it("destroys the cluster once the Nodes of the group's instances are deleted, with a shortened delay", async () => {
+        await shortenDelay(lab());
         await allowDestroy(lab());
         await followAdviceOf("destroy --skip-preview", nodes.workers);
         await destroy(lab());

@@ -19,7 +19,7 @@ describeExample({ name: "ec2-mke" }, (lab) => {
             await stack.engine.configure({ [`targetGroup-${port}`]: await account.createTargetGroup(port, EXISTING) });
         for (const machine of EXISTING) await bootMachineAfter(ADD_UBUNTU_USER, machine);
         await installLikeMkectl(c1, "controller");
-        await eventually(60, async () => assert.equal(balancer.group.inState("healthy").length, 1));
+        await eventually(60, async () => assert.deepEqual(balancer.healthyPorts(c1.address), [6443, 9443]));
         for (const machine of [c2, c3]) await installLikeMkectl(machine, "controller", c1);
         await createMkeConfig(EXISTING, []);
 

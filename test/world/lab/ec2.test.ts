@@ -9,6 +9,7 @@ import {
     assertTargets,
     type Nodes,
 } from "./aws/outcomes";
+import { assertDelayPaidOnce } from "./aws/removal-time";
 import {
     allowDestroy,
     destroy,
@@ -19,9 +20,6 @@ import {
 } from "./aws/steps";
 import { configureZones, describeExample } from "./aws/suite";
 import { readClusterId } from "./inspect";
-
-/** How long the example's hook waits for the load balancer. */
-const DELAY_SECONDS = 130;
 
 describeExample({ name: "ec2" }, (lab) => {
     let nodes: Nodes;
@@ -57,12 +55,7 @@ describeExample({ name: "ec2" }, (lab) => {
         for (const { ami } of await account.instances()) assert.equal(ami, next);
     });
 
-    it("removes the three old controllers within 1.4 times the balancer's delay", () => {
-        const seconds = controllerRemovalSeconds(lastRun);
-        const ratio = seconds / DELAY_SECONDS;
-        console.log(`lab: removing the controllers took ${seconds} s, ${ratio.toFixed(2)} times the delay`);
-        assert.ok(ratio >= 1 && ratio <= 1.4);
-    });
+    it("waits for the balancer once for all three old controllers", () => assertDelayPaidOnce(lastRun));
 
     it("keeps encrypted backups outside the instances", () => assertEncryptedBackups(lab()));
 
@@ -92,14 +85,3 @@ describeExample({ name: "ec2" }, (lab) => {
         await assertErasedAndTerminated(lab(), [...nodes.controllers, ...nodes.workers]);
     });
 });
-
-/** Returns the time from the start of the first replaced controller's delete to the end of the last one's. */
-function controllerRemovalSeconds(events: readonly EngineEvent[]): number {
-    const times = events.flatMap(({ resourcePreEvent, resOutputsEvent, timestamp }) => {
-        const step = resourcePreEvent ?? resOutputsEvent;
-        const isRemoval = step?.metadata.op === "delete-replaced" && step.metadata.type.endsWith(":ControllerNode");
-        return isRemoval && step.planning !== true ? [timestamp] : [];
-    });
-    assert.equal(times.length, 6, "three removals must start and end");
-    return Math.max(...times) - Math.min(...times);
-}

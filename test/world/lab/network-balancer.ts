@@ -5,15 +5,19 @@ import { type Balancer, type Endpoint, startBalancer, tryConnect } from "./balan
 import { GATEWAY, type Machine } from "./machines";
 
 /** The Kubernetes API, konnectivity and k0s's join API. */
-const PORTS = [6443, 8132, 9443];
+export const PORTS = [6443, 8132, 9443];
 
 export interface NetworkBalancer extends Balancer {
     readonly group: TargetGroup<Machine>;
 }
 
 /** The health check of examples/ec2: a TCP connection to k0s's join API. */
-export async function acceptsJoins({ address }: Machine): Promise<boolean> {
-    const socket = await tryConnect({ host: address, port: 9443 });
+export function acceptsJoins(machine: Machine): Promise<boolean> {
+    return acceptsConnections(machine, 9443);
+}
+
+export async function acceptsConnections({ address }: Machine, port: number): Promise<boolean> {
+    const socket = await tryConnect({ host: address, port });
     socket?.destroy();
     return socket !== undefined;
 }
@@ -32,6 +36,7 @@ export function servesReadyz({ address }: Machine): Promise<boolean> {
 /** Starts one address of the load balancer. The defaults match the `ec2` example, at the lab's gateway address. */
 export async function startNetworkBalancer({
     host = GATEWAY,
+    ports = PORTS,
     isHealthy = acceptsJoins,
     intervalSeconds = CHECK_INTERVAL_SECONDS,
 } = {}): Promise<NetworkBalancer> {
@@ -42,7 +47,7 @@ export async function startNetworkBalancer({
         const target = group.pick(undefined);
         return target === undefined ? [] : [{ host: target.address, port }];
     };
-    const listeners = await Promise.all(PORTS.map((port) => startBalancer({ host, port }, () => pickBackend(port))));
+    const listeners = await Promise.all(ports.map((port) => startBalancer({ host, port }, () => pickBackend(port))));
     const timer = setInterval(() => void Promise.all(group.targets.map(check)), intervalSeconds * 1000);
     return {
         group,

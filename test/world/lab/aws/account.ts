@@ -102,15 +102,19 @@ export class Account {
         return described.LoadBalancers.map(({ DNSName }) => DNSName);
     }
 
-    /** Returns the sorted addresses in the target group of this port. */
-    async targets(port: number): Promise<string[]> {
-        type Groups = { TargetGroups: { TargetGroupArn: string; Port: number }[] };
+    /** Returns the sorted addresses in the target group of this port, and the port of its health check. */
+    async targetGroup(port: number): Promise<{ readonly addresses: string[]; readonly healthPort: number }> {
+        type Groups = { TargetGroups: { TargetGroupArn: string; Port: number; HealthCheckPort?: string }[] };
         type Health = { TargetHealthDescriptions: { Target: { Id: string } }[] };
         const { TargetGroups } = await this.moto.call<Groups>("elbv2/describe_target_groups");
-        const TargetGroupArn = TargetGroups.find(({ Port }) => Port === port)?.TargetGroupArn;
-        if (TargetGroupArn === undefined) return [];
+        const group = TargetGroups.find(({ Port }) => Port === port);
+        if (group === undefined) return { addresses: [], healthPort: port };
+        const { TargetGroupArn, HealthCheckPort = "traffic-port" } = group;
         const health = await this.moto.call<Health>("elbv2/describe_target_health", { TargetGroupArn });
-        return health.TargetHealthDescriptions.map(({ Target }) => Target.Id).sort();
+        return {
+            addresses: health.TargetHealthDescriptions.map(({ Target }) => Target.Id).sort(),
+            healthPort: HealthCheckPort === "traffic-port" ? port : Number(HealthCheckPort),
+        };
     }
 }
 

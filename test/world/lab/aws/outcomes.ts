@@ -6,6 +6,7 @@ import { gunzipSync } from "node:zlib";
 import { decryptWithAge } from "../../support/age";
 import { assertCluster, eventually } from "../checks";
 import { runOn } from "../machines";
+import { PORTS } from "../network-balancer";
 import type { Instance } from "./account";
 import { type AwsLab, BACKUP_PASSPHRASE } from "./suite";
 
@@ -33,8 +34,8 @@ export async function assertInstancesFormCluster(
 }
 
 export async function assertTargets({ account }: AwsLab, { controllers }: Nodes): Promise<void> {
-    for (const port of [6443, 8132, 9443])
-        assert.deepEqual(await account.targets(port), controllers.map(({ address }) => address).sort());
+    for (const port of PORTS)
+        assert.deepEqual((await account.targetGroup(port)).addresses, controllers.map(({ address }) => address).sort());
 }
 
 /** Asserts that the instances are terminated, and that k0s was erased from each one first. */

@@ -25,7 +25,7 @@ export async function terminate({ account, fleet, balancer }: AwsLab, instance: 
     await account.terminate(instance);
     await eventually(60, async () => {
         assert.ok(fleet.leftovers.has(instance.id));
-        assert.ok(!balancer.group.inState("healthy").some(({ address }) => address === instance.address));
+        assert.deepEqual(balancer.healthyPorts(instance.address), []);
     });
 }
 
