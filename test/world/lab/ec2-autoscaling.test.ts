@@ -22,7 +22,7 @@ import {
 import { configureZones, describeExample } from "./aws/suite";
 import { eventually } from "./checks";
 import { WITHOUT_PODS } from "./default-cluster";
-import { isReady, listObjects } from "./inspect";
+import { isReady, listObjects, readyStatus } from "./inspect";
 import { runOn, WORKER_FLAGS } from "./machines";
 
 const JOIN_SECONDS = 240;
@@ -81,6 +81,8 @@ describeExample({ name: "ec2-autoscaling" }, (lab) => {
 
     it("refuses a new AMI with the command that deletes the terminated instance's Node", async () => {
         await lab().stack.engine.configure({ ami: (await lab().account.images()).next });
+        for (const worker of nodes.workers)
+            await eventually(120, async () => assert.equal(await readyStatus(nodes.controllers[0], worker), "Unknown"));
         await followAdviceOf("up", nodes.workers);
     });
 

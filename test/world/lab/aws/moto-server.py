@@ -11,7 +11,9 @@ import sys
 from urllib.parse import urlparse
 
 import boto3
+from moto.core.types import Base64EncodedString
 from moto.ec2.models.instances import Instance
+from moto.ec2.models.launch_templates import LaunchTemplateVersion
 from moto.ec2.models.subnets import Subnet
 from moto.server import ThreadedMotoServer
 from werkzeug import Request, Response, run_simple
@@ -35,6 +37,12 @@ def prep_nics_and_groups(instance, *args, **kwargs):
     instance.security_groups = list(instance.nics[0].group_set)
 
 
+def typed_user_data(version):
+    """moto stores the user data of a template's later versions as a plain string, and then fails to launch them."""
+    user_data = version.data.get("UserData")
+    return Base64EncodedString(user_data) if isinstance(user_data, str) else user_data
+
+
 @Request.application
 def call_boto(request):
     _, service, method = request.path.split("/")
@@ -47,6 +55,7 @@ def call_boto(request):
 
 Subnet.request_ip = request_released_ip
 Instance.prep_nics = prep_nics_and_groups
+LaunchTemplateVersion.user_data = property(typed_user_data)
 subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
 endpoint = urlparse(os.environ["AWS_ENDPOINT_URL"])
 ThreadedMotoServer(endpoint.hostname, endpoint.port).start()
