@@ -132,7 +132,10 @@ export function defaultProgram({ controllers, workers, release, ...overrides }: 
  * The defaults of k0s, except that no image is pulled, Traefik replaces Envoy as the node-local load balancer,
  * kube-proxy keeps the host's conntrack limit, and CoreDNS exits gracefully.
  */
-export async function offlineConfig({ nodeLocal }: { readonly nodeLocal: boolean }): Promise<K0sConfig> {
+export async function offlineConfig(
+    { nodeLocal }: { readonly nodeLocal: boolean },
+    externalAddress?: string,
+): Promise<K0sConfig> {
     const config = parseDocument(await readLabFile("k0s.yaml"));
     config.deleteIn(["spec", "api"]);
     config.deleteIn(["spec", "storage"]);
@@ -146,14 +149,13 @@ export async function offlineConfig({ nodeLocal }: { readonly nodeLocal: boolean
             traefik: { imagePullPolicy: "Never" },
         },
     });
+    if (externalAddress !== undefined) config.setIn(["spec", "api"], { externalAddress });
     return config.toJS() as K0sConfig;
 }
 
 /** Returns `offlineConfig` with the external address, or else with node-local load balancing. */
-export async function defaultConfig(externalAddress?: string): Promise<K0sConfig> {
-    if (externalAddress === undefined) return offlineConfig({ nodeLocal: true });
-    const config = await offlineConfig({ nodeLocal: false });
-    return { ...config, spec: { ...config.spec, api: { externalAddress } } };
+export function defaultConfig(externalAddress?: string): Promise<K0sConfig> {
+    return offlineConfig({ nodeLocal: externalAddress === undefined }, externalAddress);
 }
 
 /** Runs a step, prints its duration, and returns the duration in seconds. */
