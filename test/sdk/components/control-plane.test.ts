@@ -205,8 +205,12 @@ describe("a control plane", () => {
     it("passes its defaults to a pool that takes its cluster, also through apply", async () => {
         const { cluster } = await made({ hosts: HOSTS, defaults: "v1" });
         const clusters = [cluster, cluster.apply((value) => ({ ...value })), { controllers: HOSTS }];
-        const pools = clusters.map((one, at) => new MkeWorkerPool(`p${at}`, { cluster: one, hosts: [`10.0.2.${at + 1}`] }));
-        const inherited = pools.flatMap(({ nodes }) => Object.values(nodes)).map((node) => resolveOutput(node.defaults));
+        const pools = clusters.map(
+            (one, at) => new MkeWorkerPool(`p${at}`, { cluster: one, hosts: [`10.0.2.${at + 1}`] }),
+        );
+        const inherited = pools
+            .flatMap(({ nodes }) => Object.values(nodes))
+            .map((node) => resolveOutput(node.defaults));
         assert.deepEqual(await Promise.all(inherited), ["v1", "v1", undefined]);
     });
 
