@@ -305,7 +305,14 @@ export async function mapConcurrently<T, R>(
 export async function captureStages(action: () => Promise<unknown>): Promise<string[]> {
     const lines = await captureLog(action);
     // A stage ends with the line "NODE: STAGE … OUTCOME after 1.2 s".
-    return lines.flatMap((line) => /^[^:]+: (?<stage>.+?) … .* after [\d.]+ s$/.exec(line)?.groups?.["stage"] ?? []);
+    const stages = lines.flatMap(
+        (line) => /^[^:]+: (?<stage>.+?) … .* after [\d.]+ s$/.exec(line)?.groups?.["stage"] ?? [],
+    );
+    // These two run concurrently and end in either order. They are returned in the order in which they start.
+    const pair = ["checking the controller's processes", "waiting for the Node"] as const;
+    for (const at of stages.keys())
+        if (stages[at] === pair[1] && stages[at + 1] === pair[0]) stages.splice(at, 2, ...pair);
+    return stages;
 }
 
 /** Runs an action at debug level and returns its log lines. Replaces stdout, so nothing else may run concurrently. */
