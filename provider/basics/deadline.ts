@@ -114,6 +114,8 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
         const now = performance.now();
         const pause = pollInterval({ waited: now - startedAt, lastPoll: now - pollStartedAt }, options);
         await sleep(Math.min(pause, deadline.remaining));
+        // A timer can fire a millisecond early. The last poll must see that the time is up, because many then give a verdict.
+        if (!deadline.expired && deadline.remaining < TIMER_SLACK_MS) await sleep(2 * TIMER_SLACK_MS);
         if (options.isUninterruptible !== true) throwIfCancelled(options.stage, options);
     }
 }
@@ -176,6 +178,8 @@ function waitTimeoutError<T>({ stage, host, advice, topic }: WaitOptions<T>, las
     const what = `gave up waiting; last seen: ${describeLastSeen(lastSeen)}`;
     return new TimeoutError({ stage, host, what, advice, topic: topic ?? lastSeen.topic });
 }
+
+const TIMER_SLACK_MS = 2;
 
 /** setTimeout fires immediately for any longer delay. */
 const MAX_TIMER_DELAY = 2 ** 31 - 1;
