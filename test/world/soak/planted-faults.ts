@@ -224,7 +224,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     {
         title: "a rollback removes an administrator's cordon",
         seed: 17,
-        patches: [replace("stages/node/drain-node", /if \(node\?\.unschedulable === true && .*\)/, "if (false)")],
+        patches: [replace("stages/node/drain-node", "const hasOtherCordon =", "$& false &&")],
         focus: { ...WITH_WORKERS, change: "remove", faults: /cordoned|budget/ },
     },
     {
@@ -322,7 +322,13 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     },
     {
         title: "onDestroy overrides an explicit minControllers",
-        patches: [replace("node-provider", "async check(olds, news) {", "$& delete news.intent?.minControllers;")],
+        patches: [
+            replace(
+                "node-provider",
+                "async check(olds, programInputs) {",
+                "$& delete programInputs.intent?.minControllers;",
+            ),
+        ],
         focus: { ...NO_WORKERS, edits: /below minControllers/, program: { onDestroy: "reset" } },
     },
     {
