@@ -31,7 +31,7 @@ describeExample({ name: "ec2-mke" }, (lab) => {
             ...inZones("subnet", () => subnet),
             ...EXISTING_SETTINGS,
         });
-        stack.addInputs({ MkeControlPlane: { preflight: PREFLIGHT } });
+        stack.addInputs({ MkeControlPlane: { preflight: PREFLIGHT, installFlags: ["--ignore-pre-flight-checks"] } });
     });
 
     it("adopts the controllers without a restart", async () => {
