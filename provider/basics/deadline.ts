@@ -115,7 +115,7 @@ export async function waitFor<T>(options: WaitOptions<T>): Promise<T> {
         const pause = pollInterval({ waited: now - startedAt, lastPoll: now - pollStartedAt }, options);
         await sleep(Math.min(pause, deadline.remaining));
         // A timer can fire a millisecond early. The last poll must see that the time is up, because many then give a verdict.
-        if (!deadline.expired && deadline.remaining < TIMER_SLACK_MS) await sleep(2 * TIMER_SLACK_MS);
+        if (deadline.remaining > 0 && deadline.remaining < TIMER_SLACK_MS) await sleep(2 * TIMER_SLACK_MS);
         if (options.isUninterruptible !== true) throwIfCancelled(options.stage, options);
     }
 }
