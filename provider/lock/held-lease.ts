@@ -164,8 +164,8 @@ export class HeldLease implements HeldLock {
             return true;
         } catch (error) {
             // The API can be briefly unavailable during a join or leave. `assertHeld` fails if the outage lasted too
-            // long.
-            this.log.warn(`the lock could not be renewed: ${reasonOf(error)}`);
+            // long. An abandoned lock has no cluster left.
+            if (!this.skipsRelease) this.log.warn(`the lock could not be renewed: ${reasonOf(error)}`);
             return false;
         }
     }

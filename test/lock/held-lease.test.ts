@@ -202,6 +202,17 @@ describe("a lock that is held", () => {
         assert.deepEqual(scene.lines, []);
     });
 
+    it("does not warn about a renewal that was under way when the cluster was destroyed", async () => {
+        const operation = await scene.start(scene.controlPlane());
+        scene.leases.kube.replaceLease = () => {
+            operation.held?.abandon();
+            return Promise.reject(apiAway);
+        };
+        await scene.clock.advance(61_000);
+        await operation.finish();
+        assert.deepEqual(scene.lines, []);
+    });
+
     it("finds the record of a killed operation", async () => {
         const annotations = { "pulumi-mke/operation": JSON.stringify(RECORD) };
         scene.leases.put({ name: CONTROL_PLANE, holder: "org/project/stack/c3/0a0a", annotations });
