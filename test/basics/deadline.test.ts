@@ -111,6 +111,18 @@ describe("waiting for a state", () => {
         assert.equal(await wait(looks({ done: "there" }), 0), "there");
     });
 
+    it("does not poll just before the deadline if its timer fires early", async () => {
+        let remaining = 1;
+        const deadline = Object.defineProperty(Deadline.after(1), "remaining", { get: () => remaining });
+        const seen: number[] = [];
+        const poll = async () => {
+            if (seen.push(remaining) === 1) setTimeout(() => (remaining = 0), 4);
+            return { pendingReason: "not yet" };
+        };
+        await assert.rejects(waitFor({ stage: "waiting", deadline, interval: 60_000, poll }), TimeoutError);
+        assert.deepEqual(seen, [1, 0]);
+    });
+
     it("looks once more when the time is over", async () => {
         const poll = looks({ pendingReason: "not yet" }, { done: "there" });
         // Not over before the first look, however slow this machine is; over at the second.
