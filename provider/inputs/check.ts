@@ -267,7 +267,7 @@ function checkBalancerHooks({ leaveBalancer, afterStart = [] }: RawObject, repor
         report("hooks.leaveBalancer", "requires hooks.afterStart, which puts the node back into the load balancer");
 }
 
-function checkDirectories(inputs: RawObject, report: ReportProblem): void {
+export function checkDirectories(inputs: RawObject, report: ReportProblem): void {
     const { dataDir, kubeletRootDir } = inputs;
     const { installPath } = objectOrEmpty(inputs["k0s"]);
     if (isInside(installPath, dataDir)) report("k0s.installPath", "must not be inside dataDir, which a reset erases");

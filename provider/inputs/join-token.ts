@@ -1,12 +1,11 @@
 /** Validates the inputs of `MkeJoinToken`. Those that a worker also has follow the worker's rules. */
 import { kubeletLabels } from "../model/flags";
 import { objectOrEmpty, type RawObject } from "../model/raw-object";
-import { checkAgainstShape, type CheckResult, checkUniqueTaints } from "./check";
+import { checkAgainstShape, checkDirectories, type CheckResult, checkUniqueTaints } from "./check";
 import { dedupeConnections } from "./controllers";
-import { validateFilePath } from "./kubernetes-validators";
 import { commonFields } from "./query-inputs";
-import { NODE_FIELDS } from "./schema";
-import { type Fields, map, number, object, orFalse, pattern, quote, type ReportProblem, text } from "./shape";
+import { INSTALL_PATH, NODE_FIELDS, SHA256 } from "./schema";
+import { type Fields, map, number, object, orFalse, quote, type ReportProblem, text } from "./shape";
 import { validateDownloadUrl } from "./string-validators";
 
 const WORKER_INPUTS = [
@@ -23,8 +22,8 @@ const WORKER_INPUTS = [
 const k0s = object(
     {
         mirror: { shape: text(validateMirror) },
-        checksums: { shape: map(pattern(/^[0-9a-f]{64}$/, "64 hexadecimal digits, lower case"), validateFileName) },
-        installPath: { shape: text(validateFilePath), fallback: "/usr/local/bin/k0s" },
+        checksums: { shape: map(SHA256, validateFileName) },
+        installPath: INSTALL_PATH,
     },
     {
         version: "is not supported here: the user data installs the controllers' version",
@@ -60,6 +59,7 @@ export function checkJoinToken({ __provider: _, ...news }: RawObject): CheckResu
     const failures = [...shapeFailures];
     const report: ReportProblem = (property, reason) => failures.push({ property, reason });
     checkUniqueTaints(inputs, report);
+    checkDirectories(inputs, report);
     for (const key of Object.keys(objectOrEmpty(inputs["labels"]))) {
         if (kubeletLabels({ [key]: "" }).length === 0)
             report("labels", `contains ${quote(key)}: user data cannot set labels in kubernetes.io or k8s.io`);

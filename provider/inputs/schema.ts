@@ -50,12 +50,14 @@ import {
 
 const positiveSeconds = number({ min: 1, expected: "1 second or more" });
 const optionalThreshold = orFalse(number({ min: 0, expected: "0 or more, or false to turn the check off" }));
+export const SHA256: Shape = pattern(/^[0-9a-f]{64}$/, "64 hexadecimal digits, lower case");
+export const INSTALL_PATH: Field = { shape: text(validateFilePath), fallback: "/usr/local/bin/k0s" };
 
 const k0s = object(
     {
         version: { shape: pattern(/^v\d+\.\d+\.\d+([-+][0-9A-Za-z.+-]+)?$/, "a version such as v1.36.3+k0s.2") },
         downloadUrl: { shape: text(validateDownloadUrl) },
-        sha256: { shape: pattern(/^[0-9a-f]{64}$/, "64 hexadecimal digits, lower case") },
+        sha256: { shape: SHA256 },
         localPath: { shape: text() },
         ociArtifact: {
             shape: pattern(
@@ -63,7 +65,7 @@ const k0s = object(
                 "registry[:port]/path:tag or registry[:port]/path@sha256:…",
             ),
         },
-        installPath: { shape: text(validateFilePath), fallback: "/usr/local/bin/k0s" },
+        installPath: INSTALL_PATH,
         allowUnknownMinor: { shape: pattern(/^\d+\.\d+$/, 'a minor version such as "1.38"') },
     },
     { config: "is not supported here; use k0sConfig" },

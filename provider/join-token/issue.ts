@@ -1,15 +1,15 @@
 /** Creates, updates and refreshes a join token. */
 import { parseJoinTokenServer } from "../adapters/host/join-token";
 import { renderUserData } from "../adapters/host/user-data";
-import { MkeError, reasonOf, RefusedError } from "../basics/errors";
+import { RefusedError } from "../basics/errors";
 import { omitUndefined } from "../basics/omit-undefined";
-import { describeExpiry, type JoinTokenPlan, planJoinToken } from "../decide/plans/plan-join-token";
+import { type JoinTokenPlan, planJoinToken } from "../decide/plans/plan-join-token";
 import type { IssuedToken, JoinTokenInputs, JoinTokenState } from "../model/join-token";
 import { compareVersions } from "../model/k0s-version";
 import { retireControllersBehind } from "../operations/upgrade/retire-controllers";
 import type { Run } from "../run/run";
 import { clusterOf, logOf, withIssuingCluster, withListedCluster } from "./connect";
-import { gatherJoinFacts, observeToken, requirePlan } from "./observe";
+import { gatherJoinFacts, observeToken, requirePlan, reasonsWithoutCluster } from "./observe";
 
 const WITH_RETRIES = { shouldRetryConnect: true };
 
@@ -70,16 +70,10 @@ export async function update(run: Run, state: JoinTokenState, inputs: JoinTokenI
 
 /** Only records drift. An error would abort the refresh of the whole stack. */
 export async function refresh(run: Run, state: JoinTokenState): Promise<JoinTokenState> {
-    const reasons = await withIssuingCluster(run, state, (connection, deadline) =>
+    const { replacementReason, updateReason } = await withIssuingCluster(run, state, (connection, deadline) =>
         observeToken(connection, state, state, deadline),
-    ).then(
-        ({ replacementReason, updateReason }) => [replacementReason, updateReason],
-        (error: unknown) => {
-            if (!(error instanceof MkeError)) throw error;
-            return [describeExpiry(state, Date.now()), `the token could not be checked: ${reasonOf(error)}`];
-        },
-    );
-    const drift = reasons.filter((reason) => reason !== undefined);
+    ).catch((error: unknown) => reasonsWithoutCluster(state, error));
+    const drift = [replacementReason, updateReason].filter((reason) => reason !== undefined);
     for (const reason of drift) logOf(state).warn(reason);
     return { ...state, drift };
 }

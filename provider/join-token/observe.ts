@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { externalServerOf } from "../adapters/k0s/api-address";
 import type { Deadline } from "../basics/deadline";
-import { RefusedError } from "../basics/errors";
+import { MkeError, reasonOf } from "../basics/errors";
 import { readCluster } from "../cluster/cluster-view";
 import type { ClusterConnection } from "../cluster/helper";
 import { workerProfileOf } from "../decide/host/worker-config";
@@ -13,8 +13,9 @@ import {
     type JoinFacts,
     type JoinTokenPlan,
     planJoinToken,
+    describeExpiry,
 } from "../decide/plans/plan-join-token";
-import { isRefusal, type Refusal } from "../decide/plans/refusal";
+import { isRefusal, type Refusal, toRefusedError } from "../decide/plans/refusal";
 import { apiServerNamesToResolve } from "../decide/plans/stranded-workers";
 import type { JoinTokenInputs, JoinTokenState } from "../model/join-token";
 import { DEFAULT_WORKER_PROFILE } from "../model/worker-config";
@@ -67,6 +68,17 @@ export async function observeToken(
     };
 }
 
+export type Reasons = Partial<Pick<TokenObservation, "replacementReason" | "updateReason">>;
+
+/** What the state alone says about a token whose cluster could not be read. */
+export function reasonsWithoutCluster(state: JoinTokenState, error: unknown): Reasons {
+    if (!(error instanceof MkeError)) throw error;
+    return {
+        replacementReason: describeExpiry(state, Date.now()),
+        updateReason: `the token could not be checked: ${reasonOf(error)}`,
+    };
+}
+
 function describeStaleUserData(state: JoinTokenState, plan: JoinTokenPlan): string | undefined {
     if (plan.k0sVersion !== state.k0sVersion)
         return `the user data installs k0s ${state.k0sVersion}, but the controllers run ${plan.k0sVersion}`;
@@ -78,10 +90,5 @@ function describeStaleUserData(state: JoinTokenState, plan: JoinTokenPlan): stri
 
 export function requirePlan(plan: JoinTokenPlan | Refusal): JoinTokenPlan {
     if (!isRefusal(plan)) return plan;
-    throw new RefusedError({
-        stage: "planning the join token",
-        what: plan.what,
-        output: plan.evidence.join("\n"),
-        advice: plan.advice,
-    });
+    throw toRefusedError({ ...plan, stage: "planning the join token", adviceStatesEffect: true }, undefined);
 }

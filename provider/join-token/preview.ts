@@ -6,8 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import { renderUserData } from "../adapters/host/user-data";
 import { externalServerOf } from "../adapters/k0s/api-address";
 import { bestEffort } from "../basics/best-effort";
-import { MkeError, reasonOf } from "../basics/errors";
-import { describeExpiry, joinAddressOf, planJoinToken, refuseWorkerVersion } from "../decide/plans/plan-join-token";
+import { joinAddressOf, planJoinToken, refuseWorkerVersion } from "../decide/plans/plan-join-token";
 import type { CheckResult } from "../inputs/check";
 import { checkJoinToken, JOIN_TOKEN_FIELDS } from "../inputs/join-token";
 import type { JoinTokenInputs, JoinTokenState } from "../model/join-token";
@@ -16,15 +15,20 @@ import { parseControllers } from "../run/known-controllers";
 import type { Run } from "../run/run";
 import { type DiffResult, changedInputs, isStateOnlyChange } from "../state/diff";
 import { clusterOf, logOf, withListedCluster } from "./connect";
-import { gatherJoinFacts, observeToken, requirePlan, type TokenObservation } from "./observe";
+import {
+    gatherJoinFacts,
+    observeToken,
+    type Reasons,
+    reasonsWithoutCluster,
+    requirePlan,
+    type TokenObservation,
+} from "./observe";
 
 const EC2_USER_DATA_BYTES = 16 * 1024;
 /** For the token, about 1,700 bytes with k0s's own CA, and the rest that depends on the cluster. */
 const RESERVED_BYTES = 4 * 1024;
 
 const REPLACING_INPUTS = ["expiresAfter", "triggers"];
-
-type Reasons = Partial<Pick<TokenObservation, "replacementReason" | "updateReason">>;
 
 export async function check(run: Run, olds: RawObject, news: RawObject): Promise<CheckResult> {
     const result = checkJoinToken(news);
@@ -85,11 +89,7 @@ async function observeReasons(
             observeToken(connection, state, known, deadline),
         );
     } catch (error) {
-        if (!(error instanceof MkeError)) throw error;
-        return {
-            replacementReason: describeExpiry(state, Date.now()),
-            updateReason: `the token could not be checked: ${reasonOf(error)}`,
-        };
+        return reasonsWithoutCluster(state, error);
     }
     if (known !== inputs) return observation;
     // The update removes replaced controllers if it can, and otherwise warns.

@@ -45,7 +45,7 @@ export const DELETE_ORDER_ADVICE =
     "If this run also removes those nodes, their removal had not started yet: run again, and raise " +
     "`--parallel` if you set it. Nodes that depend on this resource (`dependsOn`) are always removed first.";
 
-export function toRefusedError(refusal: Refusal, host: string): RefusedError {
+export function toRefusedError(refusal: Refusal, host: string | undefined): RefusedError {
     const {
         stage = "planning the operation",
         what,

@@ -170,6 +170,7 @@ describeScenes("a join token", __filename, [
                 [{ k0s: { version: "v1.36.3+k0s.2" } }, /the controllers' version/],
                 [{ k0s: { mirror: "http://mirror.test" } }, /needs k0s.checksums/],
                 [{ k0s: { checksums: { "k0s-v1.35.1+k0s.0-amd64": "0".repeat(64) } } }, /has no entry/],
+                [{ kubeletRootDir: "/srv/node", dataDir: "/srv/node/k0s" }, /must not contain dataDir/],
                 [{ installFlags: ["--profile=typo"] }, /no such worker profile/],
                 [{ environment: { LONG: "x".repeat(6000) } }, /16 KiB/],
             ];
