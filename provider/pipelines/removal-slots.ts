@@ -2,6 +2,7 @@
  * Pulumi removes nodes in parallel, so two semaphores limit the disruption. A permit is called a "slot". A drain slot
  * counts against `drain.concurrency`, and a pool slot against `pool.maxUnavailable`.
  */
+import { bestEffort } from "../basics/best-effort";
 import { hasVolumeRule } from "../decide/workloads/rules";
 import { matchesVolumeAffinity } from "../decide/workloads/volumes";
 import type { HeldLock } from "../lock";
@@ -52,7 +53,8 @@ export class RemovalSlots {
 async function mayRelocateVolumes({ cluster, clusterFacts, inputs, nodeName }: Operation): Promise<boolean> {
     if (hasVolumeRule(inputs.drain, "move", "recreate", "abandon")) return true;
     const node = findNodeByName(clusterFacts.nodes, nodeName);
-    const volumes = await cluster.kube.storage.volumes();
+    const volumes = await bestEffort(cluster.kube.storage.volumes());
+    if (volumes === undefined) return true;
     return volumes.some((volume) => volume.movedFrom !== undefined && node && matchesVolumeAffinity(node, volume));
 }
 

@@ -208,6 +208,21 @@ describeScenes('drain.rules with volumes: "move"', __filename, [
         },
     ),
     {
+        title: "moves volumes from one node at a time, also when they move again without a rule",
+        start: PAIR,
+        async play(scene) {
+            for (const node of ["w1", "w2"]) scene.apps.add({ ...DB, name: `db-${node}`, on: [node] });
+            await scene.up({ pools: { pool: "w3 w4" } });
+            const all = { drain: { concurrency: 2 } };
+            await scene.up({ all, pools: { pool: "w3 w4" } });
+            const steps: string[] = [];
+            for (const step of ["the first copy", "the volume's creation"] as const)
+                scene.on((event) => MOVE_STEPS[step](event) && steps.at(-1) !== step && steps.push(step));
+            await scene.up({ all, pools: { pool: "w5 w6" } });
+            assert.deepEqual(steps, Array(2).fill(["the first copy", "the volume's creation"]).flat());
+        },
+    },
+    {
         title: "skips the nodes on which the pod does not fit",
         start: { ...start, pools: { pool: "w1 w2 w3 w4" } },
         async play(scene) {
