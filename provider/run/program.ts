@@ -15,7 +15,6 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { haveCommonAddress } from "../model/addresses";
-import { requestsMaintenance } from "../model/maintenance";
 import { type RawObject, objectOrEmpty, containsUnknown, isObject, isMissing } from "../model/raw-object";
 import type { BootstrapTicket } from "../model/bootstrap";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
@@ -24,6 +23,8 @@ import { type DeclaredGroup, type DeclaredNode, ownersOf, parseClusterLinks, par
 import { nodeKey } from "../model/owner";
 import { DeclaredNodeIndex } from "../model/declared-node-index";
 import type { NodeOutputs } from "../state/outputs";
+import { needsMaintenance } from "../state/pending-maintenance";
+import { needsUpgrade } from "../state/pending-upgrade";
 import { CascadingDeletes } from "./cascades";
 import { findFormerComponent } from "./former-component";
 import { Replacements } from "./replacements";
@@ -227,7 +228,7 @@ export class Program {
         entry.clusterId = clusterId;
         entry.isReplacement = isReplaced;
         if (!isReplaced) entry.machineId = machineId;
-        entry.awaitsDrain = !isReplaced && requestsDrain(olds, news);
+        entry.awaitsDrain = !isReplaced && (needsMaintenance(olds, news) || needsUpgrade(olds, news));
         entry.progress = isReplaced || status === "joining" ? "pending" : "joined";
     }
 
@@ -462,9 +463,4 @@ function toReplacedNode(olds: NodeOutputs, { inputs, storedLifecycle }: CheckRec
     const { protect: _, ...stored } = storedLifecycle ?? parseLifecycle(olds.lifecycle);
     const { retainOnDelete } = parseLifecycle(inputs["lifecycle"]);
     return { ...olds, lifecycle: { ...stored, ...(retainOnDelete && { retainOnDelete }) } };
-}
-
-function requestsDrain(olds: NodeOutputs, news: RawObject): boolean {
-    const { version } = objectOrEmpty(news["k0s"]);
-    return requestsMaintenance(olds, news) || (news["upgrade"] === "in-place" && version !== olds.k0sVersion);
 }

@@ -8,13 +8,14 @@
 import { driftOf, hasDrift } from "../model/drift";
 import type { StoredInputs } from "../model/inputs";
 import { requestsMaintenance } from "../model/maintenance";
+import type { RawObject } from "../model/raw-object";
 import { type NodeOutputs, withDriftOnce } from "./outputs";
 
 /**
  * True if `maintenance.id` has changed, or if an earlier maintenance was interrupted. A node that is still joining is
  * new, and needs no maintenance.
  */
-export function needsMaintenance(olds: NodeOutputs, newInputs: StoredInputs): boolean {
+export function needsMaintenance(olds: NodeOutputs, newInputs: StoredInputs | RawObject): boolean {
     return (
         olds.status !== "joining" &&
         (requestsMaintenance(olds, newInputs) || hasDrift(olds.drift, "maintenance-interrupted"))

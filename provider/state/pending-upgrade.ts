@@ -4,11 +4,19 @@
  */
 import { RefusedError } from "../basics/errors";
 import { hasDrift, pendingUpgradeDrift, summarizeDrift } from "../model/drift";
+import type { StoredInputs } from "../model/inputs";
 import { type RawObject, objectOrEmpty, stringify, UNKNOWN } from "../model/raw-object";
 import { isOlder } from "../model/k0s-version";
 import { findUpgradePathProblem, type UpgradePathInputs, upgradeTarget } from "../model/upgrade";
 import type { DiffResult } from "./diff";
 import { type NodeOutputs, withAddedDrift } from "./outputs";
+
+/** False while the target version is unknown in a preview. */
+export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, news: StoredInputs | RawObject): boolean {
+    const target = readTargetVersion({ ...news });
+    if (typeof target !== "string" || target === UNKNOWN || status === "joining") return false;
+    return k0sVersion === undefined || isOlder(k0sVersion, target) || hasDrift(drift, "upgrade-interrupted");
+}
 
 /**
  * Adds an entry to the `drift` output if the node's k0s is older than the target version. Any entry in `drift` makes

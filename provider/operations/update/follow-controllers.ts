@@ -8,8 +8,8 @@ import { compareDeclaredSettings } from "../../model/settings/changes";
 import { hasDrift } from "../../model/drift";
 import type { StoredInputs } from "../../model/inputs";
 import type { NodeOutputs, WorkerSettingsRevision } from "../../state/outputs";
+import { needsUpgrade } from "../../state/pending-upgrade";
 import { isBehind, nextRevision } from "../../state/worker-settings";
-import { needsUpgrade } from "./rolling-update";
 import type { UpdateRequest } from "./update-attempt";
 
 export function revisionAfterUpdate(

@@ -25,7 +25,7 @@ import { revertUnappliedInputs } from "../../state/deferred-update";
 import { isStateOnlyChange } from "../../state/diff";
 import { inputsFromOutputs, type NodeOutputs, withDriftOnce } from "../../state/outputs";
 import { needsMaintenance, withoutNewMaintenance, withPendingMaintenance } from "../../state/pending-maintenance";
-import { withoutPendingUpgrade, withPendingUpgrade } from "../../state/pending-upgrade";
+import { needsUpgrade, withoutPendingUpgrade, withPendingUpgrade } from "../../state/pending-upgrade";
 import { newNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import { prepareForRollout } from "../upgrade/prepare";
@@ -41,12 +41,6 @@ import type { BlockedTurn, QueuedTurn } from "./rollout-turn";
  */
 type AttemptResult = UpdateResult | BlockedUpdate | QueuedTurn;
 type BlockedUpdate = Pick<BlockedTurn, "kind" | "what">;
-
-export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, newInputs: StoredInputs): boolean {
-    const targetVersion = upgradeTarget(newInputs);
-    if (targetVersion === undefined || status === "joining") return false;
-    return k0sVersion === undefined || isOlder(k0sVersion, targetVersion) || hasDrift(drift, "upgrade-interrupted");
-}
 
 /** The drift of a failed or interrupted update. Such a node is updated before the other nodes of its kind. */
 const FAILURE_DRIFT: readonly DriftKind[] = [

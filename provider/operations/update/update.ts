@@ -14,6 +14,7 @@ import { liftAllTaints } from "../../stages/node/departing-taint";
 import { markRetainedInputsSecret } from "../../state/deferred-update";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { needsMaintenance } from "../../state/pending-maintenance";
+import { needsUpgrade } from "../../state/pending-upgrade";
 import { isBehind } from "../../state/worker-settings";
 import { cleanUpAfter } from "../reconcile/clean-up";
 import { shortTimeoutSeconds } from "../reconcile/target";
@@ -21,7 +22,6 @@ import { retireOldControllers } from "../upgrade/retire-controllers";
 import { defersCutOff, requireControllersDone, revisionAfterUpdate } from "./follow-controllers";
 import {
     updateOrDefer,
-    needsUpgrade,
     POSTPONE_ALL_BUT_REPAIR,
     rolloutEntryOf,
     reportVersionMismatch,

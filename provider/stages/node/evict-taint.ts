@@ -97,9 +97,11 @@ export async function changeTaints(
 ): Promise<void> {
     for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
         const node = await kube.node(nodeName);
+        if (node === undefined) return;
+        const taints = change(node);
         // A concurrent drain may have made the same change.
-        if (node === undefined || isDeepStrictEqual(change(node), node.taints)) return;
-        if (await kube.taintNode(nodeName, change(node), node.resourceVersion)) return;
+        if (isDeepStrictEqual(taints, node.taints)) return;
+        if (await kube.taintNode(nodeName, taints, node.resourceVersion)) return;
     }
     const what = `Node ${nodeName} was modified by another client during each of ${MAX_ATTEMPTS} attempts`;
     throw new ApiError({ stage: STAGE, what, retryable: true });
