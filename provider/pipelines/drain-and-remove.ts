@@ -26,7 +26,7 @@ import { evictPods, listDrainTitles } from "./drain";
 import { runOn, runSteps, step, type Steps, titlesOf } from "./pipeline";
 import { type Removal, runRemovalPhaseChecks } from "./removal-checks";
 import { RemovalSlots } from "./removal-slots";
-import { returnToServiceOnError } from "./return-to-service";
+import { type OutOfServiceState, returnToServiceOnError } from "./return-to-service";
 
 /** The parts of a removal that differ between controllers and workers. */
 export interface RemovalSequence {
@@ -103,9 +103,10 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
         await slots.releaseAll();
     } catch (error) {
         await slots.releaseAll({ error });
-        await withdrawal?.catch(() => undefined);
+        const hookEnd = withdrawal?.catch(() => undefined);
         if (withdrawal !== undefined && phase === "draining") phase = "stopping";
-        const reportedError = await rollBackRemoval(operation, { ...removal, ...sequence, phase }, error);
+        const reportedError = await rollBackRemoval(operation, { ...removal, ...sequence, phase }, error, hookEnd);
+        await hookEnd;
         await liftDepartingTaints(operation, { hasFailed: true });
         throw reportedError;
     }
@@ -137,6 +138,7 @@ async function rollBackRemoval(
     operation: Operation,
     { host, shouldDrain, hostToStop, phase }: Removal & RemovalSequence & { readonly phase: RemovalProgress },
     error: unknown,
+    hookEnd: Promise<void> | undefined,
 ): Promise<unknown> {
     // If leaving failed, k0s may still be running, for example on a controller that is still an etcd member. So undo
     // `hooks.beforeStop`, which may have taken the host out of a load balancer.
@@ -149,10 +151,11 @@ async function rollBackRemoval(
     const wasInterrupted =
         isServing && host !== undefined && ownershipMarkerOf(host.hostFacts)?.operation?.kind === "remove";
     if (phase === "checking" && !wasInterrupted) return error;
-    return returnToServiceOnError(operation, error, {
+    const outOfService: OutOfServiceState = {
         stoppedHost: phase === "stopping" || wasInterrupted ? hostToStop : undefined,
         isDrained: shouldDrain,
         // A healthy node stays in the cluster, so delete the record that says its removal has begun.
         clearRecord: isServing && step(undoRemovalRecord, host),
-    });
+    };
+    return returnToServiceOnError(operation, error, outOfService, hookEnd);
 }

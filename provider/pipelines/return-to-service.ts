@@ -31,12 +31,13 @@ export const returnToService = pipeline((_: Operation, { stoppedHost, isDrained,
 
 /**
  * Tries to put the node back into service after `error`. Returns the error, with advice on whether the Node is still
- * cordoned.
+ * cordoned. If a hook is still running, `hooks.afterStart` waits for `hookEnd`, but the uncordon does not.
  */
 export async function returnToServiceOnError(
     operation: Operation,
     error: unknown,
     outOfService: OutOfServiceState,
+    hookEnd?: Promise<void>,
 ): Promise<unknown> {
     if (!(error instanceof MkeError)) return error;
     const { cluster, heldLock, nodeName, log } = operation;
@@ -45,12 +46,14 @@ export async function returnToServiceOnError(
         const node = outOfService.isDrained ? await cluster.kube.node(nodeName) : undefined;
         if (node !== undefined && !hasWorkingKubelet(node)) {
             await undoMoves(operation);
+            await hookEnd;
             await returnToService(operation, { stoppedHost: outOfService.stoppedHost, isDrained: false });
             return error.withAddedAdvice(`Node ${nodeName} stays cordoned, because it is NotReady.`);
         }
         // Uncordon first and run the hook second. Evicted pods may be waiting for this Node, so a failing hook must not
         // leave it cordoned.
         await returnToService(operation, { stoppedHost: undefined, isDrained: node !== undefined });
+        await hookEnd;
         await returnToService(operation, { ...outOfService, isDrained: false });
         if (node?.unschedulable !== true) return error;
         const isOwnCordon = CORDON_ANNOTATION in node.annotations;

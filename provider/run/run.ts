@@ -3,6 +3,7 @@ import type { DrainMemory } from "../model/drain-memory";
 import type { RemovalContext } from "../model/manifest";
 import type { KnownNode } from "../model/outputs";
 import { isMissing, type RawObject } from "../model/raw-object";
+import type { WithdrawalReceipt, WithdrawalReceipts } from "../model/withdrawal";
 import { ControllerStates } from "./controller-states";
 import { mergeDrainSettings, withRemainingSettings } from "./drain-settings";
 import { FailureLog } from "./failures";
@@ -45,6 +46,8 @@ export class Run {
     readonly controllers = new KnownControllers();
     readonly controllerStates = new ControllerStates();
     readonly joinTokens = new KnownJoinTokens();
+    /** By cluster ID: the controller whose delete ended last. Its settings serve to put withdrawn controllers back. */
+    readonly lastControllerDeletes = new Map<string | undefined, { inputs: NodeInputs; state: NodeOutputs }>();
     /**
      * The ownership tokens that this process has seen or created. Each create generates a random token, and stores it
      * both in the state and on the host. A delete may find a token on its host that is not its own. If that token is in
@@ -73,7 +76,7 @@ export class Run {
     /** By cluster ID: the state of the rolling update. */
     private readonly rollouts = new Map<string | undefined, Rollout>();
     private readonly drainMemories = new Map<string, DrainMemory>();
-    private readonly withdrawals = new Map<string | undefined, Map<string, unknown>>();
+    private readonly withdrawals = new Map<string | undefined, WithdrawalReceipts>();
     private readonly backups = new Map<string, RunBackups>();
     /**
      * The stored outputs of workers, by cluster and machine ID. They let another node's operation connect to a worker
@@ -186,9 +189,8 @@ export class Run {
         return backups;
     }
 
-    /** See `Withdrawals.receipts`. */
-    withdrawalsOf(clusterId: string | undefined): Map<string, unknown> {
-        const receipts = this.withdrawals.get(clusterId) ?? new Map<string, unknown>();
+    withdrawalsOf(clusterId: string | undefined): WithdrawalReceipts {
+        const receipts = this.withdrawals.get(clusterId) ?? new Map<string, WithdrawalReceipt | undefined>();
         this.withdrawals.set(clusterId, receipts);
         return receipts;
     }

@@ -15,6 +15,7 @@ import type { RemovalContext } from "../model/manifest";
 import type { HeldLock } from "../lock";
 import type { Log } from "../basics/log";
 import type { KnownNode } from "../model/outputs";
+import type { WithdrawalReceipts } from "../model/withdrawal";
 import type { ClaimToRecreate } from "../model/workloads";
 import type { Handover } from "../model/handover";
 
@@ -115,8 +116,7 @@ export interface Operation {
 export interface Withdrawals {
     /** The etcd member of the operation's own controller. */
     readonly memberId: string;
-    /** By member ID: the controllers that this run has withdrawn. The value is undefined until the hook has succeeded. */
-    readonly receipts: Map<string, unknown>;
+    readonly receipts: WithdrawalReceipts;
     /** The other controllers that this run deletes. */
     readonly listFellows: () => RecordedNode[];
     readonly open: (controller: RecordedNode) => Promise<HostContext>;

@@ -2,6 +2,7 @@
  * A controller is "withdrawn" while `hooks.leaveBalancer` keeps it out of the load balancer for its removal. The
  * controllers that depart in one run are withdrawn together, so that the run waits for the balancer once (safety.md 40).
  */
+import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, type EtcdMemberObject, tryParseMemberId } from "../../model/cluster";
 import type { NodeDeleteContext } from "../../model/handover";
 import type { KnownNode } from "../../model/outputs";
@@ -51,7 +52,8 @@ export function selectFellowDepartures(
         removeUnreachableHosts: [],
     }).filter(({ lifecycle }) => lifecycle?.protect !== true && lifecycle?.retainOnDelete !== true);
     // The delete of a node that another resource has taken over changes nothing.
-    const isStillListed = ({ host }: RecordedNode): boolean => declaredNodes.some((declared) => declared.host === host);
+    const listedHosts = declaredNodes.flatMap(({ host }) => host ?? []);
+    const isStillListed = ({ host }: RecordedNode): boolean => haveCommonAddress(listedHosts, [host]);
     const isDeleted = (other: RecordedNode): boolean =>
         deletedNodes.some(({ memberId }) => memberId === other.memberId);
     return others.filter((other) => (expected.includes(other) || isDeleted(other)) && !isStillListed(other));

@@ -22,20 +22,26 @@ export function withdrawalsFor({ session, facts }: ReconcileRound, state: NodeOu
 }
 
 /**
- * Call when a delete has ended. After a failure or Ctrl-C, Pulumi starts no further delete, so the last controller to
- * finish puts the remaining ones back.
+ * Call when a node's delete has ended. After a failure or Ctrl-C, Pulumi starts no further delete in any cluster, so
+ * the controllers that still await theirs are put back.
  */
 export async function settleWithdrawals(
-    node: StoredNode,
+    { run, inputs, state }: StoredNode,
     { hasFailed }: { readonly hasFailed: boolean },
 ): Promise<void> {
-    const { run, inputs, state } = node;
-    const receipts = run.withdrawalsOf(state.clusterId);
-    if (!hasFailed) receipts.delete(state.memberId ?? "");
+    if (inputs.role !== "worker") run.lastControllerDeletes.set(state.clusterId, { inputs, state });
+    if (!hasFailed) run.withdrawalsOf(state.clusterId).delete(state.memberId ?? "");
     const hasRunStopped = hasFailed || run.isCancelled || run.failures.all.length > 0;
-    if (inputs.role === "worker" || receipts.size === 0 || !hasRunStopped) return;
+    if (!hasRunStopped) return;
+    for (const controller of run.lastControllerDeletes.values()) await returnFellowsOf({ run, ...controller });
+}
+
+/** Does nothing while another controller of the cluster is being deleted, because that delete settles them. */
+async function returnFellowsOf(controller: Pick<StoredNode, "run" | "inputs" | "state">): Promise<void> {
+    const { run, inputs, state } = controller;
+    if (run.withdrawalsOf(state.clusterId).size === 0) return;
     if (run.inFlight.removalsOfKind(inputs, state.clusterId).length > 0) return;
-    await cleanUpAfter(node, "controllers may stay out of their load balancer", (session) =>
+    await cleanUpAfter(controller, "controllers may stay out of their load balancer", (session) =>
         withOperationLock(session, state.nodeName, undefined, async (held) => {
             await returnWithdrawnControllers(session, held);
             return { done: undefined };

@@ -8,6 +8,7 @@ import type { RecordedNode } from "../../decide/state/recorded-nodes";
 import { findActiveEtcdMember, WITHDRAWN_ANNOTATION } from "../../decide/state/withdrawn-controllers";
 import type { AddressSample } from "../../model/addresses";
 import { tryParseMemberId } from "../../model/cluster";
+import type { WithdrawalReceipt } from "../../model/withdrawal";
 import { sampleExternalAddress } from "../checks/external-address";
 import { hasHook, runAfterStart, runLeaveBalancer } from "../hooks";
 import type { HostContext, Operation, Withdrawals } from "../operation";
@@ -90,7 +91,6 @@ async function annotate(
     await cluster.kube.patchEtcdMember(object.name, object.uid, { annotations: { [WITHDRAWN_ANNOTATION]: value } });
 }
 
-/** The hook must run again if the controller's own commands differ, or if a reboot may have undone them. */
-function receiptOf({ inputs, hostFacts }: HostContext): unknown {
-    return [inputs.hooks.leaveBalancer, hostFacts.bootId, hostFacts.status.state];
+function receiptOf({ inputs, hostFacts }: HostContext): WithdrawalReceipt {
+    return { commands: inputs.hooks.leaveBalancer, bootId: hostFacts.bootId, k0sState: hostFacts.status.state };
 }

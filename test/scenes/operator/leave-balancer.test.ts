@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { BALANCER_ADDRESS, BALANCER_HOOKS, BLOCK_JOIN_PORT, isReset, ran, type Scene } from "../../world/engine/scene";
+import { connectionVia } from "../../world/engine/setup";
 import { describeScenes } from "./scenes";
 
 const DELAY = "sleep 130";
@@ -73,7 +74,11 @@ describeScenes("hooks.leaveBalancer", __filename, [
         async play(scene) {
             const waves = watchWaves(scene);
             scene.apps.add({ name: "held", replicas: 1, on: ["c2"], budget: { minAvailable: 1 } });
+            const usableDuringDelay = new Promise((resolve) => scene.once(ran(DELAY), resolve))
+                .then(() => scene.wait(100))
+                .then(() => scene.usable);
             assert.match(await scene.tryUp(ONLY_C3), /disruption budget/);
+            assert.deepEqual(await usableDuringDelay, ["c1", "c2", "c3"]);
             assert.deepEqual(waves(), ["c1 c2"]);
             await assertServed(scene, "c1 c2 c3");
         },
@@ -98,6 +103,26 @@ describeScenes("hooks.leaveBalancer", __filename, [
             const waves = watchWaves(scene);
             assert.match(await scene.tryUp(ONLY_C3), /beforeRemove/);
             assert.deepEqual(waves(), ["c1 c2"]);
+            await assertServed(scene, "c1 c3");
+        },
+    },
+    {
+        title: "puts the first controller back if a worker's delete fails before its own starts",
+        start: { ...start, pools: { pool: "w1 w2" } },
+        async play(scene) {
+            const { sim, stack } = scene;
+            // The pool does not depend on the control plane, so Pulumi may delete a worker between two controllers.
+            const controllers = [{ host: sim.getHost("c3").address, connection: connectionVia(sim, stack.bastion) }];
+            const args = {
+                pool: { cluster: { controllers }, hooks: { beforeRemove: ["sleep 20"] }, timeouts: { hook: 10 } },
+            };
+            await scene.up({ args });
+            const waves = watchWaves(scene);
+            assert.match(
+                await scene.tryUp({ ...ONLY_C3, pools: { pool: "w1" }, args }, { parallel: 1 }),
+                /beforeRemove/,
+            );
+            assert.deepEqual([waves(), scene.erased], [["c1 c2"], ["c2"]]);
             await assertServed(scene, "c1 c3");
         },
     },
