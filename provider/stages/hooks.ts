@@ -37,7 +37,7 @@ const BUSY_INTERVAL = 2000;
 
 const RERUN_ADVICE = "Fix the command or its prerequisites, then run `pulumi up` again to rerun the hook.";
 const STORED_HOOK_ADVICE =
-    "The hook is read from the state: to change or delete it, run `pulumi up` with this host in the program, then remove the node " +
+    "The hook is read from the state: to change it or its timeout, or to delete it, run `pulumi up` with this host in the program, then remove the node " +
     "again.";
 const COMPONENT_ADVICE = "Or correct it in the component's `hooks`, where `[]` skips it, and run `pulumi up` again.";
 

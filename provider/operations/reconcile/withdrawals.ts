@@ -2,6 +2,7 @@
  * Reaches the controllers that `hooks.leaveBalancer` takes out of the load balancer ahead of their own delete, and puts
  * them back if that delete does not happen (safety.md 40).
  */
+import { isDeepStrictEqual } from "node:util";
 import { inCancelScope } from "../../basics/cancel-scope";
 import { Deadline } from "../../basics/deadline";
 import { reasonOf, RefusedError } from "../../basics/errors";
@@ -87,7 +88,17 @@ export async function openController(session: Session, controller: RecordedNode)
     const isMember = haveCommonAddress(addressesOf(hostFacts), [controller.peerAddress ?? controller.host]);
     if (!isOwned || !isMember || isOtherMachine(hostFacts, node.state))
         throw refusal(controller, `the host is no longer controller ${controller.nodeName} of this stack`);
-    return hostContextOf(target, inputs, hostFacts);
+    const context = hostContextOf(target, inputs, hostFacts);
+    return stored === undefined ? context : withCurrentHooks(session, context, stored);
+}
+
+/** Lets an edit of the program correct a stored hook that fails. */
+function withCurrentHooks({ run, inputs }: Session, context: HostContext, stored: NodeOutputs): HostContext {
+    const sharedHooks = run.program.sharedHooks(stored);
+    if (stored.host !== inputs.host) return { ...context, currentHooks: sharedHooks };
+    // A delete's own inputs are the stored ones.
+    const currentHooks = isDeepStrictEqual(inputs.hooks, context.inputs.hooks) ? sharedHooks : inputs.hooks;
+    return { ...context, inputs: { ...context.inputs, timeouts: inputs.timeouts }, currentHooks };
 }
 
 /**

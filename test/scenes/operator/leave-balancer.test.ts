@@ -150,6 +150,18 @@ describeScenes("hooks.leaveBalancer", __filename, [
         },
     },
     {
+        title: "puts controllers back with a corrected afterStart if the stored one fails",
+        start: { ...start, plane: { ...start.plane, hooks: { ...hooks, afterStart: ["exit 1"] } } },
+        async play(scene) {
+            scene.once(ran(DELAY), scene.cancel);
+            await scene.tryUp(ONLY_C3);
+            assert.match(scene.warnings, /may still be out of its load balancer/);
+            await scene.refresh();
+            await scene.up({ plane: { hooks } }, { parallel: 1 });
+            await assertServed(scene, "c1 c2 c3");
+        },
+    },
+    {
         title: "leaves the last targets of the balancer in it, although allowStrandedWorkers skips their check",
         start: { ...start, targets: "c1 c2" },
         async play(scene) {
