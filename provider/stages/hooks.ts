@@ -110,7 +110,7 @@ const ifRunning = (hook: Hook) => (context: HostContext) =>
     hasHook(context, hook) && context.hostFacts.status.state === "responding";
 
 const runStopHook = (hook: Hook) => (context: HostContext, deadline: Deadline) =>
-    // Only a delete has `currentHooks`.
+    // `currentHooks` is set only if the hooks come from the state.
     runHook(
         context,
         hook,
@@ -146,7 +146,7 @@ export function describeSkippedHooks({ hooks }: Pick<NodeInputs, "hooks">): stri
 }
 
 /**
- * Runs a hook's commands from the node's inputs. If they fail during a delete and `currentHooks` has different
+ * Runs a hook's commands from the node's inputs. If they fail and `currentHooks` has different
  * commands, runs those as well. `advice` tells the user what to do after a failure.
  */
 async function runHook(context: HostContext, hook: Hook, advice: Advice, deadline: Deadline): Promise<string> {

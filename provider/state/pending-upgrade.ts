@@ -13,8 +13,8 @@ import { type NodeOutputs, withAddedDrift } from "./outputs";
 
 /** False while the target version is unknown in a preview. */
 export function needsUpgrade({ status, k0sVersion, drift }: NodeOutputs, news: StoredInputs | RawObject): boolean {
-    const target = readTargetVersion({ ...news });
-    if (typeof target !== "string" || target === UNKNOWN || status === "joining") return false;
+    const target = readTargetVersion(news);
+    if (target === undefined || status === "joining") return false;
     return k0sVersion === undefined || isOlder(k0sVersion, target) || hasDrift(drift, "upgrade-interrupted");
 }
 
@@ -73,8 +73,8 @@ interface NewTargetVersion {
 export function findNewTargetVersion(olds: NodeOutputs, news: RawObject): NewTargetVersion | undefined {
     const from = olds.k0sVersion;
     const to = readTargetVersion(news);
-    if (typeof from !== "string" || typeof to !== "string" || to === UNKNOWN) return undefined;
-    return to === readTargetVersion({ ...olds }) ? undefined : { from, to };
+    if (typeof from !== "string" || to === undefined) return undefined;
+    return to === readTargetVersion(olds) ? undefined : { from, to };
 }
 
 export function upgradeRefusedError(
@@ -98,8 +98,10 @@ export function upgradeRefusedError(
     });
 }
 
-function readTargetVersion({ upgrade, k0s }: RawObject): unknown {
-    return upgrade === "in-place" ? objectOrEmpty(k0s)["version"] : undefined;
+/** Undefined if there is no target version, or if it is unknown in a preview. */
+function readTargetVersion({ upgrade, k0s }: Pick<StoredInputs, "upgrade" | "k0s"> | RawObject): string | undefined {
+    const { version } = objectOrEmpty(k0s);
+    return upgrade === "in-place" && typeof version === "string" && version !== UNKNOWN ? version : undefined;
 }
 
 /**
