@@ -41,19 +41,21 @@ export async function returnToServiceOnError(
 ): Promise<unknown> {
     if (!(error instanceof MkeError)) return error;
     const { cluster, heldLock, nodeName, log } = operation;
+    // The lock can be lost while the hook runs.
+    const waitForHook = async (): Promise<void> => hookEnd?.then(() => heldLock.assertHeld());
     try {
         await heldLock.assertHeld();
         const node = outOfService.isDrained ? await cluster.kube.node(nodeName) : undefined;
         if (node !== undefined && !hasWorkingKubelet(node)) {
             await undoMoves(operation);
-            await hookEnd;
+            await waitForHook();
             await returnToService(operation, { stoppedHost: outOfService.stoppedHost, isDrained: false });
             return error.withAddedAdvice(`Node ${nodeName} stays cordoned, because it is NotReady.`);
         }
         // Uncordon first and run the hook second. Evicted pods may be waiting for this Node, so a failing hook must not
         // leave it cordoned.
         await returnToService(operation, { stoppedHost: undefined, isDrained: node !== undefined });
-        await hookEnd;
+        await waitForHook();
         await returnToService(operation, { ...outOfService, isDrained: false });
         if (node?.unschedulable !== true) return error;
         const isOwnCordon = CORDON_ANNOTATION in node.annotations;

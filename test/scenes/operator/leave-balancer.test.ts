@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { BALANCER_ADDRESS, BALANCER_HOOKS, BLOCK_JOIN_PORT, isReset, ran, type Scene } from "../../world/engine/scene";
 import { connectionVia } from "../../world/engine/setup";
+import { RESOURCES } from "../../world/sim";
 import { describeScenes } from "./scenes";
 
 const DELAY = "sleep 130";
@@ -80,6 +81,28 @@ describeScenes("hooks.leaveBalancer", __filename, [
             assert.match(await scene.tryUp(ONLY_C3), /disruption budget/);
             assert.deepEqual(await usableDuringDelay, ["c1", "c2", "c3"]);
             assert.deepEqual(waves(), ["c1 c2"]);
+            await assertServed(scene, "c1 c2 c3");
+        },
+    },
+    {
+        title: "stops its rollback if the lock is lost between a failed drain and the hook's end",
+        start: { ...start, role: "controller+worker", all: { drain: { timeout: 10, onFailure: "fail" } } },
+        async play(scene) {
+            const { world, cluster } = scene.sim;
+            const breakLock = () =>
+                cluster.store.update(
+                    RESOURCES.leases,
+                    "pulumi-mke-control-plane",
+                    ({ spec = {} }) => (spec["holderIdentity"] = ""),
+                    "kube-system",
+                );
+            scene.apps.add({ name: "held", replicas: 1, on: ["c2"], budget: { minAvailable: 1 } });
+            scene.once(ran(DELAY), () => void scene.wait(100).then(() => world.runAtomically(breakLock)));
+            await scene.tryUp(ONLY_C3);
+            assert.match(
+                scene.log.find((line) => /running afterStart|could not be returned/.test(line)) ?? "",
+                /could not be returned/,
+            );
             await assertServed(scene, "c1 c2 c3");
         },
     },
