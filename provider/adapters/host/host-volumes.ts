@@ -1,38 +1,10 @@
-/** The directories of persistent volumes on one host. `scripts/lib-volume.sh` describes what a move stores there. */
+/** The directories of persistent volumes on one host. */
 import type { Deadline } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import { DIRECTORY_CONTENTS, type DirectoryFacts, type VolumeDirectory } from "../../model/volume-moves";
-import { relay, type RelayWatch, type ScriptStream } from "./relay";
-import type { ScriptName, ScriptVariables } from "./script-protocol";
+import { variablesOf, VolumeCopier } from "./volume-copier";
 
-/**
- * - `reserve`: permits copies into the directory. Fails if it has other content.
- * - `checksum`: flushes the copy and stores its checksums, which shortens the final pass.
- * - `discard`: deletes the copy, if the directory is reserved.
- * - `release`: ends the reservation, because the copy has become the volume.
- * - `retire`: marks the directory as stale, so that the same volume may move back into it.
- */
-export type CopyAction = "reserve" | "checksum" | "discard" | "release" | "retire";
-
-/** See `scripts/volume-receive.sh`. */
-export type CopyPass = "live" | "final" | "confirm";
-
-export interface CopyRequest {
-    readonly from: VolumeDirectory;
-    /** Must be reserved. */
-    readonly to: VolumeDirectory;
-    readonly pass: CopyPass;
-}
-
-type Script<Result> = (name: ScriptName, values: ScriptVariables, stage: string, deadline: Deadline) => Promise<Result>;
-
-export class HostVolumes {
-    constructor(
-        private readonly address: string,
-        private readonly run: Script<Buffer>,
-        private readonly open: Script<ScriptStream>,
-    ) {}
-
+export class HostVolumes extends VolumeCopier {
     /** The type of the file system, as `stat -f` names it. */
     async fileSystemOf(path: string, deadline: Deadline): Promise<string> {
         return (await this.readFields({ path, claimUid: "" }, "", deadline)).get("type") ?? "";
@@ -59,38 +31,6 @@ export class HostVolumes {
         };
     }
 
-    async apply(action: CopyAction, directory: VolumeDirectory, deadline: Deadline): Promise<void> {
-        await this.run(
-            "volume-copy",
-            { ...variablesOf(directory), ACTION: action },
-            `${directory.path}: ${action}`,
-            deadline,
-        );
-    }
-
-    /** True if a reserved copy still has the paths and contents that its final pass verified. */
-    async isUnchanged(directory: VolumeDirectory, deadline: Deadline): Promise<boolean> {
-        const values = { ...variablesOf(directory), ACTION: "compare" };
-        return (await this.run("volume-copy", values, `checking ${directory.path}`, deadline)).toString() === "same";
-    }
-
-    /** Copies what differs from this host to `target`. */
-    async copyTo(
-        target: HostVolumes,
-        { from, to, pass }: CopyRequest,
-        watch: RelayWatch,
-        deadline: Deadline,
-    ): Promise<void> {
-        const stage = `copying ${from.path}`;
-        const sender = await this.open("volume-send", { ...variablesOf(from), PASS: pass }, stage, deadline);
-        try {
-            const receiver = await target.open("volume-receive", { ...variablesOf(to), PASS: pass }, stage, deadline);
-            await relay(sender, receiver, watch).finally(receiver.close);
-        } finally {
-            sender.close();
-        }
-    }
-
     private async readFields(
         directory: VolumeDirectory,
         measure: string,
@@ -101,8 +41,4 @@ export class HostVolumes {
         const lines = output.toString().split("\n");
         return new Map(lines.map((line) => line.split(" ")).map(([key = "", ...words]) => [key, words.join(" ")]));
     }
-}
-
-function variablesOf({ path, claimUid }: VolumeDirectory): ScriptVariables {
-    return { DIRECTORY: path, ID: claimUid };
 }

@@ -1,5 +1,5 @@
 /** Copies the content of volumes to their target: first while their pods run, and again once they have stopped. */
-import type { CopyPass } from "../../adapters/host/host-volumes";
+import type { CopyPass } from "../../adapters/host/volume-copier";
 import type { Deadline } from "../../basics/deadline";
 import { formatMiB } from "../../basics/text";
 import type { PlannedMove } from "../../model/volume-moves";

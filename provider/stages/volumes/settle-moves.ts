@@ -2,7 +2,7 @@
  * Ends a move that failed or was killed. Its volumes are pointed back only on proof that nothing has written to the
  * copy. Otherwise the move is finished, because the source may be stale.
  */
-import type { CopyAction } from "../../adapters/host/host-volumes";
+import type { CopyAction } from "../../adapters/host/volume-copier";
 import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
 import { shortList } from "../../basics/text";

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "mocha";
-import type { CopyPass } from "../../../provider/adapters/host/host-volumes";
+import type { CopyPass } from "../../../provider/adapters/host/volume-copier";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { CommandError, ConnectionError } from "../../../provider/basics/errors";
 import type { VolumeDirectory } from "../../../provider/model/volume-moves";

@@ -1,5 +1,5 @@
 #!/bin/sh
-# in:  DIRECTORY, ID, ACTION (see `CopyAction` in host-volumes.ts, or `compare`)
+# in:  DIRECTORY, ID, ACTION (see `CopyAction` in volume-copier.ts, or `compare`)
 # out: for `compare`, `same` if the copy has the paths and contents of its last pass
 # shellcheck disable=SC2154 # lib-volume.sh sets `work` and `state`
 

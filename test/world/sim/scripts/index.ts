@@ -11,6 +11,7 @@ import { checkReset } from "./preserve";
 import { probe } from "./probe";
 import { fence, restore } from "./restore";
 import { SERVICE_SCRIPTS } from "./service";
+import { VOLUME_COPY_SCRIPTS } from "./volume-copy";
 import { VOLUME_SCRIPTS } from "./volumes";
 
 const HANDLERS: Readonly<Record<ScriptName, ScriptHandler>> = {
@@ -18,6 +19,7 @@ const HANDLERS: Readonly<Record<ScriptName, ScriptHandler>> = {
     ...K0S_SCRIPTS,
     ...MANAGED_FILE_SCRIPTS,
     ...SERVICE_SCRIPTS,
+    ...VOLUME_COPY_SCRIPTS,
     ...VOLUME_SCRIPTS,
     "check-reset": checkReset,
     probe,
