@@ -41,6 +41,11 @@ export interface PlannedMove {
     readonly claims: readonly ReplicaClaim[];
 }
 
+export interface FinishedMove extends PlannedMove {
+    /** When its pods were evicted, by the API server's clock. Undefined if none of them was Ready. */
+    readonly evictedAt: number | undefined;
+}
+
 export type MoveSide = "source" | "target";
 
 /** A PersistentVolume's manifest for each of the two Nodes. */

@@ -240,6 +240,8 @@ export interface Claim {
     readonly raw: RawObject;
 }
 
+export type VolumeManager = "Pulumi" | "Helm" | "Argo CD";
+
 export interface PersistentVolume {
     readonly name: string;
     /** In milliseconds since 1970. */
@@ -254,6 +256,8 @@ export interface PersistentVolume {
     readonly isBlock?: true;
     /** The Node from which a rule has last moved it. */
     readonly movedFrom?: string;
+    /** The tool that applies its manifest. */
+    readonly manager?: VolumeManager;
     /** Its capacity. Absent unless a new claim can bind to it. */
     readonly availableBytes?: number;
 }

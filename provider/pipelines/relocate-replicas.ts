@@ -64,11 +64,28 @@ export async function relocateReplicas(
         }
         // The copy may have taken hours, so check the claim and the target again while the pod still runs.
         const copying = replica.move && (await recordMove(operation, replica.move, "copying"));
-        await drainNode(operation, { ...conditions, selects: (pod) => uses(pod, replica) });
+        const evictedAt = await evict(operation, replica, conditions);
         if (copying) await requireUnused(operation, copying);
         if (replica.move) await completeMove(operation, replica.move, currentRecord(), conditions);
         else await deleteClaims(operation, replica.claims, conditions);
+        if (replica.move)
+            (operation.progress.unreportedMoves ??= []).push({
+                ...replica.move,
+                evictedAt: isServing ? evictedAt : undefined,
+            });
     }
+}
+
+/** Returns when a pod was last seen before its eviction, which a disruption budget may delay. */
+async function evict(operation: Operation, replica: Replica, conditions: DrainConditions): Promise<number> {
+    const { kube } = operation.cluster;
+    let evictedAt = kube.now();
+    const selects = (pod: Pick<PodObject, "namespace"> & Partial<PodObject>): boolean => {
+        if (uses(pod, replica) && pod.deleting !== true) evictedAt = kube.now();
+        return uses(pod, replica);
+    };
+    await drainNode(operation, { ...conditions, selects });
+    return evictedAt;
 }
 
 async function completeMove(

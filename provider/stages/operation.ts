@@ -15,6 +15,7 @@ import type { RemovalContext } from "../model/manifest";
 import type { HeldLock } from "../lock";
 import type { Log } from "../basics/log";
 import type { KnownNode } from "../model/outputs";
+import type { FinishedMove } from "../model/volume-moves";
 import type { WithdrawalReceipts } from "../model/withdrawal";
 import type { ClaimToRecreate } from "../model/workloads";
 import type { Handover } from "../model/handover";
@@ -187,6 +188,8 @@ export interface Progress {
     hasUndecidedLoss?: boolean;
     /** The claims that `drain.rules` permit the drain to delete. */
     claimsToRecreate?: readonly ClaimToRecreate[];
+    /** Reported once their pods have recovered, because only then is the downtime known. */
+    unreportedMoves?: FinishedMove[];
     /** The Node object must outlive this removal, because its deletion could delete volumes that the successor needs. */
     keepsNode?: boolean;
     /** This operation has cordoned the Node and evicted its pods. */

@@ -92,7 +92,7 @@ describe("pulumi-mke inspect", function () {
         }
         const text = (stdout + stderr).replace(/\s+/g, " ");
         for (const part of [
-            /data-db-0 would be moved/,
+            /data-db-0 would be moved to another Node \(0.0 MiB\)/,
             /data-cache-0 would be deleted/,
             /rules\[0\]` matches no pod/,
             /copying volumes.*deleting local claims/,

@@ -1,6 +1,7 @@
 import type { RawObject } from "../../model/raw-object";
 import { MOVED_FROM_ANNOTATION } from "../../model/volume-moves";
 import { Collection } from "./collection";
+import { parseManager } from "./managers";
 import { parseControllingOwner } from "./owners";
 import { parseNodeTerms, parseResources } from "./placement";
 import { ignoringStatuses, type KubeRequester, withPreconditions } from "./requester";
@@ -121,12 +122,14 @@ export function parseVolume(json: unknown): PersistentVolume {
     const isAvailable = volume.object("status").string("phase") === "Available";
     const storageClass = spec.string("storageClassName");
     const movedFrom = metadata.stringMap("annotations")[MOVED_FROM_ANNOTATION];
+    const manager = parseManager(metadata);
     const hostSource = ["local", "hostPath"].find((source) => spec.has(source));
     return {
         name: metadata.requiredString("name"),
         createdAt: Date.parse(metadata.time("creationTimestamp") ?? "") || 0,
         nodeSelectorTerms: parseNodeTerms(spec.object("nodeAffinity").object("required")),
         ...(storageClass && { storageClass }),
+        ...(manager && { manager }),
         ...(movedFrom && { movedFrom }),
         ...(spec.string("volumeMode") === "Block" && { isBlock: true }),
         ...(isAvailable && { availableBytes: parseResources(spec, "capacity")["storage"] ?? 0 }),

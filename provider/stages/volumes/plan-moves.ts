@@ -3,6 +3,7 @@ import { Deadline } from "../../basics/deadline";
 import { MkeError, reasonOf } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import type { Obstacle, VolumeEvidence } from "../../decide/workloads/losses";
+import { describeManagedVolume } from "../../decide/workloads/move-reports";
 import {
     type Allocation,
     findDirectoryObstacle,
@@ -31,10 +32,13 @@ export interface MovePlan {
     readonly moves: PlannedMove[];
     /** By the volume's name. */
     readonly obstacles: Map<string, Obstacle>;
+    /** The bytes in each volume that could be measured, by its name. */
+    readonly sizes: Map<string, number>;
+    readonly warnings: string[];
 }
 
 export async function planMoves(operation: Subject, volumes: readonly VolumeEvidence[]): Promise<MovePlan> {
-    const plan: MovePlan = { moves: [], obstacles: new Map() };
+    const plan: MovePlan = { moves: [], obstacles: new Map(), sizes: new Map(), warnings: [] };
     if (volumes.length === 0) return plan;
     const { kube } = operation.cluster;
     const namespaces = [...new Set(volumes.map(({ subject }) => subject.namespace))];
@@ -42,15 +46,21 @@ export async function planMoves(operation: Subject, volumes: readonly VolumeEvid
     const planner = new MovePlanner(operation, await kube.nodes(), await kube.storage.volumes(), pods);
     for (const group of groupByPods(volumes, pods)) {
         const result = await planner.plan(group);
-        if (result === undefined) continue;
-        if ("target" in result) plan.moves.push(result);
-        else for (const { name } of group) plan.obstacles.set(name, result);
+        if (result !== undefined && "what" in result) {
+            for (const { name } of group) plan.obstacles.set(name, result);
+            continue;
+        }
+        if (result !== undefined) plan.moves.push(result);
+        // A dry run has not checked the target's disk, so the run may choose another.
+        const target = operation.isDryRun === true ? undefined : result?.target;
+        plan.warnings.push(...group.flatMap((volume) => describeManagedVolume(volume, target)));
     }
-    return plan;
+    return { ...plan, sizes: planner.sizes };
 }
 
 /** Remembers what its earlier plans put on each Node. */
 class MovePlanner {
+    readonly sizes = new Map<string, number>();
     private readonly allocations = new Map<string, readonly Allocation[]>();
 
     constructor(
@@ -98,6 +108,7 @@ class MovePlanner {
             const { name, claim, claimUid, hostPath: path = "" } = volume;
             const facts = findVolumeObstacle(volume, others) ?? (await this.describe(nodeName, { path, claimUid }));
             if (typeof facts === "string") return facts;
+            this.sizes.set(name, facts.usedBytes);
             volumes.push({ name, path, claimUid, claim: parseQualifiedName(claim), bytes: facts.usedBytes });
         }
         return volumes;

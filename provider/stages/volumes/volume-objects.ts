@@ -4,7 +4,7 @@
  */
 import { Deadline, waitFor } from "../../basics/deadline";
 import { isIntact } from "../../decide/workloads/storage-manifests";
-import type { MoveRecord, MoveSide } from "../../model/volume-moves";
+import type { MoveRecord, MoveSide, PlannedMove } from "../../model/volume-moves";
 import { hasFinished, type WorkloadPod } from "../../model/workloads";
 import type { Operation } from "../operation";
 
@@ -61,7 +61,7 @@ export async function pointVolumesAt(operation: Operation, record: MoveRecord, s
 /** The pods that refer to one of the claims, including those that have finished. */
 export async function readUsers(
     { cluster: { kube } }: Operation,
-    { volumes }: Pick<MoveRecord, "volumes">,
+    { volumes }: Pick<PlannedMove, "volumes">,
 ): Promise<WorkloadPod[]> {
     const pods = await kube.workloads.podsInNamespace(volumes[0]?.claim.namespace ?? "", []);
     return pods.filter(({ claims }) => volumes.some(({ claim }) => claims.includes(claim.name)));

@@ -3,6 +3,7 @@
  * drain, for what is already certain, and again before its first irreversible step.
  */
 import type { Kube } from "../../adapters/kube";
+import { formatMiB } from "../../basics/text";
 import { type Evidence, isVolumeLoss, losses, type VolumeEvidence } from "../../decide/workloads/losses";
 import { awaitsNodeDeletion, type Loss, protectsWorkloads, type LossKind } from "../../decide/workloads/protection";
 import { applyMinReadyTime } from "../../decide/workloads/recovery";
@@ -48,7 +49,7 @@ export const checkLossesBeforeDrain = lossCheck(async (operation: Subject, node:
     if (isDryRun) for (const warning of await describeUnmatchedRules(cluster.kube, inputs.drain)) log.warn(warning);
     const {
         losses: found,
-        moves,
+        moving: { moves, sizes, warnings },
         deletions,
     } = await requireNoStoppingLoss(operation, policy, async () => {
         const { volumes, unreachableVolumes, otherAffectedNodes } = await readVolumes(operation, node);
@@ -78,16 +79,20 @@ export const checkLossesBeforeDrain = lossCheck(async (operation: Subject, node:
             // In a replacement, the successors must pass all health checks, and those include the DaemonSets.
             systemPods: isProtected && policy.kind === "shrink" ? await readSystemPods(operation, node) : undefined,
         };
-        return { losses: losses(evidence), otherAffectedNodes, moves: moving.moves, deletions: deleting.claims };
+        return { losses: losses(evidence), otherAffectedNodes, moving, deletions: deleting.claims };
     });
     const handled = found
         .filter(isVolumeLoss)
         .filter(({ kind, volume }) => kind === "moved-volume" || (kind in FATES && deletions.has(volume.name)));
     const accepted = found.filter((loss) => !(handled as Loss[]).includes(loss));
     for (const loss of accepted) log.warn(describeWarning(operation, loss));
-    for (const { kind, volume } of isDryRun ? handled : [])
+    for (const { kind, volume } of isDryRun ? handled : []) {
+        const bytes = sizes.get(volume.name);
+        const size = bytes === undefined ? "" : ` (${formatMiB(bytes)})`;
         for (const claim of deletions.get(volume.name)?.map(qualifiedName) ?? [volume.claim])
-            log.warn(`claim ${claim} would be ${FATES[kind] ?? ""}`);
+            log.warn(`claim ${claim} would be ${FATES[kind] ?? ""}${size}`);
+    }
+    for (const warning of warnings) log.warn(warning);
     progress.hasUndecidedLoss = accepted.some((loss) => isUndecided(operation, loss));
     progress.lostClaims = accepted.filter(isVolumeLoss).map(({ volume }) => volume.claim);
     const claims = handled.flatMap(({ volume }) => deletions.get(volume.name) ?? []);

@@ -17,6 +17,7 @@ import { findNodeByName } from "../../model/node-lookup";
 import { type DrainRecord, workloadName } from "../../model/workloads";
 import { type Operation, runsWorkloads } from "../operation";
 import { stageValue, loggedStage } from "../stage";
+import { reportMoves } from "../volumes/report-moves";
 import { podRuleAdvice } from "./loss-advice";
 import { describeLosses } from "./refuse-losses";
 import { deleteDrainRecord, readDrainRecords, writeDrainRecord } from "./drain-records";
@@ -58,6 +59,7 @@ export async function awaitWorkloadsAfterRemoval(operation: Operation): Promise<
         }
         await deleteDrainRecord(cluster.kube, nodeRecord);
     }
+    await reportMoves(operation);
     // Records of other Nodes may be left over from a replacement that the user has reverted.
     if (drainRecords.some((record) => record !== nodeRecord) && handover.kind !== "delete-first")
         await awaitWorkloadsAfterRevert(operation);
