@@ -5,6 +5,10 @@ import type { ObjectName, ReplicaClaim } from "./workloads";
 /** On a PersistentVolume; see `PersistentVolume.movedFrom`. */
 export const MOVED_FROM_ANNOTATION = "pulumi-mke/moved-from";
 
+export const PROVISIONED_BY_ANNOTATION = "pv.kubernetes.io/provisioned-by";
+/** sig-storage-local-static-provisioner appends its Node's name, and by default the Node's UID. */
+export const STATIC_PROVISIONER_PREFIX = "local-volume-provisioner-";
+
 export interface VolumeDirectory {
     readonly path: string;
     readonly claimUid: string;
@@ -13,16 +17,37 @@ export interface VolumeDirectory {
 /** `copy`: a partial or stale copy of the same volume. `mounts`: file systems are mounted below the directory. */
 export const DIRECTORY_CONTENTS = ["missing", "empty", "copy", "data", "mounts", "not-a-directory"] as const;
 
+/** `used` is the directory's; the others are its file system's. */
+export interface Usage {
+    readonly used: number;
+    readonly free: number;
+    readonly total: number;
+}
+
+/** The kubelet evicts pods if less than `amount` is free. */
+export interface EvictionThreshold {
+    /** For example `nodefs.available<10%`. */
+    readonly text: string;
+    readonly unit: "bytes" | "inodes";
+    readonly amount: number;
+    /** `amount` is a fraction of the total. */
+    readonly isShare: boolean;
+}
+
 /** For a missing directory, the file system is that of its nearest existing parent. */
 export interface DirectoryFacts {
     readonly content: (typeof DIRECTORY_CONTENTS)[number];
-    readonly usedBytes: number;
+    readonly bytes: Usage;
+    readonly inodes: Usage;
     readonly fileSystem: string;
     readonly device: string;
-    readonly freeBytes: number;
-    readonly totalBytes: number;
-    /** The file system also holds /var/lib. */
-    readonly isSystemDisk: boolean;
+    readonly mountPoint: string;
+    readonly isMountPoint: boolean;
+    readonly isReadOnly: boolean;
+    /** A mount point in /etc/fstab that would cover the directory, and is not mounted. */
+    readonly missingMount: string | undefined;
+    /** Those that apply to this file system. */
+    readonly thresholds: readonly EvictionThreshold[];
     /** A program that a move requires, and the host lacks. */
     readonly missingTool: string | undefined;
 }

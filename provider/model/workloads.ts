@@ -55,6 +55,18 @@ export interface GracePeriod {
 /** Amounts by resource name, in cores, bytes or pieces. */
 export type Resources = Readonly<Record<string, number>>;
 
+export interface SpreadConstraint {
+    readonly topologyKey: string;
+    /** `DoNotSchedule`. */
+    readonly isRequired: boolean;
+    readonly maxSkew: number;
+    readonly minDomains: number;
+    /** Includes the pod's values for `matchLabelKeys`. */
+    readonly selector: readonly SelectorRequirement[];
+    readonly honorsAffinity: boolean;
+    readonly honorsTaints: boolean;
+}
+
 /** What a pod requires of its Node. */
 export interface Placement {
     /** A Node must meet all requirements of one term. The key `metadata.name` is a field. */
@@ -63,8 +75,9 @@ export interface Placement {
         readonly topologyKey: string;
         readonly selector: readonly SelectorRequirement[];
     }[];
-    /** Of each container. */
-    readonly requests: readonly Resources[];
+    readonly spread: readonly SpreadConstraint[];
+    /** What the scheduler reserves for the whole pod. */
+    readonly requests: Resources;
 }
 
 export function hasFinished({ phase }: { readonly phase: string }): boolean {
@@ -256,6 +269,8 @@ export interface PersistentVolume {
     readonly isBlock?: true;
     /** The Node from which a rule has last moved it. */
     readonly movedFrom?: string;
+    /** The static provisioner has created it for a disk that it found. */
+    readonly isDiscovered?: true;
     /** The tool that applies its manifest. */
     readonly manager?: VolumeManager;
     /** Its capacity. Absent unless a new claim can bind to it. */

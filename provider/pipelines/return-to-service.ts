@@ -7,6 +7,7 @@ import { hasWorkingKubelet } from "../decide/state/readiness";
 import { runAfterStart } from "../stages/hooks";
 import { removeOwnCordon } from "../stages/node/drain-node";
 import type { HostContext, Operation } from "../stages/operation";
+import { blameLostTargets } from "../stages/volumes/lost-targets";
 import { undoMoves } from "../stages/volumes/settle-moves";
 import { runOn, pipeline, type Steps } from "./pipeline";
 import { CORDON_ANNOTATION } from "../decide/host/names";
@@ -50,19 +51,21 @@ export async function returnToServiceOnError(
             await undoMoves(operation);
             await waitForHook();
             await returnToService(operation, { stoppedHost: outOfService.stoppedHost, isDrained: false });
-            return error.withAddedAdvice(`Node ${nodeName} stays cordoned, because it is NotReady.`);
+            const blamed = await blameLostTargets(operation, error);
+            return blamed.withAddedAdvice(`Node ${nodeName} stays cordoned, because it is NotReady.`);
         }
         // Uncordon first and run the hook second. Evicted pods may be waiting for this Node, so a failing hook must not
         // leave it cordoned.
         await returnToService(operation, { stoppedHost: undefined, isDrained: node !== undefined });
         await waitForHook();
         await returnToService(operation, { ...outOfService, isDrained: false });
-        if (node?.unschedulable !== true) return error;
+        const reported = await blameLostTargets(operation, error);
+        if (node?.unschedulable !== true) return reported;
         const isOwnCordon = CORDON_ANNOTATION in node.annotations;
         const cordonStatus = isOwnCordon
             ? "is schedulable again, because the operation stopped there"
             : "stays cordoned, because another client cordoned it";
-        return error.withAddedAdvice(`Node ${nodeName} ${cordonStatus}.`);
+        return reported.withAddedAdvice(`Node ${nodeName} ${cordonStatus}.`);
     } catch (recoveryError) {
         log.warn(`${nodeName} could not be returned to service: ${reasonOf(recoveryError)}`);
         return error.withAddedAdvice(`${nodeName} may still be cordoned or out of its load balancer.`);

@@ -1,7 +1,8 @@
 /** The directories of persistent volumes on one host. */
 import type { Deadline } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
-import { DIRECTORY_CONTENTS, type DirectoryFacts, type VolumeDirectory } from "../../model/volume-moves";
+import { DIRECTORY_CONTENTS, type DirectoryFacts, type Usage, type VolumeDirectory } from "../../model/volume-moves";
+import { parseEvictionThresholds } from "./eviction-thresholds";
 import { variablesOf, VolumeCopier } from "./volume-copier";
 
 export class HostVolumes extends VolumeCopier {
@@ -13,9 +14,17 @@ export class HostVolumes extends VolumeCopier {
     async describe(directory: VolumeDirectory, deadline: Deadline): Promise<DirectoryFacts> {
         const fields = await this.readFields(directory, "yes", deadline);
         const content = DIRECTORY_CONTENTS.find((known) => known === fields.get("content"));
-        const bytes = (key: string): number => Number.parseInt(fields.get(key) ?? "", 10) * 1024;
-        const sizes = { usedBytes: bytes("used"), freeBytes: bytes("free"), totalBytes: bytes("total") };
-        if (content === undefined || Object.values(sizes).some(Number.isNaN))
+        const words = (key: string): string[] => fields.get(key)?.split(" ") ?? [];
+        const decode = (word: string): string => Buffer.from(word, "base64").toString();
+        const usage = (key: string, factor: number): Usage => {
+            const [used = NaN, free = NaN, total = NaN] = words(key).map((word) => Number.parseInt(word, 10) * factor);
+            return { used, free, total };
+        };
+        const sizes = { bytes: usage("kib", 1024), inodes: usage("inodes", 1) };
+        if (
+            content === undefined ||
+            Object.values(sizes).some(({ used, free, total }) => Number.isNaN(used + free + total))
+        )
             throw new CommandError({
                 stage: `checking ${directory.path}`,
                 host: this.address,
@@ -26,7 +35,15 @@ export class HostVolumes extends VolumeCopier {
             content,
             fileSystem: fields.get("type") ?? "",
             device: fields.get("device") ?? "",
-            isSystemDisk: fields.has("system"),
+            mountPoint: fields.get("mount") ?? "/",
+            isMountPoint: fields.has("mounted"),
+            isReadOnly: fields.has("read-only"),
+            missingMount: fields.get("unmounted"),
+            thresholds: parseEvictionThresholds(
+                words("kubelet-files").map(decode),
+                decode(fields.get("kubelet-flags") ?? "").split("\n"),
+                ["nodefs", "imagefs"].filter((role) => fields.has(role)),
+            ),
             missingTool: fields.get("lacks"),
         };
     }

@@ -1,6 +1,6 @@
 /** Parses what the scheduler requires of a pod's Node. */
 import type { SelectorRequirement } from "../../model/selector";
-import type { Placement, Resources } from "../../model/workloads";
+import type { Placement, Resources, SpreadConstraint } from "../../model/workloads";
 import { parseRequirement, parseSelectorRequirements } from "./budgets";
 import type { JsonReader } from "./json-reader";
 
@@ -36,7 +36,6 @@ export function parsePlacement(pod: JsonReader): Placement {
     };
     const always = Object.entries(labels).map(([key, value]) => ({ key, operator: "In", values: [value] }));
     const terms = parseNodeTerms(affinity.object("nodeAffinity").object(REQUIRED));
-    const sidecars = spec.list("initContainers").filter((container) => container.has("restartPolicy"));
     return {
         nodeTerms: terms.length === 0 ? [always] : terms.map((term) => [...always, ...term]),
         antiAffinity: affinity
@@ -47,8 +46,42 @@ export function parsePlacement(pod: JsonReader): Placement {
                 topologyKey: term.requiredString("topologyKey"),
                 selector: parseSelectorRequirements(term.object("labelSelector")),
             })),
-        requests: [...spec.list("containers"), ...sidecars].map((container) =>
-            parseResources(container.object("resources"), "requests"),
-        ),
+        spread: spec.list("topologySpreadConstraints").map((one) => parseSpread(one, metadata.stringMap("labels"))),
+        requests: parseRequests(spec),
     };
+}
+
+function parseSpread(constraint: JsonReader, labels: Readonly<Record<string, string>>): SpreadConstraint {
+    const ownLabels = Object.entries(labels).filter(([key]) => constraint.strings("matchLabelKeys").includes(key));
+    return {
+        topologyKey: constraint.requiredString("topologyKey"),
+        isRequired: constraint.string("whenUnsatisfiable") === "DoNotSchedule",
+        maxSkew: constraint.integer("maxSkew") ?? 1,
+        minDomains: constraint.integer("minDomains") ?? 1,
+        selector: [
+            ...parseSelectorRequirements(constraint.object("labelSelector")),
+            ...ownLabels.map(([key, value]) => ({ key, operator: "In", values: [value] })),
+        ],
+        honorsAffinity: constraint.string("nodeAffinityPolicy") !== "Ignore",
+        honorsTaints: constraint.string("nodeTaintsPolicy") === "Honor",
+    };
+}
+
+/** An init container runs beside the sidecars that precede it. The pod's own requests replace those of its containers. */
+function parseRequests(spec: JsonReader): Resources {
+    const requestsOf = (owner: JsonReader): Resources => parseResources(owner.object("resources"), "requests");
+    const add = (a: Resources, b: Resources): Resources => combine(a, b, (x, y) => x + y);
+    let running: Resources = {};
+    let peak: Resources = {};
+    for (const container of spec.list("initContainers")) {
+        const during = add(running, requestsOf(container));
+        if (container.string("restartPolicy") === "Always") running = during;
+        peak = combine(peak, during, Math.max);
+    }
+    running = spec.list("containers").map(requestsOf).reduce(add, running);
+    return add({ ...combine(peak, running, Math.max), ...requestsOf(spec) }, parseResources(spec, "overhead"));
+}
+
+function combine(a: Resources, b: Resources, merge: (x: number, y: number) => number): Resources {
+    return Object.fromEntries(Object.keys({ ...a, ...b }).map((name) => [name, merge(a[name] ?? 0, b[name] ?? 0)]));
 }

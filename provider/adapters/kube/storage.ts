@@ -1,5 +1,5 @@
 import type { RawObject } from "../../model/raw-object";
-import { MOVED_FROM_ANNOTATION } from "../../model/volume-moves";
+import { MOVED_FROM_ANNOTATION, PROVISIONED_BY_ANNOTATION, STATIC_PROVISIONER_PREFIX } from "../../model/volume-moves";
 import { Collection } from "./collection";
 import { parseManager } from "./managers";
 import { parseControllingOwner } from "./owners";
@@ -122,6 +122,7 @@ export function parseVolume(json: unknown): PersistentVolume {
     const isAvailable = volume.object("status").string("phase") === "Available";
     const storageClass = spec.string("storageClassName");
     const movedFrom = metadata.stringMap("annotations")[MOVED_FROM_ANNOTATION];
+    const provisioner = metadata.stringMap("annotations")[PROVISIONED_BY_ANNOTATION];
     const manager = parseManager(metadata);
     const hostSource = ["local", "hostPath"].find((source) => spec.has(source));
     return {
@@ -129,6 +130,7 @@ export function parseVolume(json: unknown): PersistentVolume {
         createdAt: Date.parse(metadata.time("creationTimestamp") ?? "") || 0,
         nodeSelectorTerms: parseNodeTerms(spec.object("nodeAffinity").object("required")),
         ...(storageClass && { storageClass }),
+        ...(provisioner?.startsWith(STATIC_PROVISIONER_PREFIX) && { isDiscovered: true }),
         ...(manager && { manager }),
         ...(movedFrom && { movedFrom }),
         ...(spec.string("volumeMode") === "Block" && { isBlock: true }),

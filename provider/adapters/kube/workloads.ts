@@ -78,11 +78,8 @@ export function parseWorkloadPod(json: unknown): WorkloadPod {
     const pendingState = scheduledCondition?.string("reason") === "Unschedulable" ? "unschedulable" : "starting";
     const liveState = ready === true ? "ready" : pendingState;
     const hasEnded = deleting || phase === "Succeeded" || phase === "Failed";
-    const spreadKeys = spec
-        .list("topologySpreadConstraints")
-        .filter((constraint) => constraint.string("whenUnsatisfiable") === "DoNotSchedule")
-        .map((constraint) => constraint.requiredString("topologyKey"));
     const placement = parsePlacement(pod);
+    const spreadKeys = placement.spread.filter(({ isRequired }) => isRequired).map(({ topologyKey }) => topologyKey);
     const owner = parseControllingOwner(pod.object("metadata"));
     return {
         namespace,

@@ -1,12 +1,10 @@
 /** Decides whether local volumes can be moved, and to which Node. */
-import { formatMiB } from "../../basics/text";
 import type { NodeObject } from "../../model/cluster";
 import type { DirectoryFacts, MovingVolume } from "../../model/volume-moves";
 import type { PersistentVolume, WorkloadPod } from "../../model/workloads";
 import { claimsOf, isNetworkFileSystem, isWithin, matchesVolumeAffinity, mayBeOn } from "./volumes";
 
-/** By default, the kubelet evicts pods if less than this share of its disk is free. */
-const SYSTEM_DISK_RESERVE = 0.1;
+const ZONE_LABEL = "topology.kubernetes.io/zone";
 
 const CONTENT_PROBLEMS: Partial<Record<DirectoryFacts["content"], string>> = {
     mounts: "has other file systems mounted below it",
@@ -57,34 +55,33 @@ export function findVolumeConflict(
         claimsOf({ ...pod, claims: pod.claims.filter((name) => !pod.ephemeralClaims.includes(name)) }),
     );
     for (const other of allVolumes.filter(({ name }) => !moving.some((volume) => volume.name === name))) {
-        const { name, hostPath, claim = "", nodeSelectorTerms } = other;
+        const { name, claim = "", nodeSelectorTerms } = other;
         if (claims.includes(claim) && nodeSelectorTerms.length > 0 && !matchesVolumeAffinity(node, other))
             return `cannot attach volume ${name}`;
-        const overlaps =
-            hostPath !== undefined && moving.some(({ path }) => isWithin(path, hostPath) || isWithin(hostPath, path));
-        if (overlaps && mayBeOn(node, other)) return `has the PersistentVolume ${name} at ${hostPath}`;
     }
-    return undefined;
+    return findRivals(moving, node, allVolumes).map(describeRival)[0];
 }
 
-/** A volume of `bytes` that is to be copied into a directory of the target. */
-export interface Allocation {
-    readonly bytes: number;
-    readonly directory: DirectoryFacts;
+/** The other volumes on the Node whose directories overlap those of `moving`. */
+export function findRivals(
+    moving: readonly MovingVolume[],
+    node: NodeObject,
+    allVolumes: readonly PersistentVolume[],
+): PersistentVolume[] {
+    const overlaps = ({ hostPath }: PersistentVolume): boolean =>
+        hostPath !== undefined && moving.some(({ path }) => isWithin(path, hostPath) || isWithin(hostPath, path));
+    return allVolumes.filter(
+        (other) => overlaps(other) && mayBeOn(node, other) && !moving.some(({ name }) => name === other.name),
+    );
 }
 
-/** `allocations` are all that this drain plans on one Node. */
-export function findLackOfSpace(allocations: readonly Allocation[]): string | undefined {
-    for (const { device, freeBytes, totalBytes, isSystemDisk } of allocations.map(({ directory }) => directory)) {
-        const needed = allocations
-            .filter(({ directory }) => directory.device === device)
-            .reduce((sum, { bytes, directory }) => sum + Math.max(0, bytes - directory.usedBytes), 0);
-        const reserve = isSystemDisk ? totalBytes * SYSTEM_DISK_RESERVE : 0;
-        const forKubelet = isSystemDisk ? ` plus ${formatMiB(reserve)} for the kubelet` : "";
-        if (needed + reserve > freeBytes)
-            return `has ${formatMiB(freeBytes)} free, and needs ${formatMiB(needed)}${forKubelet}`;
-    }
-    return undefined;
+export function describeRival({ name, hostPath = "" }: PersistentVolume): string {
+    return `has the PersistentVolume ${name} at ${hostPath}`;
+}
+
+/** True if the rival is unclaimed, and has exactly the directory of a moving volume. */
+export function isSpareOffer({ availableBytes, hostPath }: PersistentVolume, moving: readonly MovingVolume[]): boolean {
+    return availableBytes !== undefined && moving.some(({ path }) => path === hostPath);
 }
 
 export interface TargetPreferences {
@@ -92,21 +89,30 @@ export interface TargetPreferences {
     readonly resumed: string | undefined;
     readonly successors: readonly string[];
     /** The Node of each other replica. */
-    readonly replicaNodes: readonly (string | undefined)[];
+    readonly replicaNodes: readonly NodeObject[];
+    /** The pods that move. Their replicas are spread over zones, and over the keys of their spread constraints. */
+    readonly pods: readonly WorkloadPod[];
+    /** Its zone is preferred. */
+    readonly source: NodeObject | undefined;
     readonly volumes: readonly PersistentVolume[];
 }
 
 /** Sorts the Nodes by the preferences, in their order: the best target is first. */
 export function rankTargets(
     nodes: readonly NodeObject[],
-    { resumed, successors, replicaNodes, volumes }: TargetPreferences,
+    { resumed, successors, replicaNodes, pods, source, volumes }: TargetPreferences,
 ): NodeObject[] {
+    const spreadKeys = pods.flatMap(({ placement }) => placement.spread.map(({ topologyKey }) => topologyKey));
     const ranked = nodes.map((node) => ({
         node,
         costs: [
             Number(node.name !== resumed),
             Number(!successors.includes(node.name)),
-            replicaNodes.filter((name) => name === node.name).length,
+            replicaNodes.filter(({ name }) => name === node.name).length,
+            ...[...spreadKeys, ZONE_LABEL].map(
+                (key) => replicaNodes.filter(({ labels }) => labels[key] === node.labels[key]).length,
+            ),
+            Number(node.labels[ZONE_LABEL] !== source?.labels[ZONE_LABEL]),
             volumes.filter((volume) => volume.hostPath !== undefined && mayBeOn(node, volume)).length,
         ],
     }));

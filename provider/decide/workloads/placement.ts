@@ -1,12 +1,16 @@
 /**
- * Predicts whether the scheduler would accept pods on a Node. Pod affinity, topology spread, host ports and anti-affinity
+ * Predicts whether the scheduler would accept pods on a Node. Pod affinity, host ports and anti-affinity
  * across namespaces are not predicted: a move that fails on those is undone.
  */
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
 import { matchesSelector } from "../../model/selector";
+import type { PlannedMove } from "../../model/volume-moves";
 import { hasFinished, qualifiedName, type Resources, type WorkloadPod } from "../../model/workloads";
-import { areTaintsTolerated, fieldsAndLabelsOf, HOSTNAME_LABEL } from "./volumes";
+import { findSpreadViolation } from "./spread";
+import { areTaintsTolerated, claimsOf, HOSTNAME_LABEL, matchesNodeAffinity } from "./volumes";
+
+const DISK_PRESSURE_TAINT = "node.kubernetes.io/disk-pressure";
 
 export interface Surroundings {
     readonly nodes: readonly NodeObject[];
@@ -14,32 +18,65 @@ export interface Surroundings {
     readonly pods: readonly WorkloadPod[];
     /** If absent, resources are not checked. */
     readonly allocatable?: Resources;
+    /** The Node that the pods leave. If absent, topology spread is not checked. */
+    readonly source?: string;
 }
 
 /** Why the pods cannot run on the Node together, as a clause whose subject is the Node. */
 export function findMisfit(pods: readonly WorkloadPod[], node: NodeObject, around: Surroundings): string | undefined {
     if (!node.ready || node.unschedulable) return "is cordoned or NotReady";
+    if (node.taints.some(({ key }) => key === DISK_PRESSURE_TAINT)) return "has disk pressure";
+    const { source, nodes, allocatable } = around;
     const others = around.pods.filter((other) => !hasFinished(other) && !pods.some(({ uid }) => uid === other.uid));
     for (const pod of pods) {
-        if (!pod.placement.nodeTerms.some((term) => matchesSelector(fieldsAndLabelsOf(node), term)))
-            return `does not match the node affinity of ${pod.name}`;
+        if (!matchesNodeAffinity(node, pod)) return `does not match the node affinity of ${pod.name}`;
         if (!areTaintsTolerated(node, pod)) return `has a taint that ${pod.name} does not tolerate`;
         const rival = others.find((other) =>
             [...keysThatSeparate(pod, other), ...keysThatSeparate(other, pod)].some(
                 (key) =>
-                    key in node.labels &&
-                    node.labels[key] === findNodeByName(around.nodes, other.nodeName ?? "")?.labels[key],
+                    key in node.labels && node.labels[key] === findNodeByName(nodes, other.nodeName ?? "")?.labels[key],
             ),
         );
         if (rival !== undefined) return `is ruled out by the anti-affinity with ${qualifiedName(rival)}`;
+        const placed = pods.slice(0, pods.indexOf(pod)).map((earlier) => placeOn(earlier, node.name));
+        const violation = source && findSpreadViolation(pod, node, { source, nodes, pods: [...others, ...placed] });
+        if (violation) return violation;
     }
-    const { allocatable } = around;
     if (allocatable === undefined) return undefined;
     const together = [...pods, ...others.filter(({ nodeName }) => nodeName === node.name)];
+    if (pods.length > 0 && together.length > (allocatable["pods"] ?? Infinity)) return "has too many pods";
     const scarce = pods
-        .flatMap(({ placement }) => placement.requests.flatMap(Object.keys))
+        .flatMap(({ placement }) => Object.keys(placement.requests))
         .find((name) => requested(pods, name) > 0 && requested(together, name) > (allocatable[name] ?? 0) + 1e-6);
     return scarce && `has too little free ${scarce}`;
+}
+
+/** The pods as they will be once their volumes have moved. */
+export function afterMoves(pods: readonly WorkloadPod[], moves: readonly PlannedMove[]): WorkloadPod[] {
+    const targets = new Map(
+        moves.flatMap(({ volumes, target }) => volumes.map(({ claim }) => [qualifiedName(claim), target])),
+    );
+    return pods.map((pod) => {
+        const target = claimsOf(pod)
+            .map((claim) => targets.get(claim))
+            .find(Boolean);
+        return target === undefined ? pod : placeOn(pod, target);
+    });
+}
+
+function placeOn(pod: WorkloadPod, nodeName: string): WorkloadPod {
+    return { ...pod, nodeName, state: "starting" };
+}
+
+/** Omits each terminating pod whose replacement already waits for the same claim, so that the two count once. */
+export function withoutReplaced(pods: readonly WorkloadPod[]): WorkloadPod[] {
+    const pending = pods.filter(({ nodeName, state }) => nodeName === undefined && state !== "ended");
+    const isReplaced = (pod: WorkloadPod): boolean =>
+        pending.some(
+            (other) =>
+                other.owner?.name === pod.owner?.name && claimsOf(other).some((claim) => claimsOf(pod).includes(claim)),
+        );
+    return pods.filter((pod) => pod.state !== "ended" || !isReplaced(pod));
 }
 
 function keysThatSeparate(pod: WorkloadPod, other: WorkloadPod): string[] {
@@ -49,7 +86,7 @@ function keysThatSeparate(pod: WorkloadPod, other: WorkloadPod): string[] {
 }
 
 function requested(pods: readonly WorkloadPod[], resource: string): number {
-    return pods.flatMap(({ placement }) => placement.requests).reduce((sum, one) => sum + (one[resource] ?? 0), 0);
+    return pods.reduce((sum, { placement }) => sum + (placement.requests[resource] ?? 0), 0);
 }
 
 /** True if the pod's specification names the only Node on which it may run. */

@@ -3,7 +3,6 @@
  * before the drain and has 2 now, it has a "shortfall". That is a loss, whose kind states the cause.
  */
 import type { NodeObject } from "../../model/cluster";
-import { findNodeByName } from "../../model/node-lookup";
 import {
     type DisruptionBudget,
     type DrainRecord,
@@ -15,6 +14,7 @@ import {
 } from "../../model/workloads";
 import { selectsPod } from "./baseline";
 import type { Loss, LossKind } from "./protection";
+import { isLastInTopologyDomain } from "./spread";
 import { claimsOf } from "./volumes";
 
 /** How long a pod must stay Ready to count. Without a readiness probe, even a crashing container is briefly Ready. */
@@ -163,15 +163,8 @@ export function causeOf(pod: WorkloadPod, drain: DrainContext): LossKind {
     if (claimsOf(pod).some((claim) => drain.lostClaims.includes(claim))) return "lost-volume";
     const isSpread =
         TOPOLOGY_SPREAD_MESSAGE.test(pod.problem ?? "") &&
-        pod.spreadKeys.some((key) => isLastInTopologyDomain(key, drain));
+        pod.spreadKeys.some((key) => isLastInTopologyDomain(key, drain.nodeName, drain.nodes));
     return isSpread ? "spread" : "unschedulable";
-}
-
-function isLastInTopologyDomain(key: string, { nodeName, nodes }: DrainContext): boolean {
-    const domain = findNodeByName(nodes, nodeName)?.labels[key];
-    const isAlternativeNode = ({ name, labels, unschedulable }: NodeObject): boolean =>
-        name !== nodeName && !unschedulable && labels[key] === domain;
-    return domain !== undefined && !nodes.some(isAlternativeNode);
 }
 
 export function describePod({ name, nodeName, ownerKind, problem, state }: WorkloadPod): string {

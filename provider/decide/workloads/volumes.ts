@@ -39,10 +39,14 @@ export function claimsOf({ namespace, claims }: Pick<WorkloadPod, "namespace" | 
 /** Cached, because each of a thousand volumes may be matched against the same Node. */
 const selectableByNode = new WeakMap<NodePlacement, Readonly<Record<string, string>>>();
 
-export function fieldsAndLabelsOf(node: NodePlacement): Readonly<Record<string, string>> {
+function fieldsAndLabelsOf(node: NodePlacement): Readonly<Record<string, string>> {
     const selectable = selectableByNode.get(node) ?? { ...node.labels, "metadata.name": node.name };
     selectableByNode.set(node, selectable);
     return selectable;
+}
+
+export function matchesNodeAffinity(node: NodePlacement, { placement }: WorkloadPod): boolean {
+    return placement.nodeTerms.some((term) => matchesSelector(fieldsAndLabelsOf(node), term));
 }
 
 export function matchesVolumeAffinity(node: NodePlacement, { nodeSelectorTerms }: PersistentVolume): boolean {

@@ -9,6 +9,8 @@ import { ConnectionError, reasonOf, RefusedError, LockError, MkeError } from "..
 import type { MovedVolume } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import type { Operation } from "../operation";
+import { plannedMovesOf } from "../workloads/record-workloads";
+import { requireNoRivals } from "./rival-volumes";
 
 /** The limit for a step that reads a whole volume. SSH's keepalives detect a dead host much earlier. */
 export const VOLUME_SECONDS = 48 * 3600;
@@ -47,7 +49,7 @@ export async function findUnreachable(operation: Operation, volumes: readonly Mo
 
 /**
  * Runs `work` on the hosts from `connect`, and repeats both if a connection drops during `work`. Ctrl-C, the engine's
- * exit and a lost lock abort it.
+ * exit, a lost lock and another PersistentVolume for a target's directory abort it.
  */
 export async function persevere<Hosts>(
     operation: Operation,
@@ -83,8 +85,9 @@ async function watch(operation: Operation, stage: string, signal: AbortSignal): 
     }
 }
 
-async function requireMayContinue({ heldLock }: Operation, stage: string): Promise<void> {
+async function requireMayContinue(operation: Operation, stage: string): Promise<void> {
     throwIfCancelled(stage, { isReversible: true });
     await requireEngine(stage);
-    await heldLock.assertHeld();
+    await operation.heldLock.assertHeld();
+    await requireNoRivals(operation, plannedMovesOf(operation), stage);
 }

@@ -5,18 +5,24 @@ import { shortList } from "../../basics/text";
 import type { Obstacle, VolumeEvidence } from "../../decide/workloads/losses";
 import { describeManagedVolume } from "../../decide/workloads/move-reports";
 import {
-    type Allocation,
     findDirectoryObstacle,
-    findLackOfSpace,
+    findRivals,
     findVolumeConflict,
     findVolumeObstacle,
     groupByPods,
     rankTargets,
 } from "../../decide/workloads/move-targets";
-import { findMisfit } from "../../decide/workloads/placement";
+import { afterMoves, withoutReplaced } from "../../decide/workloads/placement";
 import { staysOnNode } from "../../decide/workloads/rules";
+import {
+    type Allocation,
+    describeMoveToRootDisk,
+    findLackOfSpace,
+    findWrongDisk,
+} from "../../decide/workloads/target-disks";
 import { claimsOf } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
+import { findNodeByName } from "../../model/node-lookup";
 import type { DirectoryFacts, MovingVolume, PlannedMove, VolumeDirectory } from "../../model/volume-moves";
 import { hasFinished, parseQualifiedName, type PersistentVolume, type WorkloadPod } from "../../model/workloads";
 import { remainingOf, takersAmong } from "../workloads/leaving-nodes";
@@ -24,6 +30,8 @@ import type { Subject } from "../workloads/refuse-losses";
 import { toReplicaClaim } from "../workloads/volume-evidence";
 import { reachVolumes } from "./hosts";
 import { readMoveRecords } from "./move-records";
+import { readMisfit } from "./pod-fit";
+import { RIVAL_ADVICE } from "./rival-volumes";
 
 const NO_TARGET_ADVICE =
     "Add a node that can take the pod and its volumes, or correct one of these, and run `pulumi up` again.";
@@ -43,7 +51,7 @@ export async function planMoves(operation: Subject, volumes: readonly VolumeEvid
     const { kube } = operation.cluster;
     const namespaces = [...new Set(volumes.map(({ subject }) => subject.namespace))];
     const pods = (await Promise.all(namespaces.map((name) => kube.workloads.podsInNamespace(name, [])))).flat();
-    const planner = new MovePlanner(operation, await kube.nodes(), await kube.storage.volumes(), pods);
+    const planner = new MovePlanner(operation, await kube.nodes(), await kube.storage.volumes(), withoutReplaced(pods));
     for (const group of groupByPods(volumes, pods)) {
         const result = await planner.plan(group);
         if (result !== undefined && "what" in result) {
@@ -55,7 +63,12 @@ export async function planMoves(operation: Subject, volumes: readonly VolumeEvid
         const target = operation.isDryRun === true ? undefined : result?.target;
         plan.warnings.push(...group.flatMap((volume) => describeManagedVolume(volume, target)));
     }
-    return { ...plan, sizes: planner.sizes };
+    return { ...plan, sizes: planner.sizes, warnings: [...plan.warnings, ...planner.diskWarnings] };
+}
+
+interface MeasuredVolume {
+    readonly volume: MovingVolume;
+    readonly source: DirectoryFacts;
 }
 
 /** Remembers what its earlier plans put on each Node. */
@@ -70,6 +83,10 @@ class MovePlanner {
         private pods: readonly WorkloadPod[],
     ) {}
 
+    get diskWarnings(): string[] {
+        return [...this.allocations].flatMap(([name, all]) => all.flatMap((one) => describeMoveToRootDisk(one, name)));
+    }
+
     /** Undefined if a dry run finds no obstacle. */
     async plan(group: readonly VolumeEvidence[]): Promise<PlannedMove | Obstacle | undefined> {
         const { nodeName, inputs, handover, isDryRun = false } = this.operation;
@@ -79,42 +96,54 @@ class MovePlanner {
         const staying = users.find((pod) => staysOnNode(inputs.drain, pod));
         if (staying !== undefined)
             return { what: `${staying.name} is not evicted`, advice: 'Give that pod a rule with `pods: "evict"`.' };
-        const volumes = await this.measure(group);
-        if (typeof volumes === "string") return { what: volumes };
+        const measured = await this.measure(group);
+        if (typeof measured === "string") return { what: measured };
+        const volumes = measured.map(({ volume }) => volume);
         // The successors have not joined yet.
         if (isDryRun && (handover?.kind ?? "replacement") === "replacement") return undefined;
         const reasons: string[] = [];
-        for (const node of await this.candidatesFor(group)) {
+        const candidates = await this.candidatesFor(group, users);
+        for (const node of candidates) {
             const reason =
-                (await this.findMisfitOn(node, volumes, users)) ??
-                (isDryRun ? undefined : await this.allocate(node, volumes));
+                (await readMisfit(this.operation, users, node, { nodes: this.nodes, pods: this.pods })) ??
+                findVolumeConflict(volumes, users, node, this.allVolumes) ??
+                (isDryRun ? undefined : await this.allocate(node, measured));
             if (reason === undefined) {
-                this.pods = this.pods.map((pod) => (users.includes(pod) ? { ...pod, nodeName: node.name } : pod));
-                return { source: nodeName, target: node.name, volumes, claims: group.map(toReplicaClaim) };
+                const move = { source: nodeName, target: node.name, volumes, claims: group.map(toReplicaClaim) };
+                this.pods = afterMoves(this.pods, [move]);
+                return move;
             }
             reasons.push(`${node.name} ${reason}`);
         }
         // Nodes of another pool may join before a shrink.
         const isTransient = isDryRun && handover?.kind === "shrink";
-        return { what: shortList(reasons, 3) || "no other Node remains", advice: NO_TARGET_ADVICE, isTransient };
+        const isOffered = candidates.some((node) =>
+            findRivals(volumes, node, this.allVolumes).some(({ isDiscovered }) => isDiscovered),
+        );
+        const advice = isOffered ? `${RIVAL_ADVICE} ${NO_TARGET_ADVICE}` : NO_TARGET_ADVICE;
+        return { what: shortList(reasons, 3) || "no other Node remains", advice, isTransient };
     }
 
     /** Returns the volumes with their sizes, or why one cannot be copied. */
-    private async measure(group: readonly VolumeEvidence[]): Promise<MovingVolume[] | string> {
+    private async measure(group: readonly VolumeEvidence[]): Promise<MeasuredVolume[] | string> {
         const { nodeName } = this.operation;
         const others = this.nodes.filter(({ name }) => name !== nodeName);
-        const volumes: MovingVolume[] = [];
+        const volumes: MeasuredVolume[] = [];
         for (const volume of group) {
             const { name, claim, claimUid, hostPath: path = "" } = volume;
             const facts = findVolumeObstacle(volume, others) ?? (await this.describe(nodeName, { path, claimUid }));
             if (typeof facts === "string") return facts;
-            this.sizes.set(name, facts.usedBytes);
-            volumes.push({ name, path, claimUid, claim: parseQualifiedName(claim), bytes: facts.usedBytes });
+            const bytes = facts.bytes.used;
+            this.sizes.set(name, bytes);
+            volumes.push({ volume: { name, path, claimUid, claim: parseQualifiedName(claim), bytes }, source: facts });
         }
         return volumes;
     }
 
-    private async candidatesFor(group: readonly VolumeEvidence[]): Promise<NodeObject[]> {
+    private async candidatesFor(
+        group: readonly VolumeEvidence[],
+        users: readonly WorkloadPod[],
+    ): Promise<NodeObject[]> {
         const { operation } = this;
         const remaining = remainingOf(operation, this.nodes);
         const records = await readMoveRecords(operation.cluster.kube);
@@ -122,35 +151,25 @@ class MovePlanner {
         return rankTargets(remaining, {
             resumed: records.find(({ volumes }) => volumes.some(({ name }) => name === group[0]?.name))?.target,
             successors: takersAmong(operation, remaining).map(({ name }) => name),
-            replicaNodes: this.pods.filter(({ uid }) => replicaUids.includes(uid)).map(({ nodeName }) => nodeName),
+            replicaNodes: this.pods
+                .filter((pod) => replicaUids.includes(pod.uid) && !users.includes(pod))
+                .flatMap(({ nodeName = "" }) => findNodeByName(this.nodes, nodeName) ?? []),
+            pods: users,
+            source: findNodeByName(this.nodes, operation.nodeName),
             volumes: this.allVolumes,
         });
     }
 
-    private async findMisfitOn(
-        node: NodeObject,
-        volumes: readonly MovingVolume[],
-        users: readonly WorkloadPod[],
-    ): Promise<string | undefined> {
-        const { workloads } = this.operation.cluster.kube;
-        const [podsThere, allocatable] = await Promise.all([
-            workloads.podsOn(node.name),
-            workloads.allocatableOn(node.name),
-        ]);
-        const pods = [...new Map([...podsThere, ...this.pods].map((pod) => [pod.uid, pod])).values()];
-        return (
-            findMisfit(users, node, { nodes: this.nodes, pods, allocatable }) ??
-            findVolumeConflict(volumes, users, node, this.allVolumes)
-        );
-    }
-
     /** Counts the volumes against the Node's free space, or returns why its host cannot hold them. */
-    private async allocate({ name }: NodeObject, volumes: readonly MovingVolume[]): Promise<string | undefined> {
+    private async allocate({ name }: NodeObject, volumes: readonly MeasuredVolume[]): Promise<string | undefined> {
         const allocations = [...(this.allocations.get(name) ?? [])];
-        for (const volume of volumes) {
-            const directory = await this.describe(name, volume);
-            if (typeof directory === "string") return `cannot hold it (${directory})`;
-            allocations.push({ bytes: volume.bytes, directory });
+        for (const { volume, source } of volumes) {
+            const target = await this.describe(name, volume);
+            if (typeof target === "string") return `cannot hold it (${target})`;
+            const allocation = { path: volume.path, source, target };
+            const problem = findWrongDisk(allocation);
+            if (problem !== undefined) return `cannot hold it (${problem})`;
+            allocations.push(allocation);
         }
         const lack = findLackOfSpace(allocations);
         if (lack === undefined) this.allocations.set(name, allocations);

@@ -12,6 +12,7 @@ import { type Operation, runsWorkloads } from "../operation";
 import { loggedStage, withWarning } from "../stage";
 import { reachVolumes, VOLUME_SECONDS } from "./hosts";
 import { deleteMoveRecord, describeClaims, readMoveRecords, writeMoveRecord } from "./move-records";
+import { readRivals } from "./rival-volumes";
 import { deleteVolumeObjects, pointVolumesAt, readUsersOn, repeatUntilDone } from "./volume-objects";
 
 /** For a node that stays: settles the moves from it, and deletes their unused copies. */
@@ -120,7 +121,17 @@ export async function finishMove(operation: Operation, record: MoveRecord): Prom
 
 /** The record must be in the phase `copying`. */
 export async function discardCopy(operation: Operation, record: MoveRecord): Promise<void> {
-    await tidyUp(operation, record, "target", "discard");
+    for (const volume of record.volumes) {
+        const part = { ...record, volumes: [volume] };
+        const claimed = (await readRivals(operation, part, "target")).find(
+            ({ availableBytes }) => availableBytes === undefined,
+        );
+        await tidyUp(operation, part, "target", claimed === undefined ? "discard" : "release");
+        if (claimed !== undefined)
+            operation.log.warn(
+                `a copy of ${describeClaims(part)} remains in ${describePaths(part, "target")}, because another claim may have data there, through the PersistentVolume ${claimed.name}`,
+            );
+    }
     await deleteMoveRecord(operation.cluster.kube, record);
 }
 

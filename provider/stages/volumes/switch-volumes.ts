@@ -1,18 +1,22 @@
 /** Makes verified copies the volumes of their claims. After a failure, settle-moves.ts decides which copy stays. */
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
+import { afterMoves } from "../../decide/workloads/placement";
 import { causeOf, describePod } from "../../decide/workloads/recovery";
 import { toManifest, toMovedVolume } from "../../decide/workloads/storage-manifests";
 import { findNodeByName } from "../../model/node-lookup";
 import { redactToSingleLine } from "../../model/secrets";
 import type { MoveRecord, PlannedMove, SavedVolume } from "../../model/volume-moves";
-import { hasFinished } from "../../model/workloads";
+import { hasFinished, type WorkloadPod } from "../../model/workloads";
 import type { Operation } from "../operation";
 import { loggedStage, stage, stageValue } from "../stage";
 import { timeoutAdvice, BLOCKED_MOVE_ADVICE } from "../workloads/overrides";
+import { plannedMovesOf } from "../workloads/record-workloads";
 import { runPass } from "./copy-volumes";
 import { VOLUME_SECONDS } from "./hosts";
 import { describeClaims, writeMoveRecord } from "./move-records";
+import { readMisfit } from "./pod-fit";
+import { requireNoRivals } from "./rival-volumes";
 import { deleteVolumeObjects, pointVolumesAt, readUsers, readUsersOn } from "./volume-objects";
 
 const SWITCH_STAGE = "switching volumes";
@@ -32,6 +36,7 @@ export const recordMove = stage(
         const [source, target] = [move.source, move.target].map((name) => findNodeByName(nodes, name));
         if (source === undefined || target?.ready !== true || target.unschedulable)
             throw refusal(operation, `Node ${move.target} can no longer take ${describeClaims(move)}`);
+        await requireNoRivals(operation, [move], SWITCH_STAGE);
         const volumes: SavedVolume[] = [];
         for (const volume of move.volumes) {
             const [current, claim] = await Promise.all([
@@ -82,16 +87,12 @@ export const awaitMovedPods = stage(
     START_STAGE,
     ({ drain }) => drain.timeout,
     (operation: Operation, record: MoveRecord, deadline: Deadline) => {
-        const { nodeName, clusterFacts, inputs } = operation;
-        const context = { nodeName, nodes: clusterFacts.nodes, lostClaims: [] };
+        const { nodeName, inputs } = operation;
         const poll = async (): Promise<PollResult<undefined>> => {
             const users = await readUsers(operation, record);
-            if (
-                users.some(
-                    (pod) => (pod.nodeName === record.target && pod.hasStarted) || causeOf(pod, context) === "spread",
-                )
-            )
-                return { done: undefined };
+            if (users.some((user) => user.nodeName === record.target && user.hasStarted)) return { done: undefined };
+            for (const user of users)
+                if (await awaitsOnlyNodeDeletion(operation, user, record)) return { done: undefined };
             const pod = users.find((user) => !hasFinished(user));
             return {
                 pendingReason: pod
@@ -112,3 +113,19 @@ export const awaitMovedPods = stage(
         });
     },
 );
+
+/** The source is erased before such a pod starts, so the scheduler's message alone is not enough. */
+async function awaitsOnlyNodeDeletion(
+    operation: Operation,
+    pod: WorkloadPod,
+    record: Omit<PlannedMove, "claims">,
+): Promise<boolean> {
+    if (pod.state !== "unschedulable" || pod.spreadKeys.length === 0) return false;
+    const { kube } = operation.cluster;
+    const nodes = await kube.nodes();
+    const target = findNodeByName(nodes, record.target);
+    if (target === undefined || causeOf(pod, { nodeName: record.source, nodes, lostClaims: [] }) !== "spread")
+        return false;
+    const pods = afterMoves(await kube.workloads.podsInNamespace(pod.namespace, []), plannedMovesOf(operation));
+    return (await readMisfit(operation, [pod], target, { nodes, pods })) === undefined;
+}

@@ -7,6 +7,7 @@ import { isIntact } from "../../decide/workloads/storage-manifests";
 import type { MoveRecord, MoveSide, PlannedMove } from "../../model/volume-moves";
 import { hasFinished, type WorkloadPod } from "../../model/workloads";
 import type { Operation } from "../operation";
+import { withdrawOffers } from "./rival-volumes";
 
 const SELECTED_NODE_ANNOTATION = "volume.kubernetes.io/selected-node";
 
@@ -56,6 +57,7 @@ export async function pointVolumesAt(operation: Operation, record: MoveRecord, s
             return undefined;
         });
     }
+    await repeatUntilDone(operation, () => withdrawOffers(operation, record, side).then(() => undefined));
 }
 
 /** The pods that refer to one of the claims, including those that have finished. */

@@ -16,7 +16,8 @@ const FIXES: Partial<Record<LossKind, string>> = {
     "deleted-claim":
         "A claim's deletion cannot be revoked: back up the data from the running pod, and then delete the pod.",
     "last-copy":
-        "Repair that Node. If it is lost, point the volume back at this one as the runbook describes, or delete its claim.",
+        "Repair that Node. If it is lost, point the volume back at this one as the runbook describes, or delete its claim. " +
+        "Do not list this node in `PULUMI_MKE_ACCEPT_DEGRADED`: removing it gives up the last reachable copy, which has the data up to the move.",
     "next-pod":
         "Check why its operator creates no pod. If the workload is meant to have fewer pods now, run " +
         `\`kubectl -n ${LOCK_NAMESPACE} delete lease -l ${UNRECOVERED_SELECTOR}\`.`,

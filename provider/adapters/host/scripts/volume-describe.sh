@@ -1,6 +1,6 @@
 #!/bin/sh
 # in:  DIRECTORY, ID, MEASURE (empty to print only `type`)
-# out: lines of `<key> <value>`; see `DirectoryFacts` in model/volume-moves.ts. Sizes are in KiB.
+# out: lines of `<key> <value>`; see `DirectoryFacts` in model/volume-moves.ts.
 
 existing=$DIRECTORY
 while [ ! -e "$existing" ]; do existing=$(dirname "$existing"); done
@@ -15,7 +15,7 @@ for tool in tar find sed join sync; do
 done
 have flock || echo 'lacks flock'
 
-if [ ! -e "$DIRECTORY" ]; then
+if [ ! -e "$DIRECTORY" ] && [ ! -L "$DIRECTORY" ]; then
     content=missing
 elif [ ! -d "$DIRECTORY" ]; then
     content=not-a-directory
@@ -29,11 +29,74 @@ else
     content=data
 fi
 printf 'content %s\n' "$content"
-case $content in
-copy | data) printf 'used %s\n' "$(du -s -k "$DIRECTORY/" 2>/dev/null | cut -f 1)" ;;
-*) echo 'used 0' ;;
-esac
-device=$(stat -L -c %d "$existing")
-printf 'device %s\n' "$device"
-[ "$device" != "$(stat -L -c %d /var/lib)" ] || echo 'system yes'
-stat -f -c '%S %a %b' "$existing" | awk '{ printf "free %.0f\ntotal %.0f\n", $1 * $2 / 1024, $1 * $3 / 1024 }'
+
+# used OPTION: du fails if a file vanishes, but still prints the sum.
+used() {
+    case $content in
+    copy | data) du -s "$1" "$DIRECTORY/" 2>/dev/null | awk 'NR == 1 { print $1 }' ;;
+    *) echo 0 ;;
+    esac
+}
+printf 'kib %s %s\n' "$(used -k)" "$(stat -f -c '%S %a %b' "$existing" | awk '{ printf "%.0f %.0f", $1 * $2 / 1024, $1 * $3 / 1024 }')"
+# Only a du that lacks the option prints nothing.
+inodes=$(used --inodes)
+printf 'inodes %s %s\n' "${inodes:-0}" "$(stat -f -c '%d %c' "$existing")"
+[ -w "$existing" ] || echo read-only
+
+resolved() {
+    as_kernel "$(readlink -m "$1")"
+}
+
+# mount_field PATH N: a field of the mount that holds PATH. Unlike stat's device, field 3 is the same for all Btrfs subvolumes.
+mount_field() {
+    FILE=$(resolved "$1") awk -v field="$2" '
+        ($5 == "/" || index(ENVIRON["FILE"] "/", $5 "/") == 1) && length($5) >= longest { longest = length($5); found = $field }
+        END { print found }' /proc/self/mountinfo
+}
+
+path=$(resolved "$DIRECTORY")
+device=$(mount_field "$DIRECTORY" 3)
+mount=$(mount_field "$DIRECTORY" 5)
+printf 'device %s\nmount %s\n' "$device" "$mount"
+[ "$mount" != "$path" ] || echo mounted
+awk '$1 !~ /^#/ && $2 ~ /^\/./ && $4 !~ /(^|,)noauto(,|$)/ { gsub(/\\040/, " ", $2); print $2 }' /etc/fstab 2>/dev/null |
+    while IFS= read -r listed; do
+        point=$(resolved "$listed")
+        case $path/ in
+        "$point"/*) [ "${#point}" -le "${#mount}" ] || printf 'unmounted %s\n' "$listed" ;;
+        esac
+    done
+
+# flags_of NAME: the arguments of a process that k0s supervises, which k0s writes as `--name=value`.
+flags_of() {
+    pid=$(first_line "/run/k0s/$1.pid")
+    tr '\000' '\n' 2>/dev/null <"/proc/${pid:-none}/cmdline" || true
+}
+
+flag_of() {
+    flags_of "$1" | sed -n "s/^--$2=//p" | tail -n 1
+}
+
+is_on_this_disk() {
+    [ "$(mount_field "$1" 3)" = "$device" ]
+}
+
+kubelet_root=$(flag_of kubelet root-dir)
+kubelet_root=${kubelet_root:-/var/lib/k0s/kubelet}
+if is_on_this_disk "$kubelet_root"; then echo nodefs; fi
+# A runtime that k0s does not supervise is assumed to use its default directory.
+for images in "$(flag_of containerd root)" /var/lib/docker /var/lib/containerd /var/lib/containers "$kubelet_root"; do
+    [ ! -d "$images" ] || break
+done
+if is_on_this_disk "$images/io.containerd.snapshotter.v1.overlayfs"; then echo imagefs; fi
+
+printf 'kubelet-flags %s\n' "$(flags_of kubelet | sed -n '/^--eviction-/p' | to_base64)"
+drop_ins=$(flag_of kubelet config-dir)
+printf 'kubelet-files'
+{
+    flag_of kubelet config
+    [ ! -d "$drop_ins" ] || find "$drop_ins/" -name '*.conf' ! -type d | sort
+} | while IFS= read -r file; do
+    printf ' %s' "$([ ! -r "$file" ] || to_base64 <"$file")"
+done
+echo

@@ -4,6 +4,7 @@ import type { ScriptHandlers } from "./handler";
 import { Directory } from "./volume-copy";
 
 const DISK_MIB = 200_000;
+const DISK_INODES = 12_800_000;
 
 export const VOLUME_SCRIPTS = {
     "volume-describe"(host, args) {
@@ -15,11 +16,12 @@ export const VOLUME_SCRIPTS = {
         return [
             type,
             `content ${content}`,
-            `used ${usedKiB}`,
-            "device 1",
-            "system yes",
-            `free ${freeMiB * 1024}`,
-            `total ${DISK_MIB * 1024}`,
+            `kib ${usedKiB} ${freeMiB * 1024} ${DISK_MIB * 1024}`,
+            `inodes ${usedKiB === 0 ? 0 : host.files.list(path).length + 1} ${DISK_INODES / 2} ${DISK_INODES}`,
+            "device 8:1",
+            "mount /",
+            "nodefs",
+            "imagefs",
         ];
     },
 } satisfies ScriptHandlers;

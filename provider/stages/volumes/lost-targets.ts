@@ -1,0 +1,36 @@
+import { bestEffort } from "../../basics/best-effort";
+import { type MkeError, RefusedError, TimeoutError } from "../../basics/errors";
+import { losses } from "../../decide/workloads/losses";
+import type { Loss } from "../../decide/workloads/protection";
+import { volumesMovedFrom } from "../../decide/workloads/volumes";
+import { findNodeByName } from "../../model/node-lookup";
+import type { Operation } from "../operation";
+import { adviceFor } from "../workloads/loss-advice";
+import { describeLosses } from "../workloads/refuse-losses";
+import { findUnreachable } from "./hosts";
+
+/**
+ * If a move's target is down, whichever wait comes next fails, blames pods and offers to erase this node regardless.
+ * Returns an error that names the cause instead. Unfinished moves must have been settled.
+ */
+export async function blameLostTargets(operation: Operation, error: MkeError): Promise<MkeError> {
+    if (operation.handover === undefined || !(error instanceof TimeoutError || error instanceof RefusedError))
+        return error;
+    const found = (await bestEffort(readLastCopies(operation))) ?? [];
+    const cause = describeLosses(operation, found);
+    if (found.length === 0 || error.details.what.includes(cause)) return error;
+    return new RefusedError({
+        ...error.details,
+        what: `it stays in the cluster, because ${cause}; ${error.details.what}`,
+        advice: adviceFor(operation, found),
+        topic: "workloads",
+    });
+}
+
+async function readLastCopies(operation: Operation): Promise<Loss[]> {
+    const { cluster, nodeName, inputs } = operation;
+    const [nodes, volumes] = await Promise.all([cluster.kube.nodes(), cluster.kube.storage.volumes()]);
+    const node = findNodeByName(nodes, nodeName);
+    const unreachableVolumes = await findUnreachable(operation, node ? volumesMovedFrom(node, volumes, nodes) : []);
+    return losses({ nodeName, drain: inputs.drain, unreachableVolumes });
+}

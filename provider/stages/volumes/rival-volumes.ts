@@ -1,0 +1,49 @@
+/**
+ * Guards against a second PersistentVolume for a moving directory. The static provisioner creates one for every disk
+ * that none of its volumes uses, which would give the data to another claim, and erase it when that claim is deleted.
+ */
+import { RefusedError } from "../../basics/errors";
+import { describeRival, findRivals, isSpareOffer } from "../../decide/workloads/move-targets";
+import type { MoveSide, PlannedMove } from "../../model/volume-moves";
+import type { PersistentVolume } from "../../model/workloads";
+import type { Operation } from "../operation";
+
+export const RIVAL_ADVICE =
+    "If a static provisioner offers the target's disk, keep the provisioner off that Node until the move is done, and delete that PersistentVolume if it is Available.";
+
+type Move = Omit<PlannedMove, "claims">;
+
+export async function readRivals(
+    { cluster: { kube } }: Operation,
+    move: Move,
+    side: MoveSide,
+): Promise<PersistentVolume[]> {
+    const [node, volumes] = await Promise.all([kube.node(move[side]), kube.storage.volumes()]);
+    return node === undefined ? [] : findRivals(move.volumes, node, volumes);
+}
+
+export async function requireNoRivals(operation: Operation, moves: readonly Move[], stage: string): Promise<void> {
+    const { kube } = operation.cluster;
+    const [nodes, allVolumes] = await Promise.all([kube.nodes(), kube.storage.volumes()]);
+    for (const node of nodes) {
+        const arriving = moves.flatMap(({ target, volumes }) => (target === node.name ? volumes : []));
+        const [rival] = arriving.length === 0 ? [] : findRivals(arriving, node, allVolumes);
+        if (rival === undefined) continue;
+        const what = `Node ${node.name} ${describeRival(rival)}, which appeared during the move`;
+        throw new RefusedError({ stage, host: operation.inputs.host, what, advice: RIVAL_ADVICE, topic: "workloads" });
+    }
+}
+
+/** Once the volumes point at `side`, deletes the objects that the provisioner has created there in their absence. */
+export async function withdrawOffers(operation: Operation, move: Move, side: MoveSide): Promise<void> {
+    const { storage } = operation.cluster.kube;
+    for (const { name } of (await readRivals(operation, move, side)).filter(({ isDiscovered }) => isDiscovered)) {
+        const rival = await storage.volume(name);
+        if (rival === undefined) continue;
+        if (isSpareOffer(rival, move.volumes)) await storage.deleteVolumeObject(name);
+        else
+            operation.log.warn(
+                `Node ${move[side]} also ${describeRival(rival)}, which holds another claim's data. Set its reclaim policy to Retain before you delete it or its claim`,
+            );
+    }
+}
