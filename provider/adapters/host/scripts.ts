@@ -10,9 +10,9 @@ const LIBRARIES: Partial<Record<ScriptName, readonly string[]>> = {
     reset: RESET_LIBRARIES,
     "clean-up": RESET_LIBRARIES,
     "volume-describe": ["lib-volume"],
-    "volume-copy": ["lib-volume"],
-    "volume-send": ["lib-volume"],
-    "volume-receive": ["lib-volume"],
+    "volume-copy": ["lib-volume", "lib-blocks"],
+    "volume-send": ["lib-volume", "lib-blocks", "lib-archive"],
+    "volume-receive": ["lib-volume", "lib-blocks", "lib-archive", "lib-patch"],
 };
 
 const cache = new Map<string, string>();

@@ -1,15 +1,12 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "mocha";
-import type { CopyPass } from "../../../provider/adapters/host/volume-copier";
 import { closeAll } from "../../../provider/adapters/ssh/pool";
 import { CommandError, ConnectionError } from "../../../provider/basics/errors";
-import type { VolumeDirectory } from "../../../provider/model/volume-moves";
 import { describeOverSshd, soon } from "./over-sshd";
+import { MIB, volumePair } from "./volume-pair";
 
-const MIB = 1024 * 1024;
 const setAttribute = (value: string): string => `python3 -c 'import os; os.setxattr("owned", "user.tag", b"${value}")'`;
 const AWKWARD_FILES = String.raw`
     mkdir -p a/b a.b; echo 1 >a/b/file; ln a/b/file link; ln -s /nowhere dangling; ln -s a inside; mkfifo pipe
@@ -18,33 +15,7 @@ const AWKWARD_FILES = String.raw`
     truncate -s 16M sparse; echo 3 >>sparse; head -c 1M /dev/urandom >large; ${setAttribute("old")}`;
 
 describeOverSshd("copying a volume's directory", (scene) => {
-    const directory = (side: string): VolumeDirectory => ({
-        path: join(scene.directory, side, "it's a volume"),
-        claimUid: "u",
-    });
-    const run = (side: string, script: string): string =>
-        execFileSync("bash", ["-ec", `mkdir -p "$0"; cd "$0"; ${script}`, directory(side).path], { encoding: "utf8" });
-    /** Covers names, types, contents, owners, modes, times, links and extended attributes. */
-    const digest = (side: string): string =>
-        run(side, "tar -c --sort=name --xattrs --pax-option=delete=atime,delete=ctime,exthdr.name=x . | cksum");
-
-    async function copy(pass: CopyPass, onProgress?: (bytes: number) => void): Promise<number> {
-        const { volumes } = scene.host;
-        let bytes = 0;
-        const onBytes = (count: number): void => {
-            bytes += count;
-            onProgress?.(bytes);
-        };
-        await volumes.copyTo(
-            volumes,
-            { from: directory("from"), to: directory("to"), pass },
-            { onBytes, signal: new AbortController().signal },
-            soon(),
-        );
-        return bytes;
-    }
-    const apply = (action: Parameters<typeof scene.host.volumes.apply>[0]) =>
-        scene.host.volumes.apply(action, directory("to"), soon());
+    const { directory, run, digest, copy, apply } = volumePair(scene);
     const contentOfTarget = async () => (await scene.host.volumes.describe(directory("to"), soon())).content;
 
     it("keeps all metadata, and sends only the changes in the final pass", async () => {

@@ -6,7 +6,7 @@
 #
 # A listing has one line for each path, sorted, with these tab-separated fields:
 #   1 path   2 type, mode, owner, time, size and link target   3 ctime and inode   4 inode, if it has several links   5 checksum
-# An empty field is `-`. Tabs, newlines, backslashes and percent signs are percent-encoded.
+# An empty field is `-`. Tabs, newlines, backslashes and percent signs are percent-encoded. lib-blocks.sh adds lines for large files.
 
 state=$(dirname "$DIRECTORY")/.pulumi-mke-move-$ID
 tab=$(printf '\t')
@@ -25,7 +25,8 @@ is_copy() {
 # Enters the directory, and creates `$work` for temporary files.
 enter_volume() {
     work=$(mktemp -d /var/tmp/pulumi-mke-move-XXXXXX)
-    trap 'rm -rf "$work"' EXIT
+    buffers=$work
+    trap 'rm -rf "$work" "$buffers"' EXIT
     trap 'exit 1' HUP PIPE TERM
     cd -P "$DIRECTORY" || fail "$DIRECTORY is not a directory"
 }
@@ -63,6 +64,14 @@ decode_paths() {
     tr '\n' '\000' | sed -z '/%/{s/%0A/\n/g;s/%09/\t/g;s/%5C/\\/g;s/%25/%/g}'
 }
 
+# decode_path ENCODED: sets `path`.
+decode_path() {
+    path=$1
+    case $1 in
+    *%*) path=$(printf '%s.' "$1" | decode_paths) && path=${path%.} ;;
+    esac
+}
+
 # Prints a listing without checksums. tar cannot copy sockets, and they hold no data.
 list_volume() {
     checked find . -ignore_readdir_race ! -type s ! \( -path ./lost+found -empty \) -printf '%p\0%y %m %U %G %Ts ' \
@@ -80,29 +89,45 @@ checksums() {
         awk '{ path = substr($0, 67); gsub(/%/, "%25", path); print path "\t" substr($0, 1, 64) }'
     # The tools differ in how they print these names.
     sed '/%0[A9]\|%5C\|\r/!d' "$1" | while IFS= read -r encoded; do
-        path=$(printf '%s.' "$encoded" | decode_paths)
-        printf '%s\t%s\n' "$encoded" "$(sha256_of "${path%.}")"
+        decode_path "$encoded"
+        printf '%s\t%s\n' "$encoded" "$(sha256_of "$path")"
     done
 }
 
-# index_volume EARLIER: writes a listing with checksums to `$work/index`. Reuses those of the listing EARLIER for unchanged inodes.
+# add_checksums EARLIER: prints `$work/listed` with checksums. Reuses those of the listing EARLIER for unchanged inodes.
+# shellcheck disable=SC2016 # awk programs
+add_checksums() {
+    block_awk '
+        { print }
+        is_large($2) { for (at = 0; at * block < size; at++) print $1 sprintf("%%B%010d", at), "+", $3, $4 }' "$work/listed" |
+        by_path >"$work/entries"
+    : >"$work/unknown-files"
+    : >"$work/unknown-blocks"
+    {
+        join_paths -o 0,1.2,1.3,2.3,2.5 -a 1 "$work/entries" "$1" | block_awk '
+            $2 !~ /^[f+]/ || is_large($2) { next }
+            $3 == $4 { print $1, $5; next }
+            { print $1 >(ENVIRON["WORK"] "/unknown-" ($2 == "+" ? "blocks" : "files")) }'
+        checksums "$work/unknown-files"
+        block_checksums "$work/unknown-blocks"
+    } >"$work/sums"
+    by_path <"$work/sums" | join_paths -o 0,1.2,1.3,1.4,2.2 -a 1 "$work/entries" -
+}
+
+# index_volume EARLIER: writes a listing with all checksums to `$work/index`.
 index_volume() {
     list_volume >"$work/listed"
-    : >"$work/sums"
-    join_paths -o 0,1.2,1.3,2.3,2.5 -a 1 "$work/listed" "$1" | SUMS=$work/sums awk -F '\t' '
-        $2 ~ /^f/ { if ($3 == $4) print $1 "\t" $5 >ENVIRON["SUMS"]; else print $1 }' >"$work/unknown"
-    checksums "$work/unknown" >>"$work/sums"
-    by_path <"$work/sums" | join_paths -o 0,1.2,1.3,1.4,2.2 -a 1 "$work/listed" - >"$work/index"
+    add_checksums "$1" >"$work/index"
     # shellcheck disable=SC2016 # an awk program
-    checked awk -F '\t' '$2 ~ /^f/ && length($5) != 64 { exit 1 }' "$work/index"
+    block_awk 'length($5) != 64 && $2 ~ /^[f+]/ && !is_large($2) { exit 1 }' "$work/index"
     require_success
 }
 
-# Stores the listing of a copy, once the copy is on disk.
+# index_copy EARLIER: stores the listing of a copy, once the copy is on disk.
 index_copy() {
     sync -f . &
     flush=$!
-    index_volume "$state/index"
+    index_volume "$1"
     wait "$flush"
     store "$work/index" index
 }
@@ -123,8 +148,4 @@ receive_message() {
     read -r length || fail 'the other host has stopped'
     head -c "$length" >"$1"
     [ "$(size_of "$1")" = "$length" ] || fail 'the other host has stopped'
-}
-
-volume_tar() {
-    tar --numeric-owner --xattrs --xattrs-include='*' --blocking-factor=128 -f - "$@"
 }

@@ -21,15 +21,20 @@ reserve)
         touch "$state/created"
         mkdir -m 700 "$DIRECTORY"
     fi
+    # A stale copy may have sockets, which no listing shows.
+    find "$DIRECTORY/" -xdev -ignore_readdir_race -type s -delete
     ;;
 checksum)
     lock_copy
     enter_volume
-    index_copy
+    index_copy "$state/index"
     ;;
 compare)
     lock_copy
     enter_volume
+    # Older releases stored one checksum for a file of any size.
+    # shellcheck disable=SC2034 # lib-blocks.sh reads it
+    grep -a -q %B "$state/index" || large_bytes=1e30
     index_volume /dev/null
     # Owners and modes do not count, because the kubelet applies `fsGroup` before any container starts.
     contents_of "$state/index" >"$work/expected"
