@@ -2,7 +2,7 @@ import type { Deployment } from "@pulumi/pulumi/automation";
 import type { ConnectionArgs, ProxyConnectionArgs } from "pulumi-mke";
 import { caFingerprint } from "../../../provider/adapters/host/probe";
 import { fingerprintOf } from "../../../provider/adapters/ssh/host-key";
-import type { Simulation } from "../../world/sim";
+import { RESOURCES, type Simulation } from "../../world/sim";
 import { parseKey } from "../../world/sim/servers/ssh-server";
 import { mark, memberIds, type Recording, restoreWorkloads, settleMachines } from "./recording";
 import { resourceOf, SCENES } from "./scenes";
@@ -88,6 +88,11 @@ export function fit(sim: Simulation, recording: Recording, state: Deployment): D
     const { machines, nodes } = recording;
     mark(sim, mapped({ machines, nodes }, change) as Pick<Recording, "machines" | "nodes">);
     restoreWorkloads(sim, recording);
+    const token = resourcesIn(state).get("token");
+    if (token !== undefined) {
+        const metadata = { name: `bootstrap-token-${token.id}`, namespace: "kube-system" };
+        sim.world.runAtomically(() => sim.cluster.store.create(RESOURCES.secrets, { metadata }));
+    }
     return mapped(state, change) as Deployment;
 }
 

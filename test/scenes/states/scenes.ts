@@ -6,6 +6,7 @@ import {
     type MaintenanceArgs,
     MkeControllerNode,
     MkeControlPlane,
+    MkeJoinToken,
     MkeWorkerNode,
     MkeWorkerPool,
 } from "pulumi-mke";
@@ -56,6 +57,8 @@ export interface StateScenario {
     readonly maintenance?: MaintenanceArgs | undefined;
     /** The host script that fails on w1 in the second run. */
     readonly failsAt?: string;
+    /** The program has an `MkeJoinToken` with the name `token`. */
+    readonly hasJoinToken?: true;
     /** The pool's drain settings. */
     readonly drain?: DrainArgs;
     /** A Deployment with two replicas on the old worker. Its image is missing on w1 until the state is recorded. */
@@ -102,6 +105,13 @@ export const SCENES = {
     "component-lists": { ...JOINED, components: "lists" },
     "component-records": { ...JOINED, components: "records" },
     "defaults-v1": { ...JOINED, components: "records", defaults: "v1" },
+    "join-token": {
+        ...JOINED,
+        components: "records",
+        defaults: "v1",
+        drain: { rules: [{ volumes: "move" }] },
+        hasJoinToken: true,
+    },
     customized: { ...JOINED, isCustomized: true },
     bootstrapped: { ...JOINED, components: "records", isBootstrapped: true },
     upgraded: { ...JOINED, components: "records", upgradesTo: UPGRADE_TARGET },
@@ -279,5 +289,8 @@ export function declareComponents(scene: StateScenario, connection: ConnectionAr
         ...(scene.drain && { drain: scene.drain }),
         ...(scene.maintenance && { maintenance: scene.maintenance }),
     });
-    return [...Object.values(nodes), ...Object.values(pool.nodes)];
+    // A recorded token that expires would be replaced some day.
+    const tokenArgs = { cluster, expiresAfter: false, labels: { pool: "spot" } } as const;
+    const tokens = scene.hasJoinToken ? [new MkeJoinToken("token", tokenArgs)] : [];
+    return [...Object.values(nodes), ...Object.values(pool.nodes), ...tokens];
 }

@@ -103,7 +103,7 @@ async function check(engine: Engine, sim: Simulation, scene: StateScenario): Pro
     const machines = Object.keys(scene.status);
     const outputs = () => Promise.all(machines.map((machine) => engine.outputsOf(resourceOf(scene, machine))));
     const components = { lists: 2, records: 2, plugin: 3, none: 0 }[scene.components ?? "none"];
-    const others = 1 + components + (scene.isBootstrapped === true ? 1 : 0);
+    const others = 1 + components + (scene.isBootstrapped === true ? 1 : 0) + (scene.hasJoinToken ? 1 : 0);
     // Pulumi counts a node with drift as an update, even in a refresh that finds nothing new.
     const update = troubledIn(scene).length;
     const changes = { same: others + machines.length - update, ...(update > 0 && { update }) };
