@@ -12,6 +12,7 @@ import type { CopyPlan } from "../stages/files/copy-files";
 import { runAfterAdd, runAfterStart } from "../stages/hooks";
 import { deleteStaleNode } from "../stages/node/delete-node";
 import { writeInitialEnvironment } from "../stages/service/environment";
+import { chartEditsOfJoiner, protectReleases } from "../stages/service/helm-takeovers";
 import { installService, startService, withJoinToken } from "../stages/service/install-service";
 import { waitForVoter } from "../stages/membership/join-etcd";
 import { markJoined } from "../stages/node/mark-node";
@@ -69,6 +70,7 @@ export const addController = pipeline(
             warnOfMissingFlagFiles,
             installJoinBinary,
             labelSelinux,
+            step(protectReleases, chartEditsOfJoiner(operation)),
             writeConfiguration,
             writeInitialEnvironment,
             extendLockLease,

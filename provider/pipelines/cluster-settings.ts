@@ -35,6 +35,7 @@ import { type HostOperation, newProgress, runsWorkloads } from "../stages/operat
 import { buildOperationRecord, captureAppliedSettings, writeHostMarker } from "../stages/record-operation";
 import { annotateNodeOrMember } from "../stages/record-update";
 import { compareSettings } from "../stages/service/dry-run-reconfigure";
+import { describeKeptRelease, listProtectedCharts } from "../stages/service/helm-takeovers";
 import {
     requireRestartable,
     restartWithNewSettings,
@@ -42,7 +43,7 @@ import {
 } from "../stages/service/reconfigure-service";
 import { commandDeadline } from "../stages/timing";
 import { type Steps, runSteps, step } from "./pipeline";
-import { mayBeCausedBySettings, writeSettings } from "./reconfigure-node";
+import { ENCRYPTION_STAYS, mayBeCausedBySettings, writeSettings } from "./reconfigure-node";
 import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
 import { prepareToStop } from "./switch-version";
 import type { UpdateContext } from "./update-checks";
@@ -189,9 +190,13 @@ export async function revertHarmfulSettings(
         const outcome = `The rollback reached ${shortList(reverted) || "no controller"}, and the cluster has not recovered: ${reasonOf(error)}.`;
         return withAdvice(harm, `${outcome} Revert the edit and run \`pulumi up --refresh\`.`);
     }
+    const kept = ((await bestEffort(listProtectedCharts(operation))) ?? [])
+        .filter(({ isEmpty }) => isEmpty)
+        .map(({ release }) => ` Also after a revert, ${describeKeptRelease(release)}.`);
+    if (reconfigure.value?.encryptedRollbackFiles !== undefined) kept.push(` ${ENCRYPTION_STAYS}`);
     return withAdvice(
         harm,
-        `The old settings were restored on ${shortList(reverted)}, and the cluster works again. Correct or revert the edit. ${waiver}`,
+        `The old settings were restored on ${shortList(reverted)}, and the cluster works again.${kept.join("")} Correct or revert the edit. ${waiver}`,
     );
 }
 

@@ -14,6 +14,7 @@ import { replaceJoinTaints } from "../stages/node/mark-node";
 import type { HostOperation } from "../stages/operation";
 import { writeHostMarker } from "../stages/record-operation";
 import { dryRunReconfigure } from "../stages/service/dry-run-reconfigure";
+import { protectReleases } from "../stages/service/helm-takeovers";
 import { restartService } from "../stages/service/install-service";
 import { type ReconfigurePlan, changedArgumentsOf } from "../stages/service/plan-reconfigure";
 import { findNodeMember } from "../stages/service/reconfigure-service";
@@ -72,6 +73,7 @@ const applyJoinSettings = pipeline(
             restart && !plan.config && (() => requireReferencedFiles(operation, undefined, commandDeadline())),
             restart && (() => checkCurrentDropIns(operation, { flags: changedArgumentsOf(operation, plan) })),
             step(recordJoinSettings, { settings: [...attempts, joinSettingsOf(inputs)], restart }),
+            step(protectReleases, plan.charts ?? []),
             step(writeSettings, plan),
             // Only an etcd voter gets the safety checks and the rollback.
             restart &&

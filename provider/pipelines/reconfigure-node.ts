@@ -22,6 +22,7 @@ import { HEALTH_CHECK } from "../model/health";
 import { type OperationRecord, RECONFIGURE } from "../model/host";
 import { findNodeByName } from "../model/node-lookup";
 import { TURN_ANNOTATIONS } from "../model/rollout-turn";
+import { ENCRYPTION } from "../model/settings/table";
 import { waitForProcesses } from "../stages/health/processes";
 import { annotateNodeOrMember } from "../stages/record-update";
 import type { ReconfigurePlan } from "../stages/service/plan-reconfigure";
@@ -200,6 +201,8 @@ export function mayBeCausedBySettings(error: unknown): error is TimeoutError | C
     return error instanceof TimeoutError || error instanceof CommandError;
 }
 
+export const ENCRYPTION_STAYS = `The new ${ENCRYPTION} stays, because objects may already be encrypted: keep it in the program.`;
+
 /** Restarts k0s with the old settings if that is safe. Returns a description of the outcome, for the error message. */
 async function restoreSettings(operation: HostOperation, plan: ReconfigurePlan, phase: RestartPhase): Promise<string> {
     const { log } = operation;
@@ -209,7 +212,8 @@ async function restoreSettings(operation: HostOperation, plan: ReconfigurePlan, 
     }
     // `verifyAfterRestart` has shortened the lock's Lease, which must outlast the second restart too.
     if (phase === "recovering" && operation.kind === "controller") await extendLockLease(operation);
-    await restorePreviousFiles(operation, plan);
+    const encryptedFiles = phase === "recovering" ? plan.encryptedRollbackFiles : undefined;
+    await restorePreviousFiles(operation, { ...plan, rollbackFiles: encryptedFiles ?? plan.rollbackFiles });
     try {
         await waitForK0sAfterRestart(operation);
         if (phase === "recovering") await waitForRecovery(operation);
@@ -226,5 +230,6 @@ async function restoreSettings(operation: HostOperation, plan: ReconfigurePlan, 
     // c1.
     if (operation.kind === "controller")
         await bestEffort(annotateNodeOrMember(operation, { [TURN_ANNOTATIONS.restart]: null }));
-    return "Its old settings were restored, and k0s runs with them.";
+    const exception = encryptedFiles && ` ${ENCRYPTION_STAYS}`;
+    return `Its old settings were restored, and k0s runs with them.${exception ?? ""}`;
 }

@@ -34,6 +34,7 @@ import { type ClusterTrial, readOpenTrial } from "../stages/health/cluster-trial
 import { checkRebootTool } from "../stages/maintenance/reboot";
 import type { HostOperation } from "../stages/operation";
 import { compareSettings } from "../stages/service/dry-run-reconfigure";
+import { checkTakeovers } from "../stages/service/helm-takeovers";
 import { changedArgumentsOf, type ReconfigurePlan, validateReconfigure } from "../stages/service/plan-reconfigure";
 import { planRedirect } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
@@ -113,6 +114,7 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
             settings && [
                 reconfigure.captureFrom(compareSettings, settings),
                 () => reconfigure.value && checkSettingEffects(operation, reconfigure.value, previous),
+                () => checkTakeovers(operation, reconfigure.value?.charts ?? []),
                 // The retry of an interrupted rollback is refused later, so that it finishes that rollback first.
                 operation.kind === "controller" &&
                     (async () =>

@@ -28,6 +28,7 @@ import { clearPendingSettings } from "../stages/node/pending-settings";
 import { waitForPendingChecks } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
 import { recordRolloutTurn, releaseRolloutTurn } from "../stages/record-update";
+import { protectReleases, settleTakeovers } from "../stages/service/helm-takeovers";
 import { completeUpgrade, hasUnfinishedUpgrade, recordUpgrade } from "../stages/upgrade/progress";
 import { changesControllerSettings, spreadToKubelets } from "./cluster-settings";
 import { type UpdateContext, withComparedSettings } from "./update-checks";
@@ -98,6 +99,7 @@ export function phasesOf(operation: HostOperation, update: CheckedUpdate): Updat
         preparing: needsTurn && step(prepareTurn, update),
         recording: [
             needsTurn && step(beginTurn, update, blockingWork),
+            step(protectReleases, reconfigure.value?.charts ?? []),
             isOnTrial && trial.captureFrom(beginClusterTrial, reconfigure.value?.changes ?? []),
         ],
         draining: needsTurn && drain && step(drainInSlot, { isUpdate: true }),
@@ -111,7 +113,8 @@ export function phasesOf(operation: HostOperation, update: CheckedUpdate): Updat
         finishing: [
             restartsK0s(update) && clearPendingSettings,
             endsTurn && step(finishTurn, update),
-            operation.kind === "controller" && update.changes.settings && step(spreadToKubelets, update),
+            operation.kind === "controller" &&
+                update.changes.settings && [step(spreadToKubelets, update), settleTakeovers],
             // An interrupted removal had left the Node cordoned.
             !needsTurn && update.repair.uncordon && awaitWorkloadsAfterRevert,
         ],

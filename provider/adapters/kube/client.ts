@@ -34,6 +34,7 @@ import {
 } from "./parse";
 import { parseBudget } from "./budgets";
 import { StorageClient } from "./storage";
+import { HelmClient } from "./helm";
 import { SystemClient } from "./system";
 import { KubeTransport } from "./transport";
 import { WorkloadClient } from "./workloads";
@@ -94,6 +95,7 @@ class KubeClient implements Kube {
     readonly mke: MkeClient;
     readonly storage: StorageClient;
     readonly system: SystemClient;
+    readonly helm: HelmClient;
     readonly workloads: WorkloadClient;
     readonly certificates: CertificateClient;
 
@@ -105,6 +107,7 @@ class KubeClient implements Kube {
         this.storage = new StorageClient(this.requester);
         this.workloads = new WorkloadClient(this.requester);
         this.system = new SystemClient(this.requester);
+        this.helm = new HelmClient(this.requester);
         this.certificates = new CertificateClient(this.requester, transport.address);
     }
 

@@ -10,6 +10,7 @@ import type {
 } from "../../model/mke";
 import type { RawObject } from "../../model/raw-object";
 import type { SelectorRequirement } from "../../model/selector";
+import type { ChartObject, ReleaseId, ReleaseRevision } from "../../model/helm";
 import type { DaemonSet, SystemPod, Toleration, ClusterDns, SystemRollout } from "../../model/system-pods";
 import type { WorkerConfig } from "../../model/worker-config";
 import type {
@@ -72,6 +73,7 @@ export interface Kube {
     disruptionBudgets(): Promise<readonly DisruptionBudget[]>;
     readonly storage: KubeStorage;
     readonly system: KubeSystem;
+    readonly helm: KubeHelm;
     readonly workloads: KubeWorkloads;
 
     /** The `ClusterConfig` object of k0s's dynamic configuration, unparsed; undefined if it does not exist. */
@@ -102,6 +104,20 @@ export interface Kube {
     readonly certificates: KubeCertificates;
 
     close(): void;
+}
+
+/** Helm releases, and the Chart objects of k0s's configuration. */
+export interface KubeHelm {
+    /** Oldest first. Empty if the release does not exist. */
+    history(release: ReleaseId): Promise<readonly ReleaseRevision[]>;
+    /** Undefined if k0s's Helm component has never run. */
+    charts(): Promise<readonly ChartObject[] | undefined>;
+    /** Creates an empty object, which k0s fills in when it applies the chart. */
+    createProtected(release: ReleaseId, clusterId: string): Promise<void>;
+    protect(chart: ChartObject, clusterId: string): Promise<void>;
+    unprotect(chart: ChartObject): Promise<void>;
+    empty(chart: ChartObject): Promise<void>;
+    deleteKeepingRelease(chart: ChartObject): Promise<void>;
 }
 
 /** System pods: those in `kube-system`, and those of any DaemonSet. */

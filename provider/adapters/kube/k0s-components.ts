@@ -6,7 +6,9 @@ import type { CustomKind, KubeRequester } from "./requester";
 
 /** k0s sets this label on the objects that it applies from its manifests. It is unrelated to Pulumi stacks. */
 export const STACK_LABEL = "k0s.k0sproject.io/stack";
-const CHARTS: CustomKind = { group: "helm.k0sproject.io", version: "v1beta1", plural: "charts" };
+/** Marks a protected Chart object; see helm.ts. Its value is the release's namespace. */
+export const TAKEOVER_ANNOTATION = "pulumi-mke/takeover";
+export const CHARTS: CustomKind = { group: "helm.k0sproject.io", version: "v1beta1", plural: "charts" };
 /** k0s's own workloads are in this namespace. Those in other namespaces come from users' manifests. */
 const NAMESPACE_PATH = "namespaces/kube-system";
 
@@ -15,9 +17,9 @@ export async function listSystemRollouts(requester: KubeRequester): Promise<Syst
     const lists = await Promise.all([
         requester.listRaw(`/apis/apps/v1/${NAMESPACE_PATH}/deployments`, parseDeploymentRollout, query),
         requester.listRaw(`/apis/apps/v1/${NAMESPACE_PATH}/daemonsets`, parseDaemonSetRollout, query),
-        requester.listCustom(CHARTS, parseChartRollout),
+        requester.listCustom(CHARTS, (json) => (isEmptyChart(json) ? [] : [parseChartRollout(json)])),
     ]);
-    return lists.flat();
+    return lists.flat(2);
 }
 
 export function parseDeploymentRollout(json: unknown): SystemRollout {
@@ -57,6 +59,14 @@ function toRollout(
         name: `${kind}/${metadata.requiredString("name")}`,
         waitsFor: isComplete ? undefined : `of ${desired} pods, ${updated} are up to date and ${available} available`,
     };
+}
+
+export function isEmptyChart(json: unknown): boolean {
+    const chart = JsonReader.of(json);
+    return (
+        TAKEOVER_ANNOTATION in chart.object("metadata").stringMap("annotations") &&
+        !chart.object("spec").has("chartName")
+    );
 }
 
 /** A Chart's status has no observed generation, but shows the version and a hash of the values that k0s last tried. */

@@ -102,6 +102,16 @@ export class KubeRequester {
         return { items, resourceVersion };
     }
 
+    /** Lists objects without their content, which may be large and secret. */
+    listMetadata<T>(path: string, parse: Parse<T>, labelSelector: string): Promise<readonly T[]> {
+        const headers = { Accept: "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1" };
+        const query = new URLSearchParams({ labelSelector }).toString();
+        return this.request(async () => {
+            const { text } = await sendOrThrow(this.transport, { method: "GET", path: `${path}?${query}`, headers });
+            return parseListPage(JSON.parse(text), parse).items;
+        });
+    }
+
     /** Creates or merge-patches an object as raw JSON, which keeps the fields that client-node's models lack. */
     async writeRaw(method: "POST" | "PATCH", path: string, content: unknown): Promise<void> {
         const headers = { "Content-Type": method === "POST" ? "application/json" : "application/merge-patch+json" };

@@ -4,11 +4,26 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { readField, withField } from "../../model/config-fields";
 import type { StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { isMissing } from "../../model/raw-object";
+import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { settingsWithVariables } from "../tasks/changes";
 import { ENCRYPTION } from "../../model/settings/table";
+import { effectiveValuesOf } from "../../model/settings/values";
 
 const SETTING_INPUTS = ["k0sConfig", "installFlags", "environment"] as const;
+
+const API_RAW_ARGS = ["spec", "api", "rawArgs"];
+
+/** Gives `old` the encryption of `edited`, with which objects may have been rewritten. Undefined if that is no change. */
+export function withEncryptionOf(edited: unknown, old: unknown): RawObject | undefined {
+    const encryptionOf = (k0sConfig: unknown): unknown => effectiveValuesOf({ k0sConfig }).get(ENCRYPTION) ?? "";
+    const encryption = encryptionOf(edited);
+    if (encryption === "" || encryption === encryptionOf(old)) return undefined;
+    const config = withField(objectOrEmpty(old), ENCRYPTION.split("."), encryption);
+    // `rawArgs` override `extraArgs`.
+    return encryptionOf(config) === encryption
+        ? config
+        : withField(config, API_RAW_ARGS, readField(edited, API_RAW_ARGS));
+}
 
 /** Encryption stays as it is. `oldFiles` brings back the files that the edit has dropped, because the old settings may refer to them. */
 export function inputsWithSettings(
@@ -17,11 +32,7 @@ export function inputsWithSettings(
     oldFiles: NodeInputs["files"],
 ): NodeInputs {
     const { k0sConfig: _, ...otherInputs } = inputs;
-    const path = ENCRYPTION.split(".");
-    const encryption = readField(inputs.k0sConfig, path);
-    const k0sConfig = isMissing(encryption)
-        ? settings.k0sConfig
-        : withField(settings.k0sConfig ?? {}, path, encryption);
+    const k0sConfig = withEncryptionOf(inputs.k0sConfig, settings.k0sConfig) ?? settings.k0sConfig;
     const { installFlags, variables = settings.environment === undefined ? {} : inputs.environment } = settings;
     return {
         ...otherInputs,

@@ -133,7 +133,7 @@ const ROWS: readonly SettingRow[] = [
         effect: "cluster",
         names: ["spec.extensions.helm.charts"],
         when: "removed",
-        note: "k0s UNINSTALLS the Helm release, and adding the chart again installs a new one",
+        note: "k0s UNINSTALLS the Helm release, unless the chart has not finished taking it over; adding the chart again installs a new one",
     },
     {
         effect: "cluster",

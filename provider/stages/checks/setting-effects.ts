@@ -36,6 +36,7 @@ import type { NodeInputs } from "../../model/inputs";
 import type { RawObject } from "../../model/raw-object";
 import { isHealthWaived } from "../node/node-host";
 import { type HostOperation, declarerOf, hasMke } from "../operation";
+import { chartEditsOfJoiner, checkTakeovers } from "../service/helm-takeovers";
 import type { ReconfigurePlan } from "../service/plan-reconfigure";
 import { settingsRefusal } from "../service/settings-refusal";
 import { loggedStage, onlyIf } from "../stage";
@@ -193,6 +194,7 @@ export async function checkJoinerSettings(operation: HostOperation): Promise<voi
         operation,
         changes.filter(({ name }) => isBelowAny(name, SHARED_FIXED_SETTINGS)),
     );
+    await checkTakeovers(operation, chartEditsOfJoiner(operation));
     // The existing controllers' own updates apply and check the edit.
     const isRolledOut = peers
         ?.listControllers()

@@ -27,6 +27,7 @@ import { ACCEPT_DEGRADED_ENV, type NodeHealth, filterHealth } from "../../model/
 import { redactToSingleLine } from "../../model/secrets";
 import { isHealthWaived } from "../node/node-host";
 import type { HostOperation } from "../operation";
+import { stopDroppedTakeovers } from "../service/helm-takeovers";
 import { loggedStage, nothingToDo, stage, stageValue, withWarning } from "../stage";
 import { type ObservationScope, observeCluster } from "./observe-cluster";
 import { MAX_SOURCE_HOSTS, findSourceHost } from "./traffic";
@@ -139,12 +140,14 @@ export const waitForWorkingCluster = loggedStage(
     ) => {
         if (trial === undefined) return nothingToDo("no settings are on trial");
         const { cluster, peers } = operation;
+        // A controller that still has such a chart applies it again when it becomes the leader.
+        const dropped = (await stopDroppedTakeovers(operation)).map((name) => `Chart/${name}`);
         // The controller that leads with the harmful settings may be one that this run has yet to correct.
         const postponed = peers?.hasPendingControllers() === true ? trial.inherited : [];
         if (!isHealthWaived(operation))
             await watchCluster(
                 operation,
-                { ...trial, tolerated: [...trial.tolerated, ...postponed] },
+                { ...trial, tolerated: [...trial.tolerated, ...postponed, ...dropped] },
                 isRecovery,
                 deadline,
             );

@@ -76,6 +76,7 @@ function parseOrRefuse(operation: HostOperation, path: string, text = ""): unkno
 }
 
 export interface DynamicConfigPlan {
+    readonly current: RawObject;
     /** The new ClusterConfig object, or undefined if it needs no change. */
     readonly object: RawObject | undefined;
     readonly changes: readonly SettingChange[];
@@ -94,6 +95,7 @@ export async function planDynamicConfig(
     const previous = wasDynamic ? edit.previous : [...edit.previous, undefined];
     const object = editClusterConfig(current, withoutConflictingBalancer({ ...edit, previous }, current));
     return {
+        current,
         object: isDeepStrictEqual(object, current) ? undefined : object,
         changes: compareSettingValues({ k0sConfig: current }, { k0sConfig: object }),
     };

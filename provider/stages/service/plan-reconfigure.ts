@@ -11,9 +11,13 @@
  */
 import { redactUserValues } from "../../adapters/k0s/redact-values";
 import { parseServiceArgs, type InitSystem, unitPath, replaceServiceArgs } from "../../adapters/k0s/unit-file";
+import { rewriteK0sYaml } from "../../adapters/k0s/yaml";
+import { withEncryptionOf } from "../../decide/settings/revert";
+import { findMemberByAddress } from "../../model/addresses";
 import { type SettingChange, compareSettingValues, settingWarnings } from "../../model/settings/changes";
 import { isReadAtStart, ENCRYPTION } from "../../model/settings/table";
 import type { SettingSources } from "../../model/settings/values";
+import { type ChartEdit, listChartEdits } from "../../decide/settings/takeovers";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { planFlagsChange, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
 import { settingsOf, lastGoodSettingsOf } from "../../decide/tasks/changes";
@@ -23,7 +27,7 @@ import { unchangeableFlags, mergeUnitArgs } from "../../decide/host/unit-flags";
 import type { Deadline } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import { type StoredNodeSettings, type NodeSettings, RECONFIGURE } from "../../model/host";
-import { normalizeFlags, areFlagsEquivalent } from "../../model/flags";
+import { normalizeFlags, areFlagsEquivalent, usesDynamicConfig } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { RawObject } from "../../model/raw-object";
 import { mkeHostInputsOf } from "../mke/host-inputs";
@@ -54,10 +58,14 @@ export interface ReconfigurePlan {
     readonly restart: boolean;
     /** How the host's k0s.yaml and flags will differ from the last ones that worked. */
     readonly changes: readonly SettingChange[];
+    /** The Helm releases that this change, or its rollback, could make k0s uninstall unintentionally. */
+    readonly charts?: readonly ChartEdit[];
     /** The change to the node's entry in the host list of MKE's MkeConfig object, if any. */
     readonly mkeHostChange: HostsChangePlanner | undefined;
     /** The last file contents known to work. They are restored if k0s fails to start. */
     readonly rollbackFiles: readonly FileContent[];
+    /** Replaces `rollbackFiles` once the API server has run with a new encryption, which must then stay. */
+    readonly encryptedRollbackFiles?: readonly FileContent[] | undefined;
     /**
      * The settings attempted since the last successful update, including this attempt (B and C in the example above).
      * They are saved on the host, so that a later run can undo them.
@@ -126,6 +134,18 @@ export async function planReconfigure(
             [...fileChanges, ...encryption, ...(dynamic?.changes ?? [])].map((change) => [change.name, change]),
         ).values(),
     ];
+    // After an interrupted update, a working API server may already use the encryption in k0s.yaml.
+    const isServing = findMemberByAddress(operation.clusterFacts.members, operation.peerAddress)?.health === "healthy";
+    const wasDynamic = usesDynamicConfig(unit.currentArgs);
+    const object = dynamic?.current ?? (wasDynamic ? await operation.cluster.kube.dynamicConfig() : undefined);
+    const charts = listChartEdits({
+        before: wasDynamic ? object : config.before,
+        after: dynamic === undefined ? config.after : (dynamic.object ?? object),
+        switchesSource: wasDynamic !== usesDynamicConfig(unit.args),
+        lastGood: lastGood.k0sConfig,
+        desired: edit.desired,
+        rollback: rollback.k0sConfig,
+    });
     return {
         unit: unit.change,
         config: config.change,
@@ -134,7 +154,11 @@ export async function planReconfigure(
         mkeHostChange,
         restart: isRestartPending || changesFile || changesEnvironment || unit.needsRestart,
         changes,
-        rollbackFiles: Object.values(rollback.files).flat(),
+        charts,
+        rollbackFiles:
+            (isServing ? filesWithEncryptionOf(config.before, rollback) : undefined) ??
+            Object.values(rollback.files).flat(),
+        encryptedRollbackFiles: filesWithEncryptionOf(config.after, rollback),
         settings: attemptedSettings,
         notes: unit.kept.map((name) => `${name} stays: its value on the host was not set by the program`),
         warnings: [...config.kept.map(describeKeptField), ...settingWarnings(changes)],
@@ -151,6 +175,13 @@ function describeKeptField(name: string): string {
 /** One version of a host's settings. `files` has the contents of those files that the plan changes. */
 interface HostSettings extends SettingSources {
     readonly files: Readonly<Record<"config" | "environment" | "unit", readonly FileContent[]>>;
+}
+
+function filesWithEncryptionOf(edited: unknown, { files, k0sConfig }: HostSettings): FileContent[] | undefined {
+    const encrypted = withEncryptionOf(edited, k0sConfig);
+    if (encrypted === undefined) return undefined;
+    const config = files.config.map((file) => ({ ...file, content: rewriteK0sYaml(file.content ?? "", encrypted) }));
+    return Object.values({ ...files, config }).flat();
 }
 
 /**

@@ -4,7 +4,6 @@
  *
  * A chart, or a setting of CoreDNS or kube-proxy, fails if its text contains "broken".
  */
-import { createHash } from "node:crypto";
 import { streamDecode, streamEncode } from "dns-packet";
 import { isDeepStrictEqual } from "node:util";
 import { defineResource } from "../apps/custom-resources";
@@ -13,6 +12,7 @@ import { type Resource, RESOURCES } from "../model/store";
 import type { SimCluster } from "./cluster";
 import type { ControllerDaemon } from "./controller";
 import { discardInput } from "./daemon";
+import { type ChartEntry, Helm } from "./helm";
 import { isReady, NODE_LEASES } from "./kubelet";
 import { runsProcess } from "./processes";
 
@@ -30,7 +30,7 @@ export interface ClusterSpec {
         readonly kubeProxy?: object;
         readonly nodeLocalLoadBalancing?: { enabled?: boolean } | null;
     } | null;
-    readonly extensions?: { readonly helm?: { readonly charts?: { name: string; version?: string }[] } };
+    readonly extensions?: { readonly helm?: { readonly charts?: ChartEntry[] } };
     readonly workerProfiles?: readonly { readonly name: string }[];
 }
 
@@ -41,12 +41,16 @@ export class Manifests {
     private dnsSettings = "{}";
     readonly charts: Resource;
     readonly configs: Resource;
+    readonly helm: Helm;
+    /** A new leader applies its manifests even if its settings are the same. */
+    private appliedBy: ControllerDaemon | undefined;
 
     /** Deploys the components, which a simulated cluster lacks by default. */
     constructor(private readonly cluster: SimCluster) {
         const { store, world } = cluster;
         cluster.manifests = this;
         this.charts = defineResource(store, { apiVersion: "helm.k0sproject.io/v1beta1", kind: "Chart" });
+        this.helm = new Helm(store, this.charts);
         this.configs = defineResource(store, { apiVersion: "k0s.k0sproject.io/v1beta1", kind: "ClusterConfig" });
         store.create(RESOURCES.services, {
             metadata: { name: "kube-dns", namespace: SYSTEM },
@@ -116,7 +120,8 @@ export class Manifests {
             (isDynamic(leader.holder) ? store.get(this.configs, "k0s", SYSTEM)?.spec : leader.holder.config.raw.spec) ??
             {};
         this.reportDaemonSets(spec);
-        if (isDeepStrictEqual(spec, this.spec)) return;
+        if (isDeepStrictEqual(spec, this.spec) && this.appliedBy === leader.holder) return this.helm.reconcile();
+        this.appliedBy = leader.holder;
         this.spec = structuredClone(spec);
         this.applyDns(JSON.stringify(spec.network?.coreDNS ?? {}));
         this.applyCharts();
@@ -159,18 +164,8 @@ export class Manifests {
     }
 
     private applyCharts(): void {
-        const { store } = this.cluster;
-        for (const { metadata } of store.list(this.charts)) store.delete(this.charts, metadata.name, SYSTEM);
-        for (const chart of this.spec.extensions?.helm?.charts ?? []) {
-            const { name: releaseName, version } = chart;
-            const error = JSON.stringify(chart).includes("broken") ? "chart not found" : "";
-            const status = { version, error, valuesHash: createHash("sha256").update(releaseName).digest("hex") };
-            store.create(this.charts, {
-                metadata: { name: `k0s-addon-chart-${releaseName}`, namespace: SYSTEM },
-                spec: { releaseName, version },
-                status,
-            });
-        }
+        this.helm.applyStack(this.spec.extensions?.helm?.charts ?? []);
+        this.helm.reconcile();
     }
 }
 

@@ -167,6 +167,8 @@ function remove(cluster: SimCluster, target: ApiTarget, object: KubeObject, opti
     if (target.resource === RESOURCES.pods) deletePod(cluster, object, options.gracePeriodSeconds);
     else if (target.resource === RESOURCES.claims) deleteClaim(cluster, object);
     else if (target.resource === RESOURCES.volumes) deleteVolume(cluster, object);
+    else if (target.resource.kind === "Chart" && metadata.finalizers?.length)
+        metadata.deletionTimestamp = new Date().toISOString();
     else cluster.store.delete(target.resource, metadata.name, metadata.namespace);
     return { status: 200, content: statusObject("Success") };
 }
