@@ -136,6 +136,8 @@ export interface Host extends HostView {
     reboot(deadline: Deadline): Promise<void>;
     /** Controls the k0s service with systemctl or rc-service. Succeeds if the service already has the desired state. */
     service(action: ServiceAction, role: NodeKind, deadline: Deadline): Promise<void>;
+    /** Stops all pods' containers without a kubelet. Fails unless none runs afterwards. k0s must be stopped. */
+    stopPods(dirs: InstallDirs, podUids: readonly string[], graceSeconds: number, deadline: Deadline): Promise<void>;
     /**
      * Moves the pods off an outdated pod CIDR. Kills the sandbox of every pod in the CNI network named `network`, so
      * that the kubelet restarts the pod with a new address. Then removes the outdated addresses in `gateways` from

@@ -35,6 +35,7 @@ export const SCRIPT_NAMES = [
     "backup",
     "restore",
     "fence",
+    "stop-pods",
     "reset",
     "clean-up",
     "describe-files",

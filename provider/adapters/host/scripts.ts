@@ -7,6 +7,7 @@ const RESET_LIBRARIES = ["lib-directories", "lib-preserve", "lib-release"];
 /** The extra files of shell functions that a script needs, by script name. */
 const LIBRARIES: Partial<Record<ScriptName, readonly string[]>> = {
     "check-reset": RESET_LIBRARIES,
+    "stop-pods": RESET_LIBRARIES,
     reset: RESET_LIBRARIES,
     "clean-up": RESET_LIBRARIES,
     "volume-describe": ["lib-volume"],

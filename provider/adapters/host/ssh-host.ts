@@ -18,6 +18,7 @@ import {
     type DirsToEmpty,
     type ExpectedContent,
     type Host,
+    type InstallDirs,
     type PortRule,
     type ResetResult,
     type RestoreRequest,
@@ -32,7 +33,14 @@ import { isResetBlocked, type ResetReport, extractResetReport } from "./reset-re
 import type { RootShell } from "./root-shell";
 import { SshHostAssets } from "./ssh-host-assets";
 import { SshHostView } from "./ssh-host-view";
-import { joinLines, splitOutputLines, formatMode, serviceName, resetScriptVariables } from "./script-variables";
+import {
+    directoryVariables,
+    joinLines,
+    splitOutputLines,
+    formatMode,
+    serviceName,
+    resetScriptVariables,
+} from "./script-variables";
 
 /** A read-only view of a host over SSH. `bindToMachine` adds write access, for one specific machine. */
 export class UnboundSshHost extends SshHostView {
@@ -228,6 +236,20 @@ class SshHost extends SshHostView implements Host {
     async service(action: ServiceAction, role: NodeKind, deadline: Deadline): Promise<void> {
         const values = { ACTION: action, SERVICE: serviceName(role) };
         await this.runGuarded("service", values, `${serviceName(role)}: ${action}`, "failed", deadline);
+    }
+
+    async stopPods(
+        dirs: InstallDirs,
+        podUids: readonly string[],
+        graceSeconds: number,
+        deadline: Deadline,
+    ): Promise<void> {
+        const values = {
+            ...directoryVariables(dirs),
+            PODS: joinLines(podUids, this.address),
+            GRACE: String(graceSeconds),
+        };
+        await this.runGuarded("stop-pods", values, "stopping the containers", "failed", deadline);
     }
 
     async releasePodAddresses(network: string, gateways: readonly string[], deadline: Deadline): Promise<void> {

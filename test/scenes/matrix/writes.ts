@@ -77,6 +77,7 @@ const PROGRAM_WRITES: Readonly<Record<string, Write>> = {
     "release-pod-addresses": "pod-network",
     "delete-pod-routes": "pod-network",
     "reject-connections": "pod-network",
+    "stop-pods": "stop",
     reset: "reset",
     "clean-up": "folders",
 };

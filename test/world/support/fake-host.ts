@@ -64,6 +64,7 @@ export function fakeHost(name: string, calls: Calls, options: FakeHostOptions = 
         reboot: noop,
         runCommand: async () => ({ exitCode: 0, output: "" }),
         service: noop,
+        stopPods: noop,
         releasePodAddresses: noop,
         deletePodRoutes: noop,
         rejectConnections: async () => true,

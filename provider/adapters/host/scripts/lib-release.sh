@@ -3,9 +3,9 @@
 # `k0s reset` cannot be trusted with this: it matches mounts against unresolved paths and deletes through those it misses.
 # shellcheck disable=SC2154 # data, kubelet and run are set by lib-directories.sh
 
-# The cgroup names of this kubelet's pods, for the cgroupfs and the systemd driver. Needs neither kubelet nor runtime.
+# pod_cgroups UIDS: the cgroup names of this kubelet's pods and of these, for the cgroupfs and the systemd driver. Needs neither kubelet nor runtime.
 pod_cgroups() {
-    for pod in "$kubelet"/pods/*; do printf 'pod%s\n' "${pod##*/}"; done |
+    for pod in "$kubelet"/pods/* $1; do printf 'pod%s\n' "${pod##*/}"; done |
         sed -n -E '/^pod[0-9a-f-]{32,36}$/{ p; s/-/_/g; p; }'
 }
 
@@ -16,13 +16,13 @@ container_pids() {
     done
 }
 
-# SIGTERM, then SIGKILL after about 10 s. A process that outlives SIGKILL is stuck in the kernel and will not run again.
+# stop_containers UIDS SECONDS: SIGTERM, then SIGKILL after that time. A process that outlives SIGKILL is stuck in the kernel.
 stop_containers() {
-    cgroups=$(pod_cgroups)
+    cgroups=$(pod_cgroups "$1")
     [ -n "$cgroups" ] || return 0
     for signal in TERM KILL; do
         for pid in $(container_pids); do kill "-$signal" "$pid" 2>/dev/null || true; done
-        give_up=$(($(date +%s) + 10))
+        give_up=$(($(date +%s) + $2))
         while [ -n "$(container_pids)" ] && [ "$(date +%s)" -lt "$give_up" ]; do pause; done
     done
 }
@@ -96,7 +96,7 @@ report_untouched() {
 release_directories() {
     resolve_directories
     ! run_lock_held || fail 'k0s is still running'
-    stop_containers
+    stop_containers '' 10
     report_untouched
     unmount_all volume_mounts
     preserve_files

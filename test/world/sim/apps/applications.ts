@@ -7,6 +7,7 @@ import { type AppOptions, type Labels, nodeOf } from "./manifests";
 import { NodeMetadata } from "./node-metadata";
 import type { AppPod } from "./pod";
 import { TOPOLVM_FINALIZER, STORAGE_CLASS } from "./volume-kinds";
+import type { SimHost } from "../model/host";
 
 /** The control loop starts when the first application or label is added. */
 export class Applications {
@@ -65,6 +66,16 @@ export class Applications {
         const requestOf = ({ pods, options: { cpu = 0 } }: App): number =>
             cpu * pods.filter(({ object }) => nodeOf(object) === nodeName).length;
         return this.all.reduce((sum, app) => sum + requestOf(app), 0);
+    }
+
+    /** Signals the containers without a kubelet. Each writes to its volume as it exits. */
+    stopContainersOn(host: SimHost): void {
+        for (const app of this.all)
+            for (const pod of app.pods.filter((candidate) => candidate.runsOn(host))) {
+                app.claims.write(pod, "signalled");
+                pod.killContainer();
+                this.settled.delete(app);
+            }
     }
 
     reconcileAfter(seconds: number): void {

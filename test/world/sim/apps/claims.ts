@@ -43,12 +43,11 @@ export class Claims {
     }
 
     /** Lets a running pod write to its volume, if that is a directory. */
-    write({ claimName, object, isRunning }: AppPod): void {
+    write({ claimName, object, isRunning }: AppPod, event = isActive(object) ? "started" : "stopped"): void {
         if (!isRunning || !this.disks.has(claimName) || !["local", "localByName"].includes(this.options.volume ?? ""))
             return;
         const host = this.cluster.kubelets.get(nodeOf(object) ?? "")?.host;
-        if (host)
-            this.contents.write(claimName, host, `${object.metadata.uid} ${isActive(object) ? "started" : "stopped"}`);
+        if (host) this.contents.write(claimName, host, `${object.metadata.uid} ${event}`);
     }
 
     /** Returns the reason why the scheduler rejects a pod with this claim on every Node, if there is one. */

@@ -100,6 +100,14 @@ export class AppPod {
         this.cluster.apps.reconcileAfter(seconds);
     }
 
+    runsOn(host: SimHost): boolean {
+        return this.isRunning && this.container?.host === host;
+    }
+
+    killContainer(): void {
+        this.container = undefined;
+    }
+
     bind(nodeName: string): void {
         const { object } = this;
         const status = scheduledStatus({ ready: false, waiting: { reason: "ContainerCreating" } });

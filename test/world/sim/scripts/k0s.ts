@@ -77,6 +77,11 @@ export const K0S_SCRIPTS = {
         return report;
     },
 
+    "stop-pods"(host): undefined {
+        if (host.units.daemon !== undefined) throw new ScriptFailure("k0s is still running");
+        for (const cluster of host.world.clusters) cluster.apps.stopContainersOn(host);
+    },
+
     "release-pod-addresses"(host, args): undefined {
         host.bridgeAddresses = host.bridgeAddresses.filter((gateway) => !args.lines("GATEWAYS").includes(gateway));
     },
