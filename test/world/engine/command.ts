@@ -22,6 +22,12 @@ export interface UpOptions {
     readonly continueOnError?: boolean;
     /** As `--target`: the provider receives no call for other resources. */
     readonly targets?: readonly string[];
+    /** As `--exclude`. */
+    readonly excludes?: readonly string[];
+    /** As `--replace`. */
+    readonly replaces?: readonly string[];
+    /** The provider cannot read the CLI's arguments, as on Windows. */
+    readonly hidesArguments?: boolean;
     /** As `--parallel`: the maximum number of steps that run at once. Default: unlimited. */
     readonly parallel?: number;
     /** Resources whose machine fails to be created. The engine skips them without a `check`. */
@@ -64,7 +70,17 @@ export class Command {
     }
 
     isTargeted(name: string): boolean {
-        return this.options.targets?.includes(name) ?? true;
+        const { targets, excludes = [] } = this.options;
+        return targets?.includes(name) ?? !excludes.includes(name);
+    }
+
+    showArguments(subcommand: "up" | "destroy"): void {
+        const { targets = [], excludes = [], hidesArguments = false } = this.options;
+        const flags = [
+            ...targets.map((name) => `--target=**::${name}`),
+            ...excludes.map((name) => `--exclude=**::${name}`),
+        ];
+        if (!hidesArguments) this.process.setEngineArguments([subcommand, ...flags]);
     }
 
     /**

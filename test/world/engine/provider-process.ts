@@ -28,6 +28,11 @@ export class ProviderProcess extends SimulatedProcess {
         };
     }
 
+    /** Sets what the provider finds on the command line of its parent process. */
+    setEngineArguments(args: readonly string[]): void {
+        Object.assign(this.load("adapters/local/engine-arguments") as object, { readEngineArguments: () => args });
+    }
+
     get bootstrap(): NodeProvider {
         return (this.load("bootstrap-provider") as { bootstrapProvider: NodeProvider }).bootstrapProvider;
     }

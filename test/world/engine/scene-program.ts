@@ -1,5 +1,5 @@
 /** A short notation for the Pulumi program of a scene, and its translation into the SDK's components. */
-import type { CustomResource } from "@pulumi/pulumi";
+import type { CustomResource, Resource } from "@pulumi/pulumi";
 import {
     MkeControlPlane,
     type MkeControlPlaneArgs,
@@ -34,6 +34,8 @@ export interface SceneProgram {
     readonly per?: Readonly<Record<string, SharedInputs>>;
     /** The inputs of a join token with the name `token`. Default: the program has none. */
     readonly token?: Partial<MkeJoinTokenArgs> | undefined;
+    /** Declares the nodes in place of the components. `hosts` has the addresses of `cp` and of each pool. */
+    readonly declare?: (shared: SharedInputs, hosts: (component: string) => Record<string, string>) => Resource[];
 }
 
 export function namesIn(hosts: string): string[] {
@@ -60,6 +62,8 @@ export function registerProgram(sim: Simulation, stack: Stack, program: ScenePro
     };
     return register(stack.name, () => {
         const shared = { connection: connectionVia(sim, stack.bastion), ...all };
+        const addressesOf = (name: string) => hostsInput({ ...pools, cp }[name] ?? "") as Record<string, string>;
+        if (program.declare) return program.declare(shared, addressesOf);
         const controlPlane = new MkeControlPlane("cp", { ...shared, hosts: hostsInput(cp), ...plane });
         const { cluster } = controlPlane;
         const workerPools = Object.entries(pools).map(

@@ -57,6 +57,7 @@ export class Stack {
     /** Creates and updates in dependency order, then deletes in reverse order. Independent steps run in parallel. */
     up(program: Program, options: UpOptions = {}): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
+            command.showArguments(program.size === 0 ? "destroy" : "up");
             const snapshot = this.resources();
             /** Each promise resolves to whether the resource's step has succeeded. */
             const steps = new Map<string, Promise<boolean>>();
@@ -176,6 +177,8 @@ export class Stack {
         try {
             const goal = await check(stored?.inputs ?? {});
             if (stored === undefined) return { goal, action: "create" };
+            // The engine does not call `diff` for a forced replacement.
+            if (command.options.replaces?.includes(node) === true) return { goal: await check({}), action: "create" };
             method = "diff";
             const { changes, replaces, deleteBeforeReplace } = await provider.diff(stored.id, stored.outs, goal.inputs);
             if (replaces.length === 0 && stored.isPendingReplacement !== true)
