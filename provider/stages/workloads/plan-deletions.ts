@@ -16,6 +16,10 @@ import {
 import { remainingOf } from "./leaving-nodes";
 import type { Subject } from "./refuse-losses";
 import { toReplicaClaim } from "./volume-evidence";
+import { findLastManagedCopy } from "../../decide/workloads/unmanaged-copies";
+import type { NodeObject } from "../../model/cluster";
+import { policyOf } from "./overrides";
+import { WorkloadReader } from "./reader";
 
 const NO_PROVISIONER = "kubernetes.io/no-provisioner";
 
@@ -39,7 +43,9 @@ export async function planDeletions(operation: Subject, volumes: readonly Volume
         plan.claims.set(volume.name, [...companions, toReplicaClaim(volume)]);
         // `drain.deleteLocalData` names no application, so it covers only what the node's erasure would destroy.
         const isNamed = treatmentOf({ rules: drain.rules ?? [] }, volume.subject).volumes === "recreate";
-        let obstacle = await findLackOfVolume(operation, volume, takenSpares);
+        let obstacle =
+            (await findRiskOfUnmanagedCopies(operation, volume)) ??
+            (await findLackOfVolume(operation, volume, takenSpares));
         if (staysInUse) obstacle = { what: `${volume.podName} is not evicted` };
         else if (companions.length > 0 && !isNamed)
             obstacle = {
@@ -82,6 +88,28 @@ async function readCompanions(
     return companions;
 }
 
+function suitableNodes(
+    operation: Subject,
+    { pod, workload }: VolumeEvidence,
+    nodes: readonly NodeObject[],
+): NodeObject[] {
+    return remainingOf(operation, nodes).filter(
+        (node) => findMisfit(pod ? [pod] : [], node, { nodes, pods: workload?.pods ?? [] }) === undefined,
+    );
+}
+
+async function findRiskOfUnmanagedCopies(operation: Subject, volume: VolumeEvidence): Promise<Obstacle | undefined> {
+    const { cluster, handover, nodeName, isDryRun = false } = operation;
+    if (policyOf(operation).protection !== "strict" || volume.workload === undefined) return undefined;
+    const nodes = await cluster.kube.nodes();
+    return findLastManagedCopy({
+        family: await new WorkloadReader(cluster.kube.workloads).withSiblings(volume.workload),
+        otherNodes: nodes.filter(({ name }) => name !== nodeName),
+        suitable: suitableNodes(operation, volume, nodes),
+        awaitsSuccessor: isDryRun || handover?.kind === "delete-first",
+    });
+}
+
 /** Without a provisioner, a new claim needs an Available volume. Adds the one that it counts on to `taken`. */
 async function findLackOfVolume(
     operation: Subject,
@@ -93,14 +121,12 @@ async function findLackOfVolume(
         handover,
         isDryRun = false,
     } = operation;
-    const { storageClass, pod, workload } = volume;
+    const { storageClass } = volume;
     const provisioner = storageClass && (await kube.storage.provisionerOf(storageClass));
     if (provisioner !== undefined && provisioner !== NO_PROVISIONER) return undefined;
     const { requestedBytes = 0 } = (await kube.storage.claim(parseQualifiedName(volume.claim))) ?? {};
     const nodes = await kube.nodes();
-    const suitable = remainingOf(operation, nodes).filter(
-        (node) => findMisfit(pod ? [pod] : [], node, { nodes, pods: workload?.pods ?? [] }) === undefined,
-    );
+    const suitable = suitableNodes(operation, volume, nodes);
     const isForFutureNode = (spare: PersistentVolume): boolean =>
         (isDryRun || handover?.kind === "delete-first") && !nodes.some((node) => mayBeOn(node, spare));
     const spare = (await kube.storage.volumes())

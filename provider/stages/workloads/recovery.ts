@@ -26,6 +26,8 @@ import { policyOf, recoveryAdvice } from "./overrides";
 import { WorkloadReader } from "./reader";
 import { deleteOrphanedPods } from "./recreate-claims";
 import { awaitSynced } from "./synced";
+import { warnOfUnmanagedCopies } from "./unmanaged-copies";
+import { bestEffort } from "../../basics/best-effort";
 
 const WAIT_STAGE = "waiting for workloads";
 const ONLY_WARN: Policy = { protection: "none", kind: undefined };
@@ -185,6 +187,7 @@ const waitForWorkloads = loggedStage(
             // Later drains need not wait for the same pods.
             operation.drainMemory?.baselines.delete(shortfall.workload);
         }
+        await bestEffort(warnOfUnmanagedCopies(operation, drainRecord));
         const { length: total } = drainRecord.workloads;
         return stageValue(!shortfalls.every(isAwaited), `${total - shortfalls.length} of ${total} recovered`);
     },
