@@ -18,6 +18,7 @@ import type { UpdateResult } from "./operations/update/update-attempt";
 import type { Run } from "./run/run";
 import { requireInstallableSuccessor, versionFailures } from "./state/preview-version";
 import { findNewTargetVersion, requireUpgradePath, withPendingUpgrade } from "./state/pending-upgrade";
+import { warnOfLostDefaults } from "./run/lost-defaults";
 
 /** The dynamic provider interface. Pulumi calls it through the serialised code that is stored with each resource. */
 export interface NodeProvider {
@@ -95,6 +96,9 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
             // these calls.
             run.dependents.recordCheck(news);
             run.program.recordCheck(kind, olds, news, inputs);
+            // A worker that does not depend on its controllers may be checked before them.
+            for (const node of kind === "worker" ? [inputs] : run.program.checkedInputs())
+                warnOfLostDefaults(run, node, { warn: (text) => logOf(node).warn(text) });
             const failures = [...inputFailures, ...versionFailures(olds, inputs)];
             // The "review" compares a resource with the rest of the program, so that an unsafe change already fails the
             // preview.

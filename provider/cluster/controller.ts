@@ -289,6 +289,7 @@ export async function describeController(
         dataDir,
         ...service,
         ...(facts.dropIns && { dropIns: facts.dropIns }),
+        ...(facts.marker && { owner: facts.marker.owner }),
     };
     return { helperControllerFacts, ...startupConfig };
 }

@@ -84,6 +84,8 @@ export interface HelperFacts {
     readonly arch: string;
     /** The paths of its containerd drop-ins. Absent if it has none. */
     readonly dropIns?: readonly string[];
+    /** The resource that its marker names. Absent if no stack manages it. */
+    readonly owner?: string;
 }
 
 /** An etcd member, from etcd itself. */

@@ -33,20 +33,32 @@ export interface NodeDeleteContext {
 /** A declared node that may take over the workloads of a node that is being removed. */
 export type Successor = Pick<DeclaredNode, "owner" | "formerOwner" | "host" | "machineId" | "startupTaints">;
 
+/** A run that declares no nodes although the cluster stays, such as `pulumi destroy --target`. */
+export interface PartialDestroy {
+    /** Why the cluster stays. */
+    readonly evidence: string;
+    /** The Nodes that the run is known to delete. */
+    readonly leavingNames: readonly string[];
+}
+
 /** Which nodes, if any, take over the workloads of a node that is being removed (safety.md 38). */
 export interface Handover {
     /**
      * - `replacement`: new nodes have joined to take over.
      * - `delete-first`: the successor joins after the removal.
      * - `shrink`: nothing replaces the node.
-     * - `destroy`: the run declares no nodes.
+     * - `destroy`: the run declares no nodes, and nothing shows that the cluster stays.
      */
     readonly kind: "replacement" | "delete-first" | "shrink" | "destroy";
     /**
      * The leaving node is still a healthy part of the cluster, so it can stay in service if a workload check fails. If
-     * false, workload checks never block the removal.
+     * false, only the move of a volume can block the removal.
      */
     readonly isServing: boolean;
+    /** The host is reachable and provably this resource's. */
+    readonly hasHostAccess?: boolean;
+    /** Set for a shrink in a run that declares no nodes. */
+    readonly partialDestroy?: PartialDestroy;
     /** Unless the list is empty, one of these nodes must pass every health check that the leaving node passes. */
     readonly successors: readonly Successor[];
     /**

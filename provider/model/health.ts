@@ -73,8 +73,8 @@ export function isNodeHealth(value: unknown): value is NodeHealth {
 /** An environment variable with the hosts or Node names whose failed checks only cause a warning. */
 export const ACCEPT_DEGRADED_ENV = "PULUMI_MKE_ACCEPT_DEGRADED";
 
-export function acceptDegradedCommand(names: readonly string[]): string {
-    return `\`${ACCEPT_DEGRADED_ENV}=${shellQuoteIfNeeded([...new Set(names)].join(","))} pulumi up\``;
+export function acceptDegradedCommand(names: readonly string[], command = "pulumi up"): string {
+    return `\`${ACCEPT_DEGRADED_ENV}=${shellQuoteIfNeeded([...new Set(names)].join(","))} ${command}\``;
 }
 
 export function acceptDegradedAdvice(nodeName: string): string {

@@ -23,6 +23,7 @@ import { observe } from "./reconcile/loop";
 import { newNode, type Session } from "./reconcile/session";
 import { planUntilStable } from "./reconcile/plan-until-stable";
 import { logOf } from "./reconcile/target";
+import { checkLostDefaults } from "./reconcile/lost-defaults";
 
 const UNCHECKED_DRIFT = otherDrift("the host or its cluster could not be checked");
 const ONLY_CONTROLLER_DOWN_DRIFT = otherDrift("k0s is not responding on the cluster's only controller");
@@ -60,6 +61,7 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
         const isStillListed = cluster.mke && (await isListedInMke(session, facts));
         if (!isStillListed) return undefined;
     }
+    checkLostDefaults(session, facts);
     const nodeWarnings = refreshWarnings(facts, plan);
     const memberWarnings = await checkOrphanedMembers(session, outs, cluster);
     for (const warning of [...nodeWarnings, ...memberWarnings]) session.log.warn(warning);

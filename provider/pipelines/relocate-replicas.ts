@@ -6,12 +6,11 @@
  *
  * A claim is deleted this early only if its application has another replica on the Node. The rest follow the drain.
  */
-import { protectsWorkloads } from "../decide/workloads/protection";
 import { byOrdinal } from "../decide/workloads/recovery";
 import { belongsTo } from "../decide/workloads/replicas";
 import { treatmentOf } from "../decide/workloads/rules";
 import type { PodObject } from "../adapters/kube";
-import type { PlannedMove } from "../model/volume-moves";
+import type { MoveRecord, PlannedMove } from "../model/volume-moves";
 import type { DrainRecord, ReplicaClaim } from "../model/workloads";
 import { findBlockingBudgets } from "../stages/node/drain-forecast";
 import { type DrainConditions, drainNode } from "../stages/node/drain-node";
@@ -33,7 +32,6 @@ interface Replica {
 
 /** Copies the volumes before the drain. Deletes the copies of an earlier attempt that this one does not continue. */
 export async function copyVolumesAhead(operation: Operation): Promise<void> {
-    if (!protectsWorkloads(operation.handover)) return;
     const moves = plannedMovesOf(operation);
     for (const record of await readMovesOf(operation, ["source"]))
         if (record.phase === "copying" && !moves.map(recordNameOf).includes(recordNameOf(record)))
@@ -88,16 +86,26 @@ async function evict(operation: Operation, replica: Replica, conditions: DrainCo
     return evictedAt;
 }
 
-async function completeMove(
+/** The pods must have stopped. */
+export async function switchToCopies(
     operation: Operation,
     move: PlannedMove,
-    drainRecord: DrainRecord,
     { drainSlot }: DrainConditions,
-): Promise<void> {
+): Promise<MoveRecord> {
     await verifyCopies(operation, move);
     await drainSlot.assertHeld();
     const record = await recordMove(operation, move, "switching");
     await switchVolumes(operation, record);
+    return record;
+}
+
+async function completeMove(
+    operation: Operation,
+    move: PlannedMove,
+    drainRecord: DrainRecord,
+    conditions: DrainConditions,
+): Promise<void> {
+    const record = await switchToCopies(operation, move, conditions);
     if (move.claims.some((claim) => belongsTo(drainRecord.workloads, claim))) await awaitMovedPods(operation, record);
     await finishMove(operation, record);
     // Any other removal waits for all its workloads before it erases the node.

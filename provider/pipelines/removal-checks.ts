@@ -15,7 +15,11 @@ import { requireSuccessorProcesses } from "../stages/health/processes";
 import { verifySuccessors } from "../stages/health/successors";
 import type { HostOperation, Operation } from "../stages/operation";
 import { requireResettable } from "../stages/service/reset-scope";
-import { checkLossesBeforeDrain, checkLossesBeforeErasure } from "../stages/workloads/check-losses";
+import {
+    checkLossesBeforeDrain,
+    checkLossesBeforeErasure,
+    checkLossesOfRebuild,
+} from "../stages/workloads/check-losses";
 import { erasurePolicyOf } from "../stages/workloads/overrides";
 import { waitForNewLabels } from "../stages/health/new-labels";
 import type { DrainRecord } from "../model/workloads";
@@ -113,7 +117,8 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
         name: "what would be lost",
         requiredAccess: "cluster",
         phases: ["drain"],
-        steps: (_, { node, recordAs }) => node && recordAs !== "rebuild" && step(checkLossesBeforeDrain, node),
+        steps: (_, { node, recordAs }) =>
+            node && step(recordAs === "rebuild" ? checkLossesOfRebuild : checkLossesBeforeDrain, node),
     },
     {
         name: "what would be lost after the drain",

@@ -50,6 +50,7 @@ import type { Removal } from "./removal-checks";
 import { drainInSlot } from "./drain";
 import { drainAndRemove } from "./drain-and-remove";
 import { clearUpgradeRecordIfDone } from "../stages/upgrade/progress";
+import { rescueVolumes } from "./rescue-volumes";
 
 /**
  * The remaining work of a controller's removal.
@@ -168,6 +169,7 @@ const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, sho
     return [
         runOn(host, [verifySameEtcdCluster, stopDepartedController]),
         shortenLockLease,
+        node && runOn(host, step(rescueVolumes, node)),
         shouldDrainNow && node && steps.drain && step(drainInSlot, { isUpdate: false }),
         requireLockHeld,
         node && step(deleteNode, node),

@@ -10,6 +10,7 @@ import type { HostContext, Operation } from "../stages/operation";
 import { runOn, pipeline, step } from "./pipeline";
 import type { Removal } from "./removal-checks";
 import { drainAndRemove } from "./drain-and-remove";
+import { rescueVolumes } from "./rescue-volumes";
 
 /**
  * Drains a worker, deletes its Node and resets its host (observed.md 13). `drainAndRemove` runs `begin`, then the
@@ -30,7 +31,11 @@ export const removeWorker = pipeline((operation: Operation, removal: Removal) =>
         ],
         shouldDrain: node !== undefined && steps.drain,
         hostToStop: hostToReset,
-        leave: [requireLockHeld, runOn(hostToReset, stopService), node && [requireLockHeld, step(releaseNode, node)]],
+        leave: [
+            requireLockHeld,
+            runOn(hostToReset, stopService),
+            node && [runOn(removal.host, step(rescueVolumes, node)), requireLockHeld, step(releaseNode, node)],
+        ],
         finish: [
             runOn(hostToReset, [
                 () => operation.heldLock.assertHeld(),

@@ -11,7 +11,7 @@ import type { DestroyClusterPlan, RemovalDecision } from "../decide/tasks/remove
 import type { ClusterFacts } from "../model/cluster";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
 import type { Handover } from "../model/handover";
-import { isStillInService } from "../operations/delete/handover";
+import { conditionOf, isStillInService } from "../operations/delete/handover";
 import { withDryRun } from "../operations/dry-run";
 import type { Component } from "../run/program";
 import type { ObservedOutputs } from "../state/outputs";
@@ -63,7 +63,7 @@ export function checkRemoval(
         predictHandover: (facts, plan) => ({
             ...removal.handover,
             successors: [],
-            isServing: isStillInService(facts, plan),
+            ...conditionOf(facts, plan),
         }),
         use: async (
             { existingNodePlans, runChecks, facts: { host, nodeName } },

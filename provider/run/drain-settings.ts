@@ -17,7 +17,8 @@ const CURRENT_SETTINGS = [
     "protection",
     "rules",
 ];
-const BY_STRICTNESS: readonly Protection[] = ["none", "standard", "strict"];
+/** The default is at least "standard". */
+const BY_STRICTNESS: readonly (Protection | undefined)[] = ["none", "standard", undefined, "strict"];
 
 /**
  * Overrides the stored settings with the program's. They come from the node's own resource if `isFromNodeResource` is
@@ -56,13 +57,13 @@ export function withRemainingSettings(
     stored: DrainInputs,
     programDrains: { readonly sameKind: readonly RawObject[]; readonly all: readonly RawObject[] },
 ): DrainInputs {
-    const protections = [stored, ...programDrains.sameKind.map(knownSettingsOf)].map(
-        ({ protection = "standard" }) => protection,
-    );
+    const protections = [stored, ...programDrains.sameKind.map(knownSettingsOf)].map(({ protection }) => protection);
+    const protection = BY_STRICTNESS.findLast((level) => protections.includes(level));
+    const { protection: _, ...otherSettings } = stored;
     const timeouts = programDrains.all.map(knownSettingsOf).flatMap(({ timeout }) => timeout ?? []);
     return {
-        ...stored,
-        protection: BY_STRICTNESS.findLast((protection) => protections.includes(protection)) ?? "standard",
+        ...otherSettings,
+        ...omitUndefined({ protection }),
         timeout: Math.max(stored.timeout, ...new Set(timeouts)),
     };
 }

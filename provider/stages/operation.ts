@@ -89,7 +89,7 @@ export interface Operation {
     readonly permittedSettings?: readonly string[];
     readonly peers?: Peers | undefined;
     /** The volumes on the host of this or another Node, if this run has its credentials. */
-    readonly volumesOf?: ((node: NodeObject) => HostVolumes | undefined) | undefined;
+    readonly volumesOf?: ((node: NodeObject) => Promise<HostVolumes | undefined>) | undefined;
     /**
      * The hosts and Node names in the environment variable `PULUMI_MKE_ACCEPT_DEGRADED`, whose health checks need not
      * pass.

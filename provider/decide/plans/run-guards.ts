@@ -35,6 +35,7 @@ import { recordedControllers, recordedWorkers } from "../state/recorded-nodes";
 import { annotatedSuccessorOwners, findNodeOfResource } from "../workloads/successors";
 import { type Refusal, refuse } from "./refusal";
 import { withUnmanagedNodeAdvice } from "../state/autoscaled";
+import { permitsDestroy } from "../state/partial-destroy";
 
 export interface RemovalFacts {
     /** Undefined if the host does not respond. */
@@ -256,11 +257,7 @@ function refuseIncompleteDestroy(context: NodeDeleteContext, cluster: ClusterFac
     const droppedWorkers = selectDepartingNodes("worker", recordedWorkers(cluster), node.owner, departures);
     const droppedNodeNames = new Set([...droppedControllers, ...droppedWorkers].map(({ nodeName }) => nodeName));
     const remainingNodes = cluster.nodes.map(({ name }) => name).filter((name) => !droppedNodeNames.has(name));
-    // A control plane component permits destroying the cluster only with `onDestroy: "reset"` (`resetsOnDestroy`). A
-    // controller outside any component is assumed to permit it.
-    const mayDestroyCluster = controllersToRemove.some(
-        ({ lifecycle }) => lifecycle?.component === undefined || lifecycle.resetsOnDestroy,
-    );
+    const mayDestroyCluster = controllersToRemove.some(permitsDestroy);
     if (remainingNodes.length === 0 && mayDestroyCluster) return undefined;
     const reason = mayDestroyCluster
         ? `other Nodes remain: ${shortList(remainingNodes)}`

@@ -15,8 +15,8 @@ import { type DepartingNode, parseLifecycle } from "../../model/intent";
 import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
 
 /**
- * An EtcdMember annotation that describes the controller's resource as JSON: `owner`, `host`, `memberId` and
- * `lifecycle` (resource options such as `protect`).
+ * An EtcdMember annotation that describes the controller's resource as JSON: `owner`, `host`, `memberId`,
+ * `lifecycle` (resource options such as `protect`), `mayEndCluster` and `defaults`.
  */
 export const RESOURCE_ANNOTATION = "pulumi-mke/resource";
 
@@ -27,6 +27,9 @@ export const RESOURCE_ANNOTATION = "pulumi-mke/resource";
 export interface RecordedNode extends DepartingNode {
     /** True if `host` is the resource's `host` input. Otherwise it is the node's address inside the cluster. */
     readonly isHostFromProgram: boolean;
+    /** Whether it may be removed as the last controller. Releases up to 0.10.0 recorded neither this nor `defaults`. */
+    readonly mayEndCluster?: boolean;
+    readonly defaults?: string;
 }
 
 /**
@@ -82,13 +85,21 @@ function toRecordedController(etcdMember: EtcdMemberObject, { nodes }: ClusterFa
     const { name, peerAddress } = etcdMember;
     if (etcdMember.memberId === undefined || peerAddress === undefined) return undefined;
     const memberId = memberIdToHex(etcdMember.memberId);
-    const { owner, host, lifecycle } = parseResourceAnnotation(etcdMember, memberId);
+    const { owner, host, lifecycle, mayEndCluster, defaults } = parseResourceAnnotation(etcdMember, memberId);
     const node =
         nodes.find(({ addresses }) => haveCommonAddress(addresses, [peerAddress])) ??
         nodes.find((candidate) => candidate.name === name);
     const identity = { nodeName: name, ...(node && identityOf(node)), peerAddress, memberId };
     if (typeof owner === "string" && typeof host === "string") {
-        return { ...identity, owner, host, lifecycle: parseLifecycle(lifecycle), isHostFromProgram: true };
+        return {
+            ...identity,
+            owner,
+            host,
+            lifecycle: parseLifecycle(lifecycle),
+            isHostFromProgram: true,
+            ...(typeof mayEndCluster === "boolean" && { mayEndCluster }),
+            ...(typeof defaults === "string" && { defaults }),
+        };
     }
     // Without `RESOURCE_ANNOTATION`, use the owner on the Node. A Node without an owner is not managed by pulumi-mke,
     // so its controller is left out. If there is no Node either, the owner is unknown ("").

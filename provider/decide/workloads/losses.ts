@@ -25,6 +25,8 @@ export interface Evidence {
     readonly drain: RuleSettings;
     /** No drain follows that could move or recreate a volume. */
     readonly isFinal?: boolean;
+    /** The node is broken. Of the rules for volumes, only "move" is carried out. */
+    readonly isRescue?: boolean;
     /** Before the drain: the claims that have been deleted, and that a running pod still holds. */
     readonly deletedClaims?: readonly { readonly claim: string; readonly pod: WorkloadPod }[];
     /** Before a removal's drain: the running pods that `drain.podSelector` or a rule leaves on the Node. */
@@ -108,13 +110,16 @@ const PEER_PROBLEMS: Readonly<Record<Exclude<PeerStatus, "ready">, string>> = {
     unproven: "its peers have no readiness probe that could prove a complete copy",
 };
 
-function volumeLoss(volume: VolumeEvidence, { nodeName, drain, isFinal = false }: Evidence): VolumeLoss {
+function volumeLoss(
+    volume: VolumeEvidence,
+    { nodeName, drain, isFinal = false, isRescue = false }: Evidence,
+): VolumeLoss {
     const { pod, isLocal, peers, nodeSelectorTerms, obstacle, podName } = volume;
     const what = describeVolume(volume, nodeName);
     if (pod === undefined && (!isLocal || nodeSelectorTerms.length === 0))
         return { kind: "unused-volume", what, volume };
     const fate = isLocal ? treatmentOf(drain, volume.subject).volumes : undefined;
-    if (fate === undefined) return { kind: "volume", what, volume };
+    if (fate === undefined || (isRescue && fate !== "move")) return { kind: "volume", what, volume };
     if (fate === "discard") return { kind: "discarded-volume", what, volume };
     if (fate !== "abandon" && isFinal) return { kind: "no-copy", what, volume };
     if (fate !== "move" && peers !== "ready") {

@@ -82,16 +82,19 @@ export interface Policy {
     readonly protection: Protection;
     /** Undefined for an update, such as a reboot. Everything but a shrink uses the column for replacements. */
     readonly kind: Handover["kind"] | undefined;
+    /** The node is broken, so only the move of a volume can stop its removal. */
+    readonly isRescue?: boolean;
 }
 
-export function stops({ protection, kind }: Policy, loss: Pick<Loss, "kind">): boolean {
+export function stops({ protection, kind, isRescue = false }: Policy, loss: Pick<Loss, "kind">): boolean {
     if (protection === "none") return false;
+    if (isRescue) return loss.kind === "no-copy" || loss.kind === "last-copy";
     const [strict, replacement, shrink]: Row = TABLE[loss.kind];
     if (protection === "strict") return strict;
     return kind === "shrink" ? shrink : replacement;
 }
 
-/** Whether the table applies to a removal. Nothing stops the removal of a broken node, or `pulumi destroy`. */
+/** Whether the table applies to a removal. It does not for a broken node, or if the cluster is destroyed. */
 export function protectsWorkloads(handover: Handover | undefined): handover is Handover & { readonly isServing: true } {
     return handover?.isServing === true && handover.kind !== "destroy";
 }

@@ -47,8 +47,9 @@ import {
 } from "./after-cluster-destroy";
 import { withReplacementQueue } from "./delete-before-replace";
 import { deleteContextOf } from "./delete-context";
-import { waitForResumedRemovals, handoverOf } from "./handover";
+import { waitForResumedRemovals, waitUntilNotReady, handoverOf } from "./handover";
 import { settleWithdrawals, withdrawalsFor } from "./joint-withdrawal";
+import type { Handover } from "../../model/handover";
 
 /** Pulumi saves no outputs from a failed delete, so the state shows a healthy node until the next refresh. */
 const KEEP_NODE_ADVICE =
@@ -89,6 +90,14 @@ function withAdviceOnFailure(error: MkeError, { run, state, progress }: NodeToDe
     return advice.length === 0 ? error : error.withAddedAdvice(advice.join(" "));
 }
 
+function withPartialDestroyAdvice(error: unknown, { partialDestroy }: Handover): unknown {
+    if (partialDestroy === undefined || !(error instanceof MkeError) || error.details.topic !== "workloads")
+        return error;
+    return error.withAddedAdvice(
+        `The stored \`drain\` settings apply because the cluster stays: ${partialDestroy.evidence}.`,
+    );
+}
+
 async function deleteNode(node: NodeToDelete): Promise<void> {
     node.inputs = await withWorkingCredentials(node);
     if (await deleteIfClusterDestroyed(node)) return;
@@ -118,8 +127,10 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
             // `recheck` runs after the delete has waited in a queue, because another node may have failed meanwhile.
             node.recheck = () => (plan.kind === "leave-alone" ? undefined : checkDeleteGuards(node, facts));
         },
-        // Before this node is drained, let the removals that an earlier run left unfinished complete.
-        prepare: waitForResumedRemovals,
+        prepare: async ({ plan, ...round }) => {
+            if (plan.kind === "remove") await waitUntilNotReady({ ...round, plan });
+            await waitForResumedRemovals({ ...round, plan });
+        },
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });
             // The handover says which nodes, if any, take over this node's workloads.
@@ -128,7 +139,9 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
             await removeNode(
                 { ...round, plan },
                 { handover, withdrawals, currentHooks: run.program.sharedHooks(state) },
-            );
+            ).catch((error: unknown) => {
+                throw withPartialDestroyAdvice(error, handover);
+            });
             if (plan.resetRefusal !== undefined) throw notResetError(node.inputs.host, plan.resetRefusal);
         },
         // Called instead of `plan` and `apply` if this node is the cluster's only controller, k0s cannot start, and the

@@ -18,6 +18,14 @@ import type { ReconcileRound } from "../reconcile/task";
 import { deleteContextOf } from "./delete-context";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { k0sUnitOf } from "../../decide/state/scenario";
+import { readEngineArguments } from "../../adapters/local/engine-arguments";
+import { findPartialDestroy } from "../../decide/state/partial-destroy";
+import { hasVolumeRule } from "../../decide/workloads/rules";
+import { parseSelection, type Selection } from "../../model/selection";
+import { Deadline, waitFor } from "../../basics/deadline";
+
+/** More than the default of `--node-monitor-grace-period`. */
+const NODE_MONITOR_SECONDS = 70;
 
 /**
  * Collects what the workload checks need to know: which successors exist, and whether the node is still in service.
@@ -26,18 +34,30 @@ import { k0sUnitOf } from "../../decide/state/scenario";
 export function handoverOf(run: Run, state: NodeOutputs, facts: Facts, plan: RemovePlan): Handover {
     const deleteContext = deleteContextOf(run, state);
     const successorInputs = run.program.findDeleteBeforeReplace(state)?.successor ?? {};
+    const { kind, successors } = determineSuccessors(deleteContext, facts.cluster);
+    const partialDestroy = kind === "destroy" && findPartialDestroy(deleteContext, facts.cluster, readSelection());
     return {
-        ...determineSuccessors(deleteContext, facts.cluster),
+        ...(partialDestroy ? { kind: "shrink", partialDestroy } : { kind }),
+        successors,
         ...(deleteContext.isDeletedFirst && {
             pendingSuccessor: {
                 owner: (deleteContext.successor ?? state).owner,
                 keepsVolumes: successorKeepsVolumes(state, successorInputs),
             },
         }),
-        isServing: isStillInService(facts, plan),
+        ...conditionOf(facts, plan),
         // Undefined only if the program declares neither the node's resource nor its component.
         isStillDeclared: run.program.explicitDrain(state) !== undefined,
     };
+}
+
+function readSelection(): Selection | undefined {
+    const args = readEngineArguments();
+    return args && parseSelection(args, process.env);
+}
+
+export function conditionOf(facts: Facts, plan: RemovePlan): Pick<Handover, "isServing" | "hasHostAccess"> {
+    return { isServing: isStillInService(facts, plan), hasHostAccess: plan.touchesHost && facts.host !== undefined };
 }
 
 /** `isServing` alone does not prove this, because a Node stays Ready for a while after an interrupted removal. */
@@ -74,7 +94,7 @@ export function successorKeepsVolumes(state: NodeOutputs, successorInputs: RawOb
 /**
  * Lets interrupted removals finish before another healthy node is drained. For example, an earlier run drained w1 and
  * then failed, and this run deletes both w1 and w2. The delete of w2 waits for the delete of w1, because the workloads
- * evicted from w1 may still be short of replicas.
+ * evicted from w1 may still be short of replicas. For the same reason, the volumes of a broken worker move first.
  */
 export async function waitForResumedRemovals({ session: { run, cluster, log }, facts }: ReconcileRound): Promise<void> {
     // The names of the nodes of this kind (worker or controller) that are being removed, including this node.
@@ -83,5 +103,27 @@ export async function waitForResumedRemovals({ session: { run, cluster, log }, f
     // A drain leaves a record in the cluster until the evicted workloads have recovered.
     const drainedNodeNames = (await readDrainRecords(cluster.kube)).map(({ nodeName }) => nodeName);
     if (drainedNodeNames.includes(facts.nodeName)) return;
-    await waitForOtherOperations(() => runningRemovals().filter((name) => drainedNodeNames.includes(name)), log);
+    const mayRescue = facts.inputs.role === "worker" && hasVolumeRule(facts.inputs.drain, "move");
+    const brokenNames = facts.cluster.nodes.filter(({ ready }) => mayRescue && !ready).map(({ name }) => name);
+    const earlierNames = [...drainedNodeNames, ...brokenNames];
+    await waitForOtherOperations(() => runningRemovals().filter((name) => earlierNames.includes(name)), log);
+}
+
+/**
+ * A Node stays Ready for almost a minute after k0s has stopped. Meanwhile its volumes can move neither through a drain
+ * nor as those of a broken node, so this waits for Kubernetes to notice.
+ */
+export async function waitUntilNotReady({ session, facts, plan }: ReconcileRound<RemovePlan>): Promise<void> {
+    const { inputs, nodeName } = facts;
+    if (plan.steps.drain || !hasVolumeRule(inputs.drain, "move") || !isStillInService(facts, plan)) return;
+    const deadline = Deadline.afterSeconds(NODE_MONITOR_SECONDS);
+    await waitFor({
+        stage: "waiting until the Node is NotReady",
+        deadline,
+        interval: 2000,
+        poll: async () =>
+            deadline.expired || (await session.cluster.kube.node(nodeName))?.ready !== true
+                ? { done: undefined }
+                : { pendingReason: `Node ${nodeName} is still Ready` },
+    });
 }

@@ -32,6 +32,8 @@ import { peersOf } from "./peers";
 import type { Session } from "./session";
 import { openTarget } from "./target";
 import type { ReconcileRound } from "./task";
+import { openUnseenNode } from "./unseen-nodes";
+import type { NodeObject } from "../../model/cluster";
 
 /**
  * Waits for a slot of the node's pool, and holds the slot while `action` runs. A node without a pool does not wait.
@@ -76,6 +78,11 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
     // `origin`: whether the node is adopted, joined or rebuilt.
     const { hasStartedChanges, hostChanged, origin } = node.progress;
     node.progress = { ...newProgress(installedBinary), hasStartedChanges, hostChanged, ...omitUndefined({ origin }) };
+    const unseenHosts = new Map<string, HostView | undefined>();
+    const openUnseen = async (other: NodeObject): Promise<HostView | undefined> => {
+        unseenHosts.set(other.uid, unseenHosts.get(other.uid) ?? (await openUnseenNode(inputs, other)));
+        return unseenHosts.get(other.uid);
+    };
     const operation: Operation = {
         id: randomUUID(),
         kind: nodeKindOf(inputs.role),
@@ -109,9 +116,13 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
         // Another worker's host can be opened only if this run has seen that worker's state, with its SSH credentials.
         hostOf: ({ name, machineId }) =>
             openNode(name, run.findWorkerOutputs(cluster.helperControllerFacts.clusterId, machineId)),
-        volumesOf: ({ name, machineId }) => {
+        volumesOf: async (other) => {
+            const { name, machineId } = other;
             const state = run.findNodeOutputs(cluster.helperControllerFacts.clusterId, machineId);
-            const host = name === facts.nodeName ? ownHostOf(facts) && session.target : openNode(name, state);
+            const host =
+                name === facts.nodeName
+                    ? ownHostOf(facts) && session.target
+                    : (openNode(name, state) ?? (await openUnseen(other)));
             return host?.bindToMachine({ machineId }).volumes;
         },
         component: run.program.lifecycleOf(inputs).component,

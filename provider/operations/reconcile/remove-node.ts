@@ -16,6 +16,7 @@ import type { Operation } from "../../stages/operation";
 import { runRemovalPhaseChecks } from "../../pipelines/removal-checks";
 import { withHostAccess, operationOf } from "./operation";
 import type { ReconcileRound } from "./task";
+import { withInheritedProtection } from "./lost-defaults";
 
 /**
  * `handover` says which nodes take over the workloads. `currentHooks` are the hooks in the current program, to which a
@@ -42,7 +43,12 @@ export function buildRemovalArgs(
     const isMachineMissing = plan.scenario === undefined;
     const hasHealthyEtcdMember = plan.member?.health === "healthy";
     const isForDeadNode = isMachineMissing && !hasHealthyEtcdMember;
-    const operation = { ...operationOf(round), isForDeadNode, ...overrides };
+    const operation = {
+        ...operationOf(round),
+        inputs: withInheritedProtection(session, facts),
+        isForDeadNode,
+        ...overrides,
+    };
     // The pipeline gets access to the host only if the plan may write to it (`touchesHost`) and the host was reachable
     // (`facts.host` is set). With `host` undefined, the pipeline changes only the cluster.
     const host = plan.touchesHost ? facts.host && withHostAccess(operation, session, facts.host) : undefined;

@@ -17,7 +17,7 @@ import { needsMaintenance } from "../../state/pending-maintenance";
 import { needsUpgrade } from "../../state/pending-upgrade";
 import { isBehind } from "../../state/worker-settings";
 import { cleanUpAfter } from "../reconcile/clean-up";
-import { shortTimeoutSeconds } from "../reconcile/target";
+import { logOf, shortTimeoutSeconds } from "../reconcile/target";
 import { retireOldControllers } from "../upgrade/retire-controllers";
 import { defersCutOff, requireControllersDone, revisionAfterUpdate } from "./follow-controllers";
 import {
@@ -29,6 +29,11 @@ import {
     runUpgradeOrMaintenance,
 } from "./rolling-update";
 import { changesOnlyStateInputs, storeInputs, type UpdateResult } from "./update-attempt";
+import { reasonOf } from "../../basics/errors";
+import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
+import { recordResourceOptions } from "../../stages/membership/record-resource";
+import { observe } from "../reconcile/loop";
+import { newNode } from "../reconcile/session";
 
 /**
  * Pulumi's `update` for a node. Finishes an interrupted join (status "joining"), repairs drift, applies changed inputs
@@ -57,8 +62,10 @@ export async function update(run: Run, id: string, olds: NodeOutputs, newInputs:
     if (olds.status === "joining") result = await updateOrDefer(rolloutEntry, request, POSTPONE_ALL_BUT_REPAIR);
     else if (isUpgrade || needsMaintenance(olds, newInputs))
         result = await participate(() => stopRolloutOnFailure(request, runUpgradeOrMaintenance(rolloutEntry, request)));
-    else if (isStateOnlyUpdate(olds, inputs) && !followsControllers) result = storeInputs(request);
-    else result = await participate(() => updateOrDefer(rolloutEntry, request, ["upgrade"]));
+    else if (isStateOnlyUpdate(olds, inputs) && !followsControllers) {
+        await publishStoredInputs(run, olds, inputs);
+        result = storeInputs(request);
+    } else result = await participate(() => updateOrDefer(rolloutEntry, request, ["upgrade"]));
     const outs = { ...result.outs, workerSettings: revisionAfterUpdate(request, result.outs, revision) };
     run.controllerStates.recordApplied(outs, olds, { defersCutOff: defersCutOff(outs, newInputs) });
     // An update that is deferred to a later run keeps old input values in its outputs. Those values may be secrets.
@@ -71,6 +78,24 @@ async function liftRolloutTaints(run: Run, state: NodeOutputs, inputs: NodeInput
     if (memory.hasTaintedNodes !== true) return;
     memory.hasTaintedNodes = false;
     await cleanUpAfter({ run, inputs, state }, `Nodes may keep the taint ${DEPARTING_TAINT.key}`, liftAllTaints);
+}
+
+/** The removal of a worker reads these inputs of a controller from the cluster. An outage must not keep them from being stored. */
+async function publishStoredInputs(run: Run, olds: NodeOutputs, inputs: NodeInputs): Promise<void> {
+    if (inputs.role === "worker") return;
+    if (olds.defaults === inputs.defaults && olds.onLastController === inputs.onLastController) return;
+    try {
+        await observe(newNode(run, inputs, olds), async ({ cluster }) => {
+            const clusterFacts = { etcdMembers: await cluster.kube.etcdMembers() };
+            // No other resource writes this annotation, so it needs no lock.
+            const context = { cluster, clusterFacts, inputs, heldLock: MARKER_ONLY_LOCK };
+            await recordResourceOptions(context, olds.memberId, run.program.lifecycleOf(inputs));
+        });
+    } catch (error) {
+        logOf(inputs).warn(
+            `the inputs are stored, but the removal of a worker may still see the old ones: ${reasonOf(error)}`,
+        );
+    }
 }
 
 /** True if saving the new inputs in the Pulumi state is enough, as for a change of `onUnreachable`. */

@@ -1,7 +1,12 @@
 import { RESOURCE_ANNOTATION } from "../../decide/state/recorded-nodes";
-import { tryParseMemberId } from "../../model/cluster";
+import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import type { Lifecycle } from "../../model/intent";
 import type { Operation } from "../operation";
+
+interface Context extends Pick<Operation, "cluster" | "inputs"> {
+    readonly clusterFacts: Pick<ClusterFacts, "etcdMembers">;
+    readonly heldLock: Pick<Operation["heldLock"], "assertHeld">;
+}
 
 /**
  * Describes a controller's Pulumi resource in an annotation on its EtcdMember, k0s's object for an etcd member.
@@ -11,10 +16,10 @@ import type { Operation } from "../operation";
  * nor `retainOnDelete` (safety.md 25). The create of c4 cannot read c1's Pulumi state, so it reads this annotation.
  *
  * `owner` identifies the controller's resource. `lifecycle` holds those two resource options, and identifies the
- * control plane component that lists the controller.
+ * control plane component that lists the controller. Workers read `mayEndCluster` and `defaults` when they are removed.
  */
 export async function recordResourceOptions(
-    { cluster, clusterFacts, heldLock, inputs: { owner, host } }: Operation,
+    { cluster, clusterFacts, heldLock, inputs }: Context,
     memberId: string | undefined,
     lifecycle: Lifecycle,
 ): Promise<void> {
@@ -22,10 +27,12 @@ export async function recordResourceOptions(
     if (id === undefined) return;
     const cachedEtcdMember = clusterFacts.etcdMembers.find((candidate) => candidate.memberId === id);
     const existingRecord = cachedEtcdMember?.annotations[RESOURCE_ANNOTATION];
-    const record = JSON.stringify({ owner, host, memberId, lifecycle });
-    // `lifecycle` is empty for a controller that has no component and neither option. Such a controller needs no
-    // annotation, but an outdated annotation is still corrected.
-    if (existingRecord === record || (existingRecord === undefined && Object.keys(lifecycle).length === 0)) return;
+    const { owner, host, defaults, onLastController } = inputs;
+    const mayEndCluster = lifecycle.resetsOnDestroy ?? onLastController === "reset";
+    const record = JSON.stringify({ owner, host, memberId, lifecycle, mayEndCluster, defaults });
+    // A controller without a component, an option or `defaults` needs no annotation, but an outdated one is corrected.
+    const isNeeded = Object.keys(lifecycle).length > 0 || defaults !== undefined;
+    if (existingRecord === record || (existingRecord === undefined && !isNeeded)) return;
     const etcdMember =
         cachedEtcdMember ?? (await cluster.kube.etcdMembers()).find((candidate) => candidate.memberId === id);
     if (etcdMember === undefined) return;

@@ -23,7 +23,7 @@ const WATCH_INTERVAL_MS = 2000;
 /** Connects first, so that an unreachable host does not use up the time of a long step. */
 export async function reachVolumes({ cluster, inputs, volumesOf }: Operation, nodeName: string): Promise<HostVolumes> {
     const node = await cluster.kube.node(nodeName);
-    const volumes = node && volumesOf?.(node);
+    const volumes = node && (await volumesOf?.(node));
     if (volumes === undefined)
         throw new RefusedError({
             stage: "moving volumes",
@@ -39,7 +39,7 @@ export async function findUnreachable(operation: Operation, volumes: readonly Mo
     const responding = new Set<NodeObject | undefined>();
     for (const node of new Set(volumes.map(({ holder }) => holder))) {
         if (node?.ready !== true) continue;
-        const host = operation.volumesOf?.(node);
+        const host = await operation.volumesOf?.(node);
         const deadline = Deadline.afterSeconds(Math.min(RESPONSE_SECONDS, operation.inputs.timeouts.api / 2));
         if (host === undefined || (await bestEffort(host.fileSystemOf("/", deadline))) !== undefined)
             responding.add(node);

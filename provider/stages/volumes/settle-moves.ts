@@ -14,6 +14,7 @@ import { reachVolumes, VOLUME_SECONDS } from "./hosts";
 import { deleteMoveRecord, describeClaims, readMoveRecords, writeMoveRecord } from "./move-records";
 import { readRivals } from "./rival-volumes";
 import { deleteVolumeObjects, pointVolumesAt, readUsersOn, repeatUntilDone } from "./volume-objects";
+import { rescuePolicyOf } from "../workloads/overrides";
 
 /** For a node that stays: settles the moves from it, and deletes their unused copies. */
 export async function undoMoves(operation: Operation): Promise<void> {
@@ -44,10 +45,11 @@ const settleMove = loggedStage(
             handover,
             nodeName,
         } = operation;
-        // A broken node leaves whatever it holds, so its copy may be all that remains.
-        const isSourceLost =
+        const isBroken =
             (await kube.node(record.source))?.ready !== true ||
             (record.source === nodeName && handover?.isServing === false);
+        // An unreachable node leaves whatever it holds, so its copy may be all that remains.
+        const isSourceLost = isBroken && (record.source !== nodeName || rescuePolicyOf(operation) === undefined);
         if (record.phase !== "copying") {
             // While the volumes point at the source, a pod can return there and make the copy stale.
             const needsCopy =

@@ -5,7 +5,13 @@
 import type { Kube } from "../../adapters/kube";
 import { formatMiB } from "../../basics/text";
 import { type Evidence, isVolumeLoss, losses, type VolumeEvidence } from "../../decide/workloads/losses";
-import { awaitsNodeDeletion, type Loss, protectsWorkloads, type LossKind } from "../../decide/workloads/protection";
+import {
+    awaitsNodeDeletion,
+    type Loss,
+    protectsWorkloads,
+    type LossKind,
+    type Policy,
+} from "../../decide/workloads/protection";
 import { applyMinReadyTime } from "../../decide/workloads/recovery";
 import { treatmentOf } from "../../decide/workloads/rules";
 import { mayBeDeletedWithNode, survivesReinstall, type MovedVolume } from "../../decide/workloads/volumes";
@@ -14,7 +20,7 @@ import type { DrainInputs } from "../../model/inputs";
 import { type DrainRecord, qualifiedName } from "../../model/workloads";
 import type { Operation } from "../operation";
 import { findUnreachable } from "../volumes/hosts";
-import { planMoves } from "../volumes/plan-moves";
+import { type MovePlan, planMoves } from "../volumes/plan-moves";
 import {
     readDrainContext,
     readEvictionEvidence,
@@ -24,12 +30,13 @@ import {
     readDeletedClaims,
 } from "./evidence";
 import { leavingNamesOf, remainingOf } from "./leaving-nodes";
-import { erasurePolicyOf, policyOf } from "./overrides";
-import { planDeletions } from "./plan-deletions";
+import { erasurePolicyOf, policyOf, rescuePolicyOf } from "./overrides";
+import { type DeletionPlan, planDeletions } from "./plan-deletions";
 import { WorkloadReader } from "./reader";
 import { describeWarning, isUndecided, lossCheck, requireNoStoppingLoss, type Subject } from "./refuse-losses";
 import { describeUnmatchedRules } from "./unmatched-rules";
 import { findStrandedVolumes, readPeers } from "./volume-evidence";
+import { moveAdvice } from "./loss-advice";
 
 /** What a dry run reports for the volumes that a rule takes care of. */
 const FATES: Partial<Record<LossKind, string>> = {
@@ -40,25 +47,57 @@ const FATES: Partial<Record<LossKind, string>> = {
 
 /** Refuses a removal before its drain. Warns about the losses that do not stop it, and plans the moves and deletions. */
 export const checkLossesBeforeDrain = lossCheck(async (operation: Subject, node: NodeObject) => {
-    const { cluster, handover, inputs, nodeName, progress, drainMemory, log, isDryRun = false } = operation;
-    const policy = erasurePolicyOf(operation);
-    const isProtected = policy.protection !== "none";
-    // `inspect` does not know the kind of the removal, so it refuses nothing and lists every loss.
-    const checksEvictions = inputs.drain.enabled && (isProtected || (isDryRun && handover === undefined));
-    const appliesRules = inputs.drain.enabled && (protectsWorkloads(handover) || (isDryRun && handover === undefined));
+    const { cluster, inputs, progress, log, isDryRun = false } = operation;
     if (isDryRun) for (const warning of await describeUnmatchedRules(cluster.kube, inputs.drain)) log.warn(warning);
     const {
         losses: found,
-        moving: { moves, sizes, warnings },
+        moving: { sizes, warnings },
         deletions,
-    } = await requireNoStoppingLoss(operation, policy, async () => {
+    } = await planVolumes(operation, node);
+    const handled = found
+        .filter(isVolumeLoss)
+        .filter(({ kind, volume }) => kind === "moved-volume" || (kind in FATES && deletions.has(volume.name)));
+    const accepted = found.filter((loss) => !(handled as Loss[]).includes(loss));
+    for (const loss of accepted) log.warn(describeWarning(operation, loss));
+    const stranded = accepted.filter(isVolumeLoss).map(({ volume }) => volume);
+    if (isDryRun && rescuePolicyOf(operation)) for (const advice of moveAdvice(operation, stranded)) log.warn(advice);
+    for (const { kind, volume } of isDryRun ? handled : []) {
+        const bytes = sizes.get(volume.name);
+        const size = bytes === undefined ? "" : ` (${formatMiB(bytes)})`;
+        for (const claim of deletions.get(volume.name)?.map(qualifiedName) ?? [volume.claim])
+            log.warn(`claim ${claim} would be ${FATES[kind] ?? ""}${size}`);
+    }
+    for (const warning of warnings) log.warn(warning);
+    progress.hasUndecidedLoss = accepted.some((loss) => isUndecided(operation, loss));
+    progress.lostClaims = stranded.map(({ claim }) => claim);
+    const claims = handled.flatMap(({ volume }) => deletions.get(volume.name) ?? []);
+    progress.claimsToRecreate = [...new Map(claims.map((claim) => [claim.uid, claim])).values()];
+});
+
+interface VolumePlan {
+    readonly losses: readonly Loss[];
+    readonly moving: MovePlan;
+    readonly deletions: DeletionPlan["claims"];
+}
+
+/** Refuses if a loss stops the removal. Otherwise remembers the moves, for `plannedMovesOf`. */
+export async function planVolumes(operation: Subject, node: NodeObject): Promise<VolumePlan> {
+    const { cluster, handover, inputs, nodeName, drainMemory, isDryRun = false } = operation;
+    const policy = rescuePolicyOf(operation) ?? erasurePolicyOf(operation);
+    const { isRescue = false } = policy;
+    const isProtected = policy.protection !== "none" && !isRescue;
+    // `inspect` does not know the kind of the removal, so it refuses nothing and lists every loss.
+    const isInspection = isDryRun && handover === undefined;
+    const checksEvictions = inputs.drain.enabled && (isProtected || isInspection);
+    const appliesRules = inputs.drain.enabled && (protectsWorkloads(handover) || isRescue || isInspection);
+    const plan = await requireNoStoppingLoss(operation, policy, async () => {
         const { volumes, unreachableVolumes, otherAffectedNodes } = await readVolumes(operation, node);
         const ruled = volumes.filter(({ isLocal }) => isLocal && appliesRules);
         const moving = await planMoves(
             operation,
             ruled.filter(({ subject }) => treatmentOf(inputs.drain, subject).volumes === "move"),
         );
-        const deleting = await planDeletions(operation, ruled);
+        const deleting = await planDeletions(operation, isRescue ? [] : ruled);
         const obstacles = new Map([...moving.obstacles, ...deleting.obstacles]);
         const evidence: Evidence = {
             nodeName,
@@ -66,6 +105,7 @@ export const checkLossesBeforeDrain = lossCheck(async (operation: Subject, node:
             drain: inputs.drain,
             unreachableVolumes,
             isFinal: !appliesRules,
+            isRescue,
             ...(isProtected &&
                 !checksEvictions && {
                     deletedClaims: await readDeletedClaims(
@@ -81,23 +121,29 @@ export const checkLossesBeforeDrain = lossCheck(async (operation: Subject, node:
         };
         return { losses: losses(evidence), otherAffectedNodes, moving, deletions: deleting.claims };
     });
-    const handled = found
-        .filter(isVolumeLoss)
-        .filter(({ kind, volume }) => kind === "moved-volume" || (kind in FATES && deletions.has(volume.name)));
-    const accepted = found.filter((loss) => !(handled as Loss[]).includes(loss));
-    for (const loss of accepted) log.warn(describeWarning(operation, loss));
-    for (const { kind, volume } of isDryRun ? handled : []) {
-        const bytes = sizes.get(volume.name);
-        const size = bytes === undefined ? "" : ` (${formatMiB(bytes)})`;
-        for (const claim of deletions.get(volume.name)?.map(qualifiedName) ?? [volume.claim])
-            log.warn(`claim ${claim} would be ${FATES[kind] ?? ""}${size}`);
-    }
-    for (const warning of warnings) log.warn(warning);
-    progress.hasUndecidedLoss = accepted.some((loss) => isUndecided(operation, loss));
-    progress.lostClaims = accepted.filter(isVolumeLoss).map(({ volume }) => volume.claim);
-    const claims = handled.flatMap(({ volume }) => deletions.get(volume.name) ?? []);
-    progress.claimsToRecreate = [...new Map(claims.map((claim) => [claim.uid, claim])).values()];
-    if (drainMemory && !isDryRun) (drainMemory.plannedMoves ??= new Map()).set(nodeName, moves);
+    if (drainMemory && !isDryRun) (drainMemory.plannedMoves ??= new Map()).set(nodeName, plan.moving.moves);
+    return plan;
+}
+
+/** A rebuild joins the same address again, so it loses only the volumes that go with the reset, the Node or the old machine. */
+export const checkLossesOfRebuild = lossCheck(async (operation: Subject, node: NodeObject) => {
+    const { inputs, machineFacts, nodeName, log } = operation;
+    const isSameMachine = machineFacts !== undefined;
+    const policy: Policy = {
+        protection: isSameMachine && inputs.drain.protection !== "none" ? policyOf(operation).protection : "none",
+        kind: "shrink",
+    };
+    const { losses: found } = await requireNoStoppingLoss(operation, policy, async () => {
+        const { volumes } = await readVolumes(operation, node, { keepsVolumes: isSameMachine });
+        const obstacle = {
+            what: "a rebuild has no drain",
+            advice: "Back the data up, or replace the node by another host.",
+        };
+        const isMoved = ({ subject }: VolumeEvidence): boolean => treatmentOf(inputs.drain, subject).volumes === "move";
+        const lost = volumes.map((volume) => ({ ...volume, isMovable: false, ...(isMoved(volume) && { obstacle }) }));
+        return { losses: losses({ nodeName, drain: inputs.drain, volumes: lost }) };
+    });
+    for (const loss of found) log.warn(`the rebuild loses data: ${loss.what}`);
 });
 
 /** Asks again after the drain and `hooks.beforeStop`, which may have taken long. */
@@ -145,25 +191,29 @@ export async function findLossesOfUpdate(kube: Kube, nodeName: string, drain: Dr
     });
 }
 
-/** The volumes that the removal gives up. Also decides whether the Node object must outlive the reset. */
+/**
+ * The volumes that the removal gives up, given the `successor` that joins afterwards.
+ * Also decides whether the Node object must outlive the reset.
+ */
 async function readVolumes(
     operation: Operation,
     node: NodeObject,
+    successor: { readonly keepsVolumes: boolean } | undefined = operation.handover?.pendingSuccessor,
 ): Promise<{ volumes: VolumeEvidence[]; unreachableVolumes: MovedVolume[]; otherAffectedNodes: readonly string[] }> {
-    const { cluster, handover, inputs, kind, progress } = operation;
+    const { cluster, inputs, kind, progress } = operation;
     const { stranded, movedAway, otherAffectedNodes } = await findStrandedVolumes(
         cluster.kube,
         node.name,
         leavingNamesOf(operation),
-        operation.volumesOf?.(node),
+        await operation.volumesOf?.(node),
     );
-    // A delete-first replacement may yet join in the right zone for a network volume.
-    const atRisk = stranded.filter(({ isLocal }) => isLocal || handover?.kind !== "delete-first");
+    // A successor may yet join in the right zone for a network volume.
+    const atRisk = stranded.filter(({ isLocal }) => isLocal || successor === undefined);
     const erasedDirectories = [inputs.dataDir, inputs.kubeletRootDir ?? inputs.dataDir];
     // Only a worker can join under a Node that still exists.
     const kept = atRisk.filter(
         (volume) =>
-            handover?.pendingSuccessor?.keepsVolumes === true &&
+            successor?.keepsVolumes === true &&
             survivesReinstall(volume, erasedDirectories) &&
             (kind === "worker" || !mayBeDeletedWithNode(volume, node)),
     );

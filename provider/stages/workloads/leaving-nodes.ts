@@ -15,8 +15,11 @@ export function takersAmong(
     return nodesTakingOver(kind, handover?.successors ?? [], { ...clusterFacts, nodes: remaining });
 }
 
-export function leavingNamesOf({ clusterFacts, inputs, departures }: Operation): string[] {
-    return leavingNodeNames(clusterFacts, inputs.owner, departures());
+export function leavingNamesOf({ clusterFacts, inputs, departures, handover }: Operation): string[] {
+    return [
+        ...leavingNodeNames(clusterFacts, inputs.owner, departures()),
+        ...(handover?.partialDestroy?.leavingNames ?? []),
+    ];
 }
 
 export function remainingOf(operation: Operation, nodes: readonly NodeObject[]): NodeObject[] {

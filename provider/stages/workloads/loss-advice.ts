@@ -103,7 +103,7 @@ function isWorthMoving({ inputs }: Operation, { isLocal, isMovable, subject }: V
     return isLocal && isMovable === true && treatmentOf(inputs.drain, subject).volumes !== "move";
 }
 
-function moveAdvice(operation: Operation, volumes: readonly VolumeEvidence[]): string[] {
+export function moveAdvice(operation: Operation, volumes: readonly VolumeEvidence[]): string[] {
     const rules = volumes
         .filter((volume) => isWorthMoving(operation, volume))
         .map(({ subject }) => formatRule(subject, 'volumes: "move"'));

@@ -16,7 +16,7 @@ export function policyOf(operation: Operation): Policy {
     return { protection, kind: handover?.kind };
 }
 
-/** The policy for erasing the node. Nothing keeps a broken node, or any node in `pulumi destroy`. */
+/** The policy for erasing the node. It keeps no broken node, and no node of a cluster that is destroyed. */
 export function erasurePolicyOf(operation: Operation): Policy {
     const policy = policyOf(operation);
     // Without a drain, only "strict" still protects the volumes.
@@ -24,19 +24,31 @@ export function erasurePolicyOf(operation: Operation): Policy {
     return protectsWorkloads(operation.handover) && isChecked ? policy : { ...policy, protection: "none" };
 }
 
+/** The policy for a broken node whose volumes can still be read. Undefined for any other node. */
+export function rescuePolicyOf(operation: Operation): Policy | undefined {
+    const { handover, inputs } = operation;
+    const canRescue = handover?.isServing === false && handover.hasHostAccess === true && handover.kind !== "destroy";
+    return canRescue && inputs.drain.enabled ? { ...policyOf(operation), isRescue: true } : undefined;
+}
+
 /**
  * The command that waives the checks for the nodes in `names`, to suggest in an error. The command repeats the nodes
  * that `PULUMI_MKE_ACCEPT_DEGRADED` already lists, so that their checks stay waived.
  */
 export function overrideCommand(
-    { acceptedDegradedNodes = [], nodeName }: Operation,
+    { acceptedDegradedNodes = [], nodeName, handover }: Operation,
     names: readonly string[] = [nodeName],
 ): string {
-    return acceptDegradedCommand([...acceptedDegradedNodes, ...names]);
+    // A printed `pulumi destroy` without the user's `--target` would remove every node.
+    return acceptDegradedCommand(
+        [...acceptedDegradedNodes, ...names],
+        handover?.partialDestroy && "<the same command>",
+    );
 }
 
 /** How to get more time, for example "raise `drain.timeout`". */
 export function timeoutAdvice({ handover }: Operation): string {
+    if (handover?.partialDestroy) return "store a higher `drain.timeout` with `pulumi up` first";
     if (handover?.isStillDeclared !== false) return "raise `drain.timeout`";
     return handover.kind === "delete-first"
         ? "revert the change and store a higher `drain.timeout` first"
