@@ -17,6 +17,7 @@ import { planVolumes } from "../stages/workloads/check-losses";
 import { overrideCommand, rescuePolicyOf } from "../stages/workloads/overrides";
 import { plannedMovesOf, recordWorkloads } from "../stages/workloads/record-workloads";
 import { copyVolumesAhead, switchToCopies } from "./relocate-replicas";
+import { blameLostTargets } from "../stages/volumes/lost-targets";
 
 export async function rescueVolumes(operation: HostOperation, node: NodeObject): Promise<void> {
     const policy = rescuePolicyOf(operation);
@@ -32,9 +33,10 @@ export async function rescueVolumes(operation: HostOperation, node: NodeObject):
         throwIfCancelled("moving volumes", { isReversible: true });
         if (policy.protection === "none")
             return operation.log.warn(`the removal strands the volumes that have not moved: ${reasonOf(error)}`);
-        throw error.withAddedAdvice(
+        const advised = error.withAddedAdvice(
             `The host is not erased, and the next run continues the move. Only if the data is no longer needed, run ${overrideCommand(operation)}.`,
         );
+        throw await blameLostTargets(operation, advised);
     }
     // Refuses if a target has failed since the switch.
     await planVolumes(operation, node);

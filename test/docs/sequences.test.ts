@@ -120,6 +120,9 @@ describe("the page on sequences", function () {
                 const removed = await captureStages(async () =>
                     TestCluster.providerFor(name).delete(made.id, made.outs),
                 );
+                // The page has one row for both of these checks.
+                removed.splice(removed.lastIndexOf("checking for losses"), 1);
+                assert.ok(removed.includes("checking for losses"));
                 assertDescribed("Removing a node", removed, kind);
             });
         }
