@@ -195,8 +195,8 @@ const CONTROLLERS_CHANGED_ADVICE =
 /** For the common first mistake of declaring a cluster that consists only of machines without k0s. */
 function firstControllerAdvice(): string {
     return (
-        "If there is a cluster, name a running controller of it. To replace every host of an MkeControlPlane, list the old and the new " +
-        "controllers in `cluster.controllers` for one run. The rest applies only to a new cluster. " +
+        "If there is a cluster, name a running controller of it. If you replaced every host of an MkeControlPlane, `pulumi stack export` " +
+        "did not show its previous hosts: list the old and the new controllers in `cluster.controllers` for one run. The rest applies only to a new cluster. " +
         "The first controller must exist: create it with k0sctl or mkectl, list it in `cluster.controllers` and run `pulumi up` again, " +
         `which adopts it if it is also declared as a resource (${documentPath("guides/first-controller.md")}). ` +
         "For plain k0s, `MkeControlPlane` with `bootstrap: true` creates it; MKE clusters are installed by mkectl."

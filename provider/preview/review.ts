@@ -40,6 +40,7 @@ import {
     RETAINED_EFFECT,
 } from "./effects";
 import type { PlannedChange } from "./planned-change";
+import { recallPreviousControllers } from "./previous-controllers";
 import {
     type DeleteFirstReplacement,
     minControllersNotice,
@@ -86,6 +87,7 @@ class ChangeReview {
         if (this.reviewedResources.has(key)) return;
         this.reviewedResources.add(key);
         this.warnOfWaiver(inputs);
+        if (kind === "controller" && !("owner" in olds)) await recallPreviousControllers(this.run, inputs);
         // Pulumi does not call a provider to preview deletes, so they are found by comparing the old and new host
         // lists.
         for (const change of await this.hostListReview.afterCheck(olds, inputs))

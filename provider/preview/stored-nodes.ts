@@ -2,7 +2,7 @@
  * Reads the stack's state to find out what will happen to a node that was removed from the program (a "departure"). The
  * node list that the last `up` stored is not enough: it reflects neither `pulumi state delete` nor `retainOnDelete`.
  */
-import { engineAddress } from "../basics/engine";
+import type { StoredResource } from "../adapters/local/stack-state";
 import { normalizeAddress } from "../model/addresses";
 import type { NodeKind } from "../model/inputs";
 import { parseOwner, buildNodeUrn } from "../model/owner";
@@ -29,24 +29,29 @@ const ASSUME_ERASED: OutcomeLookup = () => ({ outcome: "erased" });
  * that node, every departure is assumed to be erased.
  */
 export async function readDepartureOutcomes(kind: NodeKind, knownOwner: string): Promise<OutcomeLookup> {
-    if (engineAddress(process.argv) === undefined) return ASSUME_ERASED;
-    // Loaded on demand, because most previews have no departures.
-    const { readStackResources } =
-        require("../adapters/local/stack-state") as typeof import("../adapters/local/stack-state");
-    const resources = (await readStackResources(parseOwner(knownOwner).stack)) ?? [];
+    const resources = await readStoredResources(parseOwner(knownOwner).stack);
     const byUrn = new Map(resources.map((stored) => [stored.urn, stored]));
     if (!byUrn.has(buildNodeUrn(knownOwner, kind))) return ASSUME_ERASED;
     // Also match by host, because `pulumi state rename` changes the URN but not the stored `owner` from which the URN
     // is derived here.
     const nodes = resources.filter(({ urn }) => NODE_TYPE.test(urn));
-    const byHost = new Map(nodes.map((stored) => [normalizeAddress(String(stored.host)), stored]));
+    const byHost = new Map(nodes.map((stored) => [normalizeAddress(String(stored.outputs["host"])), stored]));
     return (departureKind, { owner, host }) => {
         const resource =
             byUrn.get(buildNodeUrn(owner, departureKind)) ??
             (host === undefined ? undefined : byHost.get(normalizeAddress(host)));
         if (resource === undefined) return { outcome: "released" };
         // A secret `drain` is exported as ciphertext, which has none of its fields.
-        const storedDrain = isObject(resource.drain) && "enabled" in resource.drain ? resource.drain : undefined;
+        const { drain } = resource.outputs;
+        const storedDrain = isObject(drain) && "enabled" in drain ? drain : undefined;
         return { outcome: resource.retainOnDelete ? "retained" : "erased", storedDrain };
     };
+}
+
+/** Empty if the state cannot be read. */
+export async function readStoredResources(stack: string): Promise<StoredResource[]> {
+    // Loaded on demand, because most runs do not need the state.
+    const { readStackResources } =
+        require("../adapters/local/stack-state") as typeof import("../adapters/local/stack-state");
+    return (await readStackResources(stack)) ?? [];
 }

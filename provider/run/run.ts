@@ -44,6 +44,8 @@ export class Run {
     readonly waitEndTimes = new Map<string, number>();
     /** The controller addresses and credentials seen in any resource. */
     readonly controllers = new KnownControllers();
+    /** By a control plane's prefix: the cluster of its stored controllers, if the run has looked for them in the state. */
+    readonly storedClusterIds = new Map<string | undefined, string | undefined>();
     readonly controllerStates = new ControllerStates();
     readonly joinTokens = new KnownJoinTokens();
     /** By cluster ID: the controller whose delete ended last. Its settings serve to put withdrawn controllers back. */

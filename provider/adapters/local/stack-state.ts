@@ -1,24 +1,23 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { objectOrEmpty } from "../../model/raw-object";
+import { engineAddress } from "../../basics/engine";
+import { objectOrEmpty, type RawObject } from "../../model/raw-object";
 
 const EXPORT_TIMEOUT_MS = 30_000;
 const MAX_STATE_BYTES = 2 ** 29;
 
 export interface StoredResource {
     readonly urn: string;
-    /** The resource's stored `host` output. */
-    readonly host: unknown;
-    /** The resource's stored `drain` output. */
-    readonly drain: unknown;
+    readonly outputs: RawObject;
     readonly retainOnDelete: boolean;
 }
 
 /**
  * The resources in a stack's state, from the Pulumi CLI on PATH. Secrets stay encrypted. Undefined if the state cannot
- * be read.
+ * be read, or if Pulumi did not start this process.
  */
 export async function readStackResources(stack: string): Promise<StoredResource[] | undefined> {
+    if (engineAddress(process.argv) === undefined) return undefined;
     const args = ["stack", "export", "--non-interactive", `--stack=${stack}`];
     const env = { ...process.env, PULUMI_SKIP_UPDATE_CHECK: "true" };
     try {
@@ -31,8 +30,7 @@ export async function readStackResources(stack: string): Promise<StoredResource[
         if (!Array.isArray(resources)) return undefined;
         return resources.map(objectOrEmpty).map((resource) => ({
             urn: String(resource["urn"]),
-            host: objectOrEmpty(resource["outputs"])["host"],
-            drain: objectOrEmpty(resource["outputs"])["drain"],
+            outputs: objectOrEmpty(resource["outputs"]),
             retainOnDelete: resource["retainOnDelete"] === true,
         }));
     } catch {

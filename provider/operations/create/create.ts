@@ -79,9 +79,7 @@ async function bootstrapOrJoin(node: NewNode, checkedInputs: StoredInputs, prefe
 /** If a node of a component with `bootstrap: true` found no cluster, explains why none was created. */
 function explainNotBootstrapped({ urn }: BootstrapTicket, inputs: NodeInputs, error: unknown): unknown {
     const existingClusterReason = describeDeclaredCluster(inputs);
-    const isClusterMissing =
-        error instanceof NoClusterError ||
-        (error instanceof ClusterNotFoundError && existingClusterReason !== undefined);
+    const isClusterMissing = error instanceof NoClusterError || error instanceof ClusterNotFoundError;
     if (!isClusterMissing) return error;
     const reason =
         existingClusterReason ?? "this host holds no bootstrap ticket: a stack creates its cluster only once";

@@ -301,9 +301,11 @@ export function listHelperCandidates(node: ManagedNode, clusterId: string | unde
 
 /**
  * Returns the "pins": the cluster ID and CA fingerprint that a helper must have (safety.md 1). Throws if the inputs
- * contradict the state, because an update never moves a node to another cluster.
+ * contradict the state, because an update never moves a node to another cluster. A new controller inherits the ID
+ * from the stored controllers of its control plane.
  */
-export function clusterPinsOf({ inputs: { host, cluster }, state }: ManagedNode): ExpectedClusterPins {
+export function clusterPinsOf({ inputs, state, run }: ManagedNode): ExpectedClusterPins {
+    const { host, cluster } = inputs;
     const resolvePin = (input: "id" | "caFingerprint", storedValue: string | undefined): string | undefined => {
         const inputValue = cluster[input];
         if (inputValue === undefined || storedValue === undefined || inputValue === storedValue)
@@ -318,7 +320,8 @@ export function clusterPinsOf({ inputs: { host, cluster }, state }: ManagedNode)
         });
     };
     return omitUndefined({
-        clusterId: resolvePin("id", state.clusterId),
+        clusterId:
+            resolvePin("id", state.clusterId) ?? run.storedClusterIds.get(run.program.lifecycleOf(inputs).component),
         caFingerprint: resolvePin("caFingerprint", state.caFingerprint),
     });
 }

@@ -115,12 +115,14 @@ export const CONTROL_PLANE_CASES: readonly ControlPlaneCase[] = [
         },
     },
     {
-        title: "advises on replacing every address of a list",
+        title: "advises on replacing every address of a list if the state cannot be read",
         controllers: 2,
         async play(site) {
             await site.up({ hosts: ["c1", "c2"].map(site.address) });
             const hosts = ["c3", "c4"].map(site.address);
-            await site.refused({ hosts }, /list the old and the new controllers in `cluster.controllers` for one run/);
+            await site.refused({ hosts }, /list the old and the new controllers in `cluster.controllers` for one run/, {
+                failsExport: true,
+            });
             const controllers = FIVE.slice(0, 4).map(site.address);
             await site.converge({ hosts, cluster: { controllers } }, ["c3", "c4"]);
             await site.converge({ hosts }, ["c3", "c4"]);

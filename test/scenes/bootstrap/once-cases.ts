@@ -57,12 +57,27 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
         },
     },
     {
-        title: "refuses a list of only new hosts until an old controller is named @long",
+        title: "joins a list of only new hosts to the cluster that it has created",
+        async play(site) {
+            await site.up(ONE);
+            await site.up(["c2"]);
+            site.assertCluster(["c2"]);
+            site.sim.getHost("c2").replaceWithBlankMachine();
+            await assertRefused(site, () => site.tryUp(["c3"]), /none of the controllers can be used/);
+        },
+    },
+    {
+        title: "refuses a list of only new hosts if the state cannot be read, until an old controller is named @long",
         topic: "bootstrap-spent",
         async play(site) {
             await site.up(ONE);
-            await assertRefused(site, () => site.tryUp(["c2"]), SPENT, /add one of them to `cluster.controllers`/);
-            await site.up(["c2"], { cluster: { controllers: [site.sim.getHost("c1").address] } });
+            await assertRefused(
+                site,
+                () => site.tryUp(["c2"], { failsExport: true }),
+                SPENT,
+                /add one of them to `cluster.controllers`/,
+            );
+            await site.up(["c2"], { failsExport: true, cluster: { controllers: [site.sim.getHost("c1").address] } });
             site.assertCluster(["c2"]);
         },
     },

@@ -37,12 +37,9 @@ describeEngine("a bootstrap through the engine", (start) => {
         assert.deepEqual((await engine.up(program(scene, "c2"), { refresh: true })).changes, { same: 4 });
         assert.ok(!(await engine.stateFiles()).includes(sim.privateKey.split("\n")[2] ?? ""));
 
-        // --target-replace skips `diff`, so the run knows nothing of the cluster.
-        await assert.rejects(
-            engine.up(program(scene, "c3"), { target: [node], replace: [await engine.urnOf("cp-a")] }),
-            /#bootstrap-spent/,
-        );
-        assert.deepEqual((await engine.up(program(scene, "c2", false))).changes, { same: 3, delete: 1 });
-        assert.deepEqual(sim.memberNames(), ["c2"]);
+        // --target-replace skips `diff`, so the run finds the cluster in the exported state.
+        await engine.up(program(scene, "c3"), { target: [node], replace: [await engine.urnOf("cp-a")] });
+        assert.deepEqual((await engine.up(program(scene, "c3", false))).changes, { same: 3, delete: 1 });
+        assert.deepEqual([sim.memberNames(), sim.world.clusters.length], [["c3"], 1]);
     });
 });

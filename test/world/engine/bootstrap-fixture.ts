@@ -12,7 +12,7 @@ import { isChange, subscribe } from "./events";
 import { markerText } from "./queries";
 import { register } from "./sdk-program";
 import { addStack, connectionVia, withSimulation } from "./setup";
-import type { Outcome, Stack } from "./stack";
+import type { Outcome, Stack, UpOptions } from "./stack";
 
 /** The name of the resource whose random ID, the ticket, permits one bootstrap (see docs/safety.md 27). */
 export const BOOTSTRAP_RESOURCE = "cp-bootstrap";
@@ -20,7 +20,8 @@ const CONTROLLERS = ["c1", "c2", "c3", "c4", "c5", "c6"];
 const WORKERS = ["w1", "w2"];
 const SETTLE_SECONDS = 120;
 
-export interface BootstrapUpOptions extends Partial<Omit<MkeControlPlaneArgs, "hosts">> {
+export interface BootstrapUpOptions
+    extends Partial<Omit<MkeControlPlaneArgs, "hosts">>, Pick<UpOptions, "failsExport"> {
     readonly stack?: Stack;
     /** Hosts of a pool that shares `k0s` and `upgrade` with the control plane. */
     readonly workers?: readonly string[];
@@ -53,7 +54,7 @@ export class BootstrapFixture {
     /** Runs `pulumi up`, and returns the outcome of each step. */
     async run(
         hosts: readonly string[],
-        { stack = this.stack, keys = hosts, only, workers = [], pool, ...args }: BootstrapUpOptions = {},
+        { stack = this.stack, keys = hosts, only, workers = [], pool, failsExport, ...args }: BootstrapUpOptions = {},
     ): Promise<readonly Outcome[]> {
         const { sim } = this;
         const { program, dependencies } = await register(stack.name, () => {
@@ -74,7 +75,7 @@ export class BootstrapFixture {
             return [...Object.values(nodes), ...Object.values(workerPool.nodes)];
         });
         const targeted = new Map([...program].filter(([name]) => only?.includes(name) ?? true));
-        return stack.up(targeted, { dependencies });
+        return stack.up(targeted, { dependencies, ...omitUndefined({ failsExport }) });
     }
 
     /** Runs `pulumi up`, and returns its errors or "". */

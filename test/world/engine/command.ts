@@ -32,6 +32,8 @@ export interface UpOptions {
     readonly parallel?: number;
     /** Resources whose machine fails to be created. The engine skips them without a `check`. */
     readonly withoutMachine?: readonly string[];
+    /** `pulumi stack export` fails, as it does if the CLI is not on PATH. */
+    readonly failsExport?: true;
     /** Called when a step has failed. */
     readonly onFailure?: () => void;
     /** Receives the provider's standard output. */

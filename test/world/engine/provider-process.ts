@@ -1,5 +1,6 @@
 /** The provider process of one command. It runs on virtual time, and is called directly instead of over gRPC. */
 import { join } from "node:path";
+import type { readStackResources, StoredResource } from "../../../provider/adapters/local/stack-state";
 import type { NodeKind } from "../../../provider/model/inputs";
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { restore } from "../../../provider/restore";
@@ -44,6 +45,12 @@ export class ProviderProcess extends SimulatedProcess {
 
     get restore(): typeof restore {
         return (this.load("restore/index") as { restore: typeof restore }).restore;
+    }
+
+    /** Sets what the provider reads from `pulumi stack export`. Undefined makes that command fail. */
+    serveStackExport(read: () => StoredResource[] | undefined): void {
+        const adapter = this.load("adapters/local/stack-state") as { readStackResources: typeof readStackResources };
+        adapter.readStackResources = () => Promise.resolve(read());
     }
 
     private load(name: string): unknown {

@@ -6,6 +6,7 @@ import type { Bastion } from "../sim/servers/bastion";
 import { withoutSecretMarks } from "../support/stored-failure";
 import { Command, type Outcome, type UpOptions } from "./command";
 import type { Patch } from "./simulated-process";
+import { exportResource } from "./stack-export";
 
 export type { Outcome, UpOptions };
 
@@ -138,6 +139,9 @@ export class Stack {
     private async run(action: (command: Command) => Promise<void>, options: UpOptions = {}) {
         const command = new Command(this.patches, options);
         this.command = command;
+        command.process.serveStackExport(() =>
+            options.failsExport ? undefined : this.resources().map(([name, { outs }]) => exportResource(name, outs)),
+        );
         await Promise.race([action(command), command.killed]);
         return command.outcomes;
     }
