@@ -25,6 +25,7 @@ export type { MkeNode } from "./node";
 export type {
     K0sApiSpec,
     K0sConfig,
+    K0sConfigPatch,
     K0sConfigSpec,
     K0sFeatureGate,
     K0sNetworkSpec,

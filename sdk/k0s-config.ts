@@ -2,7 +2,7 @@
  * Types for the common fields of k0s's `ClusterConfig` (`k0s.k0sproject.io/v1beta1`, k0s 1.36). The `k0sConfig` input
  * also passes other fields on unchanged. Omitted fields have k0s's defaults.
  */
-import type { Input } from "@pulumi/pulumi";
+import type { Input, OutputInstance } from "@pulumi/pulumi";
 
 /** A k0s `ClusterConfig`, as printed by `k0s config create`. */
 export interface K0sConfig {
@@ -12,6 +12,26 @@ export interface K0sConfig {
     kind?: Input<string>;
     metadata?: Input<{ name?: Input<string>; namespace?: Input<string> }>;
     spec?: Input<K0sConfigSpec>;
+}
+
+/** A `K0sConfig` in which `null` removes a field from k0s.yaml, and `{ name, $patch: "delete" }` a worker profile. */
+export interface K0sConfigPatch extends Omit<K0sConfig, "spec"> {
+    spec?: Input<NullableFields<Omit<K0sConfigSpec, "workerProfiles">> & WorkerProfilesPatch>;
+}
+
+type NullableFields<T> = { [Field in keyof T]: T[Field] | Input<NullableValue<T[Field]> | null> };
+
+/** Drops the asynchronous forms of an `Input`, which `NullableFields` adds again. A list has no `null` entries. */
+type NullableValue<T> = T extends Promise<unknown> | OutputInstance<unknown> | undefined
+    ? never
+    : T extends readonly unknown[]
+      ? T
+      : NullableFields<T>;
+
+interface WorkerProfilesPatch {
+    workerProfiles?: Input<
+        readonly Input<{ name: Input<string> } & ({ values: Input<object> } | { $patch: "delete" })>[] | null
+    >;
 }
 
 export interface K0sConfigSpec {

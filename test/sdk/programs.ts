@@ -3,6 +3,7 @@ import type { Output } from "@pulumi/pulumi";
 import type {
     BackupInputs,
     K0sConfig,
+    K0sConfigPatch,
     LockInputs,
     MkeControllerNodeArgs,
     MkeInputs,
@@ -32,6 +33,17 @@ const config: K0sConfig = {
         network: { podCIDR: 10 },
     },
 };
+
+export const patches: K0sConfigPatch[] = [
+    config,
+    { spec: { controllerManager: { extraArgs: { "misspelt-flag": null } }, scheduler: null } },
+    { spec: { api: Promise.resolve({ sans: null }), network: { kubeProxy: { mode: null } } } },
+    { spec: { workerProfiles: [{ name: "old", $patch: "delete" }] } },
+    // @ts-expect-error -- a number is no address
+    { spec: { network: { podCIDR: 10 } } },
+    // @ts-expect-error -- null removes a field, not an entry of a list
+    { spec: { api: { sans: [null] } } },
+];
 
 export function program(settings: Settings): MkeNode[] {
     const taints = ["dedicated=db:NoSchedule"] as const;
