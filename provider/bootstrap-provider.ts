@@ -1,12 +1,17 @@
 import { isDeepStrictEqual } from "node:util";
 import { trackOperation } from "./basics/engine";
+import { awaitsMachine, withUnlimitedDials } from "./inputs/machine-defaults";
 import type { Problem } from "./inputs/shape";
+import type { NodeInputs } from "./model/inputs";
 import { type RawObject, objectOrEmpty, isMissing, UNKNOWN } from "./model/raw-object";
 import { describeIncompleteVersion } from "./model/k0s-version";
 import type { NodeProvider } from "./node-provider";
 
 /** The inputs that `delete` needs in order to roll back an unfinished bootstrap. */
 const STORED_INPUTS = ["host", "connection", "role", "dataDir", "kubeletRootDir", "k0s", "timeouts", "owner"];
+
+/** The hidden input in which `check` tells `create` that the hosts may still be booting. */
+const AWAITS_MACHINES_INPUT = "__awaitsMachines";
 
 /** Loaded on first use, so that a preview does not load SSH. */
 const load = {
@@ -23,17 +28,18 @@ const load = {
  * one ticket, and cannot create a second cluster by accident (safety.md 27).
  */
 export const bootstrapProvider: NodeProvider = {
-    check(_olds, news) {
+    check(_olds, { [AWAITS_MACHINES_INPUT]: _, ...news }) {
         const { inputs, failures } = load.check().check("controller", news);
         const isUnreported = ({ property }: Problem): boolean => !failures.some((other) => other.property === property);
-        return Promise.resolve({ inputs, failures: [...failures, ...bootstrapFailures(news).filter(isUnreported)] });
+        return Promise.resolve({
+            inputs: { ...inputs, ...(awaitsMachine(news) && { [AWAITS_MACHINES_INPUT]: true }) },
+            failures: [...failures, ...bootstrapFailures(news).filter(isUnreported)],
+        });
     },
     diff: (_id, olds, news) =>
         Promise.resolve({ changes: hasConnectionChanged(olds, news), replaces: [], deleteBeforeReplace: false }),
     async create(inputs) {
-        const { id, hostKey } = await trackOperation(() =>
-            load.ticket().issueTicket(load.check().completeInputs("controller", inputs)),
-        );
+        const { id, hostKey } = await trackOperation(() => load.ticket().issueTicket(ticketInputs(inputs)));
         const storedInputs = Object.fromEntries(STORED_INPUTS.map((name) => [name, inputs[name]]));
         return { id, outs: load.state().encodeOutputs({ ...storedInputs, hostKey }) };
     },
@@ -48,6 +54,18 @@ export const bootstrapProvider: NodeProvider = {
         );
     },
 };
+
+function ticketInputs(checkedInputs: RawObject): NodeInputs {
+    const inputs = load.check().completeInputs("controller", checkedInputs);
+    if (checkedInputs[AWAITS_MACHINES_INPUT] !== true) return inputs;
+    // The first host has the default limit, so any other limit is explicit.
+    const controllers = inputs.cluster.controllers.map((controller) =>
+        controller.connection.dialErrorLimit === inputs.connection.dialErrorLimit
+            ? withUnlimitedDials(controller)
+            : controller,
+    );
+    return { ...withUnlimitedDials(inputs), cluster: { ...inputs.cluster, controllers } };
+}
 
 function hasConnectionChanged(olds: RawObject, news: RawObject): boolean {
     return !isDeepStrictEqual(olds["connection"], news["connection"]);

@@ -2,7 +2,7 @@ import { rowLog } from "./basics/diagnostics";
 import { trackOperation } from "./basics/engine";
 import type { Log } from "./basics/log";
 import { expandControllers } from "./inputs/controllers";
-import { withMachineDefaults } from "./inputs/machine-defaults";
+import { awaitsMachine, withMachineDefaults } from "./inputs/machine-defaults";
 import { withSelectedDefaults } from "./model/defaults";
 import type { StoredInputs, NodeKind } from "./model/inputs";
 import type { CheckResult } from "./inputs/check";
@@ -99,6 +99,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
             // A worker that does not depend on its controllers may be checked before them.
             for (const node of kind === "worker" ? [inputs] : run.program.checkedInputs())
                 warnOfLostDefaults(run, node, { warn: (text) => logOf(node).warn(text) });
+            if (awaitsMachine(news)) run.awaitedMachines.add(nodeKey(kind, news["owner"]));
             const failures = [...inputFailures, ...versionFailures(olds, inputs)];
             // The "review" compares a resource with the rest of the program, so that an unsafe change already fails the
             // preview.

@@ -97,7 +97,6 @@ const machineInputs = new WeakMap<pulumi.Resource, Map<string, pulumi.Inputs>>()
  * apply depends on whether the node is new, which only the provider knows.
  */
 export function declareMachineInputs(component: pulumi.Resource, name: string, inputs: pulumi.Inputs): void {
-    if (Object.keys(inputs).length === 0) return;
     const inputsByNode = machineInputs.get(component) ?? new Map<string, pulumi.Inputs>();
     inputsByNode.set(name, inputs);
     machineInputs.set(component, inputsByNode);

@@ -5,8 +5,7 @@ import { createBalancer, hooks } from "./balancer";
 import { connectivity, securityGroup, subnets, vpcId, zones } from "./network";
 
 const config = new pulumi.Config();
-// Retries until `timeouts.connect`, because a new instance refuses connections while it boots.
-const connection = { user: "ubuntu", privateKey: config.requireSecret("privateKey"), dialErrorLimit: -1 };
+const connection = { user: "ubuntu", privateKey: config.requireSecret("privateKey") };
 
 const balancer = createBalancer({
     vpcId,

@@ -9,8 +9,7 @@ export const { members, drift } = new MkeControlPlane(
     "controller",
     {
         defaults: "v1",
-        // Retries until `timeouts.connect`, because a new instance refuses connections while it boots.
-        connection: { user: "ubuntu", privateKey: config.requireSecret("privateKey"), dialErrorLimit: -1 },
+        connection: { user: "ubuntu", privateKey: config.requireSecret("privateKey") },
         hosts: ["10.77.0.11", "10.77.0.12", "10.77.0.13"],
         bootstrap: true,
         k0s: { version: "v1.36.3+k0s.2" },

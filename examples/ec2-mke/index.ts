@@ -4,8 +4,7 @@ import { MkeControlPlane } from "pulumi-mke";
 import { attach, hooks } from "./balancer";
 
 const config = new pulumi.Config();
-// Retries until `timeouts.connect`, because a new instance refuses connections while it boots.
-const connection = { user: "ubuntu", privateKey: config.requireSecret("privateKey"), dialErrorLimit: -1 };
+const connection = { user: "ubuntu", privateKey: config.requireSecret("privateKey") };
 const zones = ["a", "b", "c"];
 // MKE's cloud provider needs an instance profile, the cluster's tag, and Nodes that have their instances' private DNS names.
 const clusterName = config.get("clusterName");

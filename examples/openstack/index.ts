@@ -11,8 +11,7 @@ const bastion = {
     user: "jump",
     privateKey,
 };
-// Retries until `timeouts.connect`, because a new instance refuses connections while it boots.
-const connection = { user: "ubuntu", privateKey, proxy: bastion, dialErrorLimit: -1 };
+const connection = { user: "ubuntu", privateKey, proxy: bastion };
 
 // OpenStack applies these changes in place, to all servers at once. A rebuild erases the disk; a resize reboots the server.
 const REBUILDS = ["imageName", "imageId", "personalities"];

@@ -7,6 +7,7 @@
  * `check` sees the old inputs, so the callback's values are sent to `check` separately, in the hidden input
  * `intent.machine`.
  */
+import type { ControllerAddress } from "../model/inputs";
 import { parseIntent } from "../model/intent";
 import { type RawObject, objectOrEmpty, isObject, isMissing } from "../model/raw-object";
 
@@ -32,4 +33,17 @@ export function withMachineDefaults(olds: RawObject, news: RawObject): RawObject
     const hadMachineLabels = Object.keys(machineLabels).some((key) => key in oldLabels && !(key in declaredLabels));
     if (!isNew && !hadMachineLabels) return inputs;
     return { ...inputs, labels: { ...machineLabels, ...declaredLabels } };
+}
+
+/** True if the callback creates the node's machine, and the program leaves `connection.dialErrorLimit` at its default. */
+export function awaitsMachine({ intent, connection }: RawObject): boolean {
+    return parseIntent(intent).machine !== undefined && isMissing(objectOrEmpty(connection)["dialErrorLimit"]);
+}
+
+/**
+ * Gives a new machine until the timeout to boot and to install its authorized key. Only a create uses the result, and
+ * does not store it, so that later operations still notice a dead host quickly.
+ */
+export function withUnlimitedDials<T extends ControllerAddress>(machine: T): T {
+    return { ...machine, connection: { ...machine.connection, dialErrorLimit: -1 } };
 }

@@ -57,7 +57,7 @@ export interface NodeIntent extends Partial<ComponentIntent> {
     readonly phase?: "preview" | "update";
     /** The resource option, which overrides the result of `diff`. */
     readonly deleteBeforeReplace?: boolean;
-    /** Node inputs returned by the component's `machine` callback, in which the user creates the node's VM. */
+    /** Node inputs returned by the component's `machine` callback, in which the user creates the node's VM. Absent without one. */
     readonly machine?: RawObject;
     /** `hooks`, `maintenance` or `drain` contains a secret. Pulumi does not show a dynamic provider which values are secret. */
     readonly hasSecretCommands?: boolean;

@@ -71,6 +71,8 @@ export class Run {
     readonly prefetchedBundles = new Map<string, () => Promise<unknown>>();
     /** The checks of a whole cluster that one node has already run for all others. */
     readonly clusterChecks = new Set<string>();
+    /** The resources (`nodeKey`) whose create waits for a machine from the `machine` callback. */
+    readonly awaitedMachines = new Set<string>();
     readonly unresponsiveHosts = new UnresponsiveHosts();
     readonly inFlight = new InFlightOperations();
     /** IDs of the clusters whose last controller this process has removed. */

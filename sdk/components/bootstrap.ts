@@ -21,7 +21,7 @@ interface MachineDependencies {
 export class Bootstrap extends sdk.dynamic.Resource {
     constructor(
         name: string,
-        firstNode: { readonly name: string; readonly args: MkeControllerNodeArgs },
+        firstNode: { readonly name: string; readonly args: MkeControllerNodeArgs; readonly hasMachine: boolean },
         machines: readonly MachineDependencies[],
         parent: pulumi.Resource,
     ) {
@@ -35,7 +35,10 @@ export class Bootstrap extends sdk.dynamic.Resource {
         super(
             bootstrapStub,
             name,
-            inputsWithSecrets(firstNode.name, { ...args, triggers }, parent),
+            {
+                ...inputsWithSecrets(firstNode.name, { ...args, triggers }, parent),
+                ...(firstNode.hasMachine && { intent: { machine: {} } }),
+            },
             opts,
             "mke",
             "Bootstrap",

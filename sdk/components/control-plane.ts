@@ -204,7 +204,7 @@ export class MkeControlPlane extends sdk.ComponentResource {
                 // The Bootstrap resource connects to every host, so it must wait for the resources that any host
                 // depends on through `triggers` or `dependsOn`.
                 const hostDependencies = [{ triggers: nodeArgs.triggers, opts: hostOpts }, ...hostSpecs.slice(1)];
-                const firstNode = { name: nodeResourceName, args: nodeArgs };
+                const firstNode = { name: nodeResourceName, args: nodeArgs, hasMachine: machine !== undefined };
                 // The "ticket" is the Bootstrap resource's random ID. It permits this stack to create a cluster once.
                 declareBootstrapTicket(this, new Bootstrap(`${name}-bootstrap`, firstNode, hostDependencies, this));
             }

@@ -4,9 +4,11 @@ import { shellQuoteIfNeeded } from "../../basics/shell";
 import { ClusterNotFoundError, NoClusterError } from "../../cluster/no-helper";
 import { describeDeclaredCluster, inputsRequiringCluster } from "../../decide/plans/bootstrap";
 import { expandControllers } from "../../inputs/controllers";
+import { withUnlimitedDials } from "../../inputs/machine-defaults";
 import type { BootstrapTicket } from "../../model/bootstrap";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
+import { resourceKeyOf } from "../../run/program";
 import type { Run } from "../../run/run";
 import type { HostOperation } from "../../stages/operation";
 import { InitFailure, type NodeOutputs, buildNodeOutputs } from "../../state/outputs";
@@ -31,9 +33,10 @@ const ALREADY_REMOVED_ADVICE =
  */
 export async function create(run: Run, checkedInputs: StoredInputs): Promise<{ id: string; outs: NodeOutputs }> {
     // In a replacement, new controllers join before old ones leave, so raise the default `cluster.maxControllers`.
-    const inputs = run.program.withSurgeLimit(expandControllers(checkedInputs));
+    const surgeInputs = run.program.withSurgeLimit(expandControllers(checkedInputs));
+    const inputs = run.awaitedMachines.has(resourceKeyOf(surgeInputs)) ? withUnlimitedDials(surgeInputs) : surgeInputs;
     // A worker must not be newer than any API server, so replaced controllers of an older version leave first.
-    await retireOldControllers(run, inputs);
+    await retireOldControllers(run, surgeInputs);
     const node: NewNode = { ...newNode(run, inputs, {}), isNew: true };
     // `track` makes this operation visible to the run's other operations. `Prefetch` saves time by copying the k0s
     // binary and image bundles to hosts before their joins take the lock.

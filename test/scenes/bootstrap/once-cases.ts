@@ -106,6 +106,17 @@ export const ONCE_CASES: readonly BootstrapCase[] = [
         },
     },
     {
+        title: "waits for every machine from the machine callback to boot",
+        async play(site) {
+            for (const [index, name] of TWO.entries()) {
+                site.sim.getHost(name).powerOff();
+                site.sim.world.clock.after(400 + 100 * index, () => site.sim.getHost(name).powerOn());
+            }
+            await site.up(TWO, { machine: () => ({ triggers: ["i-1"] }), timeouts: { connect: 600 } });
+            site.assertCluster(TWO);
+        },
+    },
+    {
         title: "refuses while a controller is unreachable or stopped, and adopts once it runs",
         topic: "bootstrap-refused",
         async play(site) {
