@@ -34,7 +34,15 @@ export interface MkeJoinTokenArgs {
     triggers?: pulumi.Input<readonly unknown[]>;
     /** Where the user data gets k0s. Default: the official release. */
     k0s?: pulumi.Input<JoinTokenK0sArgs>;
-    /** Labels that each Node registers with. Must not be in `kubernetes.io` or `k8s.io`. Default: none. */
+    /**
+     * Shell command that prints the Node's name, such as `hostname -f`. Runs as root on each machine before it joins.
+     * AWS's cloud controller manager requires the instance's private DNS name. Default: the Node gets the host name.
+     */
+    nodeNameCommand?: pulumi.Input<string>;
+    /**
+     * Labels that each Node registers with. In `kubernetes.io` and `k8s.io`, only `node.kubernetes.io`,
+     * `kubelet.kubernetes.io`, `topology.kubernetes.io/zone` and `topology.kubernetes.io/region` are allowed. Default: none.
+     */
     labels?: pulumi.Input<Readonly<Record<string, pulumi.Input<string>>>>;
     /** Taints that each Node registers with, as `key=value:Effect` or `key:Effect`. Default: none. */
     taints?: pulumi.Input<readonly pulumi.Input<string>[]>;

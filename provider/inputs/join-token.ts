@@ -1,23 +1,15 @@
 /** Validates the inputs of `MkeJoinToken`. Those that a worker also has follow the worker's rules. */
-import { kubeletLabels } from "../model/flags";
+import { mayKubeletSetLabel } from "../model/flags";
 import { objectOrEmpty, type RawObject } from "../model/raw-object";
 import { checkAgainstShape, checkDirectories, type CheckResult, checkUniqueTaints } from "./check";
 import { dedupeConnections } from "./controllers";
+import { validateTokenInstallFlag } from "./kubernetes-validators";
 import { commonFields } from "./query-inputs";
 import { INSTALL_PATH, NODE_FIELDS, SHA256 } from "./schema";
-import { type Fields, map, number, object, orFalse, quote, type ReportProblem, text } from "./shape";
-import { validateDownloadUrl } from "./string-validators";
+import { type Fields, list, map, number, object, orFalse, quote, type ReportProblem, text } from "./shape";
+import { validateCommand, validateDownloadUrl } from "./string-validators";
 
-const WORKER_INPUTS = [
-    "labels",
-    "taints",
-    "installFlags",
-    "environment",
-    "dataDir",
-    "kubeletRootDir",
-    "triggers",
-    "owner",
-];
+const WORKER_INPUTS = ["labels", "taints", "environment", "dataDir", "kubeletRootDir", "triggers", "owner"];
 
 const k0s = object(
     {
@@ -35,6 +27,8 @@ const k0s = object(
 export const JOIN_TOKEN_FIELDS: Fields = {
     ...commonFields,
     ...Object.fromEntries(Object.entries(NODE_FIELDS.worker).filter(([name]) => WORKER_INPUTS.includes(name))),
+    installFlags: { shape: list(text(validateTokenInstallFlag)), fallback: [] },
+    nodeNameCommand: { shape: text(validateCommand) },
     k0s: { shape: k0s, fallback: {} },
     expiresAfter: {
         shape: orFalse(
@@ -51,6 +45,7 @@ export const JOIN_TOKEN_FIELDS: Fields = {
 
 const SHAPE = object(JOIN_TOKEN_FIELDS, {
     role: "is not supported: only workers can join with this token",
+    nodeName: "is not supported here, because each machine needs its own; use nodeNameCommand",
     profile: 'is not supported here; use installFlags: ["--profile=…"]',
 });
 
@@ -61,8 +56,12 @@ export function checkJoinToken({ __provider: _, ...news }: RawObject): CheckResu
     checkUniqueTaints(inputs, report);
     checkDirectories(inputs, report);
     for (const key of Object.keys(objectOrEmpty(inputs["labels"]))) {
-        if (kubeletLabels({ [key]: "" }).length === 0)
-            report("labels", `contains ${quote(key)}: user data cannot set labels in kubernetes.io or k8s.io`);
+        if (!mayKubeletSetLabel(key))
+            report(
+                "labels",
+                `contains ${quote(key)}: user data cannot set labels in kubernetes.io or k8s.io, ` +
+                    "except in node.kubernetes.io and kubelet.kubernetes.io, and the topology's zone and region",
+            );
     }
     const { mirror, checksums } = objectOrEmpty(inputs["k0s"]);
     if (typeof mirror === "string" && /^http:/i.test(mirror) && checksums === undefined)

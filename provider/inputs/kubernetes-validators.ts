@@ -71,18 +71,31 @@ export function validateLabelSelector(value: string): string | undefined {
 
 const EFFECTS = "NoSchedule, PreferNoSchedule or NoExecute";
 
-/** Error messages name only the flag, because its value may be secret. */
 export function validateInstallFlag(value: string): string | undefined {
+    return validateFlag(value, RESERVED_KUBELET_FLAGS);
+}
+
+/** A join token has neither `nodeName` nor `privateAddress`, because many machines share it. */
+export function validateTokenInstallFlag(value: string): string | undefined {
+    return validateFlag(value, {
+        ...RESERVED_KUBELET_FLAGS,
+        "--hostname-override": 'use nodeNameCommand, such as "hostname -f"',
+        "--node-ip": "every machine would get the same address",
+    });
+}
+
+/** Error messages name only the flag, because its value may be secret. */
+function validateFlag(value: string, reservedKubeletFlags: typeof RESERVED_KUBELET_FLAGS): string | undefined {
     const flag = /^--?[A-Za-z][A-Za-z0-9-]*(?==|$)/.exec(value)?.[0];
     if (flag === undefined) return "must be a single k0s install flag: --name or --name=value";
     if (/[\0\r\n]/.test(value)) return `${flag}: must be a single line`;
     const reservedReason = RESERVED_FLAGS[flag];
     if (reservedReason !== undefined) return `${flag} cannot be set here: ${reservedReason}`;
-    return flag === "--kubelet-extra-args" ? validateKubeletFlags(value) : undefined;
+    return flag === "--kubelet-extra-args" ? validateKubeletFlags(value, reservedKubeletFlags) : undefined;
 }
 
 /** k0s splits `--kubelet-extra-args` at spaces, and treats quotes as part of the value (k0s 1.36.3, flags.go). */
-function validateKubeletFlags(value: string): string | undefined {
+function validateKubeletFlags(value: string, reservedFlags: typeof RESERVED_KUBELET_FLAGS): string | undefined {
     const args = value.slice(value.indexOf("=") + 1).split(/\s+/);
     if (args.some((arg) => /(^|=)["']|["']$/.test(arg)))
         return "--kubelet-extra-args: must not contain quotes, which k0s would pass on as part of the value";
@@ -90,12 +103,12 @@ function validateKubeletFlags(value: string): string | undefined {
     // addresses too.
     const isAllowed = (flag: string): boolean =>
         flag === "--node-ip" && isDualStack(/--node-ip=(?<both>\S+)/.exec(value)?.groups?.["both"] ?? "");
-    const reservedFlag = Object.keys(RESERVED_KUBELET_FLAGS).find(
+    const reservedFlag = Object.keys(reservedFlags).find(
         (flag) => new RegExp(`[\\s=]${flag}(=|\\s|$)`).test(value) && !isAllowed(flag),
     );
     return reservedFlag === undefined
         ? undefined
-        : `${reservedFlag} cannot be set in --kubelet-extra-args: ${RESERVED_KUBELET_FLAGS[reservedFlag]}`;
+        : `${reservedFlag} cannot be set in --kubelet-extra-args: ${reservedFlags[reservedFlag]}`;
 }
 
 export function validateDirectory(value: string): string | undefined {

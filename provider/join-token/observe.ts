@@ -1,6 +1,7 @@
 /** Reads the facts that a join token depends on, and compares a stored token with them. Changes nothing. */
 import { isDeepStrictEqual } from "node:util";
 import { externalServerOf } from "../adapters/k0s/api-address";
+import { redactUserValues } from "../adapters/k0s/redact-values";
 import type { Deadline } from "../basics/deadline";
 import { MkeError, reasonOf } from "../basics/errors";
 import { readCluster } from "../cluster/cluster-view";
@@ -41,10 +42,23 @@ export async function gatherJoinFacts(
         cluster: { ...cluster, resolvedApiHosts: Object.fromEntries(resolved) },
         externalServer,
         k0sVersion,
+        flagError: await findFlagError(connection, inputs, k0sVersion, deadline),
         isProfileMissing:
             profile !== DEFAULT_WORKER_PROFILE &&
             (await waitForProfile(kube, profile, k0sVersion, deadline)) === undefined,
     };
+}
+
+/** Asks the helper's k0s binary, provided that it has the version that the user data installs. */
+async function findFlagError(
+    { helperController, helperControllerFacts: { k0sPath, k0sVersion } }: ClusterConnection,
+    inputs: JoinTokenInputs,
+    workerVersion: string,
+    deadline: Deadline,
+): Promise<string | undefined> {
+    if (inputs.installFlags.length === 0 || k0sVersion !== workerVersion) return undefined;
+    const error = await helperController.assets.findFlagError(k0sPath, "worker", inputs.installFlags, deadline);
+    return error && redactUserValues(error, inputs);
 }
 
 export interface TokenObservation {

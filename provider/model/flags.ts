@@ -88,6 +88,13 @@ export function listDisabledComponents(flags: readonly string[]): string[] {
 /** The kubelet refuses to start with most labels in these domains, so they are set through the API after the join. */
 const RESERVED_LABEL = /(^|[./])(kubernetes|k8s)\.io\//;
 
+/** The exceptions (k8s.io/kubelet, `IsKubeletLabel`), apart from deprecated labels and those that the kubelet overwrites. */
+const SELF_ASSIGNABLE_LABEL = /(^|\.)(node|kubelet)\.kubernetes\.io\/|^topology\.kubernetes\.io\/(zone|region)$/;
+
+export function mayKubeletSetLabel(key: string): boolean {
+    return !RESERVED_LABEL.test(key) || SELF_ASSIGNABLE_LABEL.test(key);
+}
+
 /** The entries of k0s's `--labels` for the `labels` input. */
 export function kubeletLabels(labels: Readonly<Record<string, string>>): string[] {
     return Object.entries(labels)

@@ -8,6 +8,7 @@ export interface WorkerTemplate extends Pick<
     NodeInputs,
     "labels" | "taints" | "installFlags" | "environment" | "dataDir" | "kubeletRootDir"
 > {
+    readonly nodeNameCommand?: string;
     readonly k0s: {
         readonly installPath: string;
         readonly mirror?: string;

@@ -26,6 +26,7 @@ export function buildInstallFlags(
     inputs: FlagInputs,
     peerAddress: string,
     clusterFlags: readonly string[] = [],
+    labels: readonly string[] = kubeletLabels(inputs.labels),
 ): string[] {
     const userFlags = inputs.installFlags.filter((flag) => !flag.startsWith(KUBELET_EXTRA_ARGS));
     const flags: string[] = [];
@@ -34,12 +35,11 @@ export function buildInstallFlags(
     if (inputs.kubeletRootDir !== undefined) flags.push(`--kubelet-root-dir=${inputs.kubeletRootDir}`);
     flags.push(`--token-file=${TOKEN_PATH}`);
     if (inputs.role === "controller+worker") flags.push("--enable-worker");
-    return [...flags, ...buildKubeletFlags(inputs, peerAddress), ...clusterFlags, ...userFlags];
+    return [...flags, ...buildKubeletFlags(inputs, peerAddress, labels), ...clusterFlags, ...userFlags];
 }
 
-function buildKubeletFlags(inputs: FlagInputs, peerAddress: string): string[] {
+function buildKubeletFlags(inputs: FlagInputs, peerAddress: string, labels: readonly string[]): string[] {
     if (inputs.role === "controller") return [];
-    const labels = kubeletLabels(inputs.labels);
     const taints = [...inputs.taints, ...(inputs.startupTaints ?? [])];
     const kubeletArgs = buildKubeletExtraArgs(inputs, peerAddress);
     const flags: string[] = [];

@@ -25,6 +25,8 @@ export interface JoinFacts {
     /** The result of `chooseWorkerVersion`. */
     readonly k0sVersion: string;
     readonly isProfileMissing: boolean;
+    /** Why k0s cannot parse `installFlags`, with their values redacted. */
+    readonly flagError: string | undefined;
 }
 
 export interface JoinTokenPlan {
@@ -49,6 +51,11 @@ export function planJoinToken(facts: JoinFacts, template: WorkerTemplate): JoinT
                 : `${externalServer.host} leads to a single controller`;
         return { ...refuse("the join address would not outlive the controllers", [evidence]), advice: ADDRESS_ADVICE };
     }
+    if (facts.flagError !== undefined)
+        return {
+            ...refuse(`k0s rejects \`installFlags\`: ${facts.flagError}`, []),
+            advice: "`k0s install worker --help` lists the flags.",
+        };
     if (facts.isProfileMissing) return refuse(`the cluster has no such worker profile: ${MISSING_PROFILE_ADVICE}`, []);
     const refusal = refuseWorkerVersion(k0sVersion, template);
     if (refusal !== undefined) return refusal;

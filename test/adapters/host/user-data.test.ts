@@ -111,6 +111,20 @@ ${afterwards}`);
             assert.match(await boot(script, { machine: "aarch64", afterwards }), /does not list .*arm64\nexit 1\n$/);
     });
 
+    it("registers under the name that nodeNameCommand prints, and keeps the other flags", async () => {
+        const installFlags = ["--kubelet-extra-args=--v=2", "--debug"];
+        const output = await boot(render({ nodeNameCommand: "echo 'IP-1'.$(echo ec2).internal # a", installFlags }));
+        assert.match(
+            output,
+            /--debug\narg --kubelet-extra-args=--v=2 --hostname-override=ip-1.ec2.internal\n.*joined\n$/,
+        );
+    });
+
+    it("installs no service unless nodeNameCommand succeeds and prints one name", async () => {
+        for (const nodeNameCommand of ["echo a; false", "true", "echo a --v=9", "echo a; echo b"])
+            assert.match(await boot(render({ nodeNameCommand })), /^pulumi-mke: nodeNameCommand .*\nexit 1\n$/);
+    });
+
     it("fails if the kubelet gets no certificate", async () => {
         assert.match(await boot(render(), { joins: false }), /not joined after 10 minutes.*\nexit 1\n$/);
     });

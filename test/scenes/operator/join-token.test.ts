@@ -160,6 +160,19 @@ describeScenes("a join token", __filename, [
         },
     },
     {
+        title: "updates its user data for a Node name and for labels that a kubelet may set, and reverts it",
+        start,
+        async play(scene) {
+            const { userData } = stateOf(scene);
+            const labels = { "node.kubernetes.io/lifecycle": "spot", "topology.kubernetes.io/zone": "a" };
+            await scene.up({ token: { labels, nodeNameCommand: "hostname -f" } });
+            assert.deepEqual(stepsOf(scene), ["update"]);
+            assert.match(stateOf(scene).userData, /--labels=node\S+=spot,topology\S+=a\n[^]*'hostname -f'/);
+            await scene.up();
+            assert.equal(stateOf(scene).userData, userData);
+        },
+    },
+    {
         title: "is refused for bad inputs and on MKE, before any token is issued",
         start: WITHOUT_TOKEN,
         async play(scene) {
@@ -172,6 +185,9 @@ describeScenes("a join token", __filename, [
                 [{ k0s: { checksums: { "k0s-v1.35.1+k0s.0-amd64": "0".repeat(64) } } }, /has no entry/],
                 [{ kubeletRootDir: "/srv/node", dataDir: "/srv/node/k0s" }, /must not contain dataDir/],
                 [{ installFlags: ["--profile=typo"] }, /no such worker profile/],
+                [{ installFlags: ["--unknown-flag"] }, /k0s rejects `installFlags`: unknown flag: --unknown-flag/],
+                [{ installFlags: ["--kubelet-extra-args=--hostname-override=a"] }, /use nodeNameCommand/],
+                [{ labels: { "mynode.kubernetes.io/a": "" } }, /cannot set labels/],
                 [{ environment: { LONG: "x".repeat(6000) } }, /16 KiB/],
             ];
             for (const [token, error] of mistakes) assert.match(await scene.tryUp({ token }), error);
