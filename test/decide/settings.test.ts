@@ -37,6 +37,28 @@ describe("the effect of a changed k0s setting", () => {
         ],
         ["the kubelet's own flag for its directory", {}, kubelet("--v=2 --root-dir '/mnt'"), ["node", "node", "fixed"]],
         ["the kubelet's current directory", {}, kubelet("--root-dir=/var/lib/k0s/kubelet"), ["node"]],
+        [
+            "another Service range in an argument",
+            {},
+            config({ api: { extraArgs: { "service-cluster-ip-range": "10.32.0.0/16" } } }),
+            ["fixed"],
+        ],
+        [
+            "another pod range in a flag",
+            {},
+            { installFlags: ["--kube-controller-manager-extra-args=--cluster-cidr=10.32.0.0/16"] },
+            ["fixed", "node"],
+        ],
+        [
+            "the current pod range in an argument",
+            config({ network: { podCIDR: "10.32.0.0/16" } }),
+            config({
+                network: { podCIDR: "10.32.0.0/16" },
+                controllerManager: { extraArgs: { "cluster-cidr": "10.32.0.0/16" } },
+            }),
+            [],
+        ],
+        ["Calico's overlay", {}, config({ network: { calico: { overlay: "Never", mode: "vxlan" } } }), ["none"]],
         ["adding encryption", {}, encrypted, ["node"]],
         ["removing encryption", encrypted, {}, ["fixed"]],
         ["disabling CoreDNS", {}, { installFlags: ["--disable-components=coredns"] }, ["none"]],
@@ -54,6 +76,11 @@ describe("the effect of a changed k0s setting", () => {
                 compareSettingValues(before, after).map(({ effect }) => effect),
                 effects,
             ));
+
+    it("includes a warning about the IP pool for Calico's mode", () => {
+        const changes = compareSettingValues({}, config({ network: { calico: { mode: "bird" } } }));
+        assert.match(settingWarnings(changes).join(), /IPPool/);
+    });
 
     it("fails a preview only if the program shows both values of a fixed setting", () => {
         const [one, other, unknown, removed] = ["10.1.0.0/16", "10.2.0.0/16", UNKNOWN, null].map((podCIDR) =>

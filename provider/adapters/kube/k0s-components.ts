@@ -1,5 +1,6 @@
 /** Reads the state of what k0s's leader deploys from its configuration. */
 import { createHash } from "node:crypto";
+import { parseGoDuration } from "../../basics/go-duration";
 import type { ClusterDns, SystemRollout } from "../../model/system-pods";
 import { JsonReader } from "./json-reader";
 import type { CustomKind, KubeRequester } from "./requester";
@@ -11,6 +12,7 @@ export const TAKEOVER_ANNOTATION = "pulumi-mke/takeover";
 export const CHARTS: CustomKind = { group: "helm.k0sproject.io", version: "v1beta1", plural: "charts" };
 /** k0s's own workloads are in this namespace. Those in other namespaces come from users' manifests. */
 const NAMESPACE_PATH = "namespaces/kube-system";
+const DEFAULT_CHART_TIMEOUT_SECONDS = 600;
 
 export async function listSystemRollouts(requester: KubeRequester): Promise<SystemRollout[]> {
     const query = { labelSelector: STACK_LABEL };
@@ -86,9 +88,15 @@ export function parseChartRollout(json: unknown): SystemRollout {
     // Helm quotes the values that it rejects, which may be secret.
     const error = status.string("error")?.replace(/"(?:[^"\\]|\\.)*"/g, '"…"');
     const isApplied = hasVersion && status.string("valuesHash") === valuesHash && !metadata.has("deletionTimestamp");
+    // An error stays during the next attempt. A takeover always begins with "unsupported status deployed".
+    const isInProgress = error
+        ? status.string("valuesHash") !== valuesHash || error.startsWith("unsupported status deployed")
+        : !isApplied;
+    const timeoutSeconds = parseGoDuration(spec.string("timeout") ?? "") || DEFAULT_CHART_TIMEOUT_SECONDS;
     return {
         name: `Chart/${release}`,
         waitsFor: error || (isApplied ? undefined : "k0s has not applied it yet"),
+        ...(isInProgress && { timeoutSeconds }),
     };
 }
 

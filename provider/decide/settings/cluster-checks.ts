@@ -8,7 +8,7 @@ import { parseJsonObject } from "../../model/raw-object";
 import type { SystemRollout } from "../../model/system-pods";
 import { nonPassingChecks } from "../state/health";
 import type { SettingChange } from "../../model/settings/changes";
-import { LOCAL_BALANCER, isBelowAny } from "../../model/settings/table";
+import { AGENT_PORT, LOCAL_BALANCER, isBelowAny } from "../../model/settings/table";
 
 /** Only the holder of this Lease applies k0s's manifests. */
 export const LEADER_LEASE = "k0s-endpoint-reconciler";
@@ -47,11 +47,24 @@ export function clusterHealthOf(
     return health;
 }
 
+/**
+ * `samples` holds the checks that did not pass, at successive times before a change. Returns those that still fail, or
+ * have failed on two occasions. One brief failure, as after another controller's restart, excuses nothing.
+ */
+export function findUnsteadyChecks(samples: readonly NodeHealth[]): NodeHealth {
+    const countOnsets = (check: string): number =>
+        samples.filter((sample, index) => check in sample && samples[index - 1]?.[check] === undefined).length;
+    return filterHealth(
+        Object.fromEntries(samples.flatMap((sample) => Object.entries(sample))),
+        (check) => samples.at(-1)?.[check] !== undefined || countOnsets(check) > 1,
+    );
+}
+
 /** The checks that these changes fail on purpose, or until the workers have restarted. */
 export function listExemptChecks(changes: readonly SettingChange[]): string[] {
-    const names = changes.map(({ name }) => name);
+    const names = changes.flatMap(({ name, effect }) => (name === AGENT_PORT && effect !== "workers" ? [] : name));
     const exemptions: Readonly<Record<string, readonly string[]>> = {
-        "DaemonSet/konnectivity-agent": [LOCAL_BALANCER, "--disable-components[konnectivity-server]"],
+        "DaemonSet/konnectivity-agent": [LOCAL_BALANCER, AGENT_PORT, "--disable-components[konnectivity-server]"],
         "Lease/kube-scheduler": ["--disable-components[kube-scheduler]", "spec.scheduler.extraArgs.leader-elect"],
         "Lease/kube-controller-manager": [
             "--disable-components[kube-controller-manager]",

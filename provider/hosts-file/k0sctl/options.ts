@@ -1,11 +1,9 @@
 /** Translates k0sctl's `spec.options`. Only values that the file states are carried over, not k0sctl's defaults. */
+import { parseGoDuration } from "../../basics/go-duration";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { RawObject } from "../../model/raw-object";
 import { type HostEntry, undefinedIfEmpty } from "../host-list";
 import type { Field } from "./field";
-
-const SECONDS_PER_UNIT: Readonly<Record<string, number>> = { h: 3600, m: 60, s: 1, ms: 0.001 };
-const DURATION_PART = /(\d+(?:\.\d+)?)(ms|h|m|s)/g;
 
 /**
  * k0sctl's equivalents of the `kubectl drain` flags. pulumi-mke always drains as if these options were true. Each value
@@ -54,14 +52,7 @@ function readDrain(drain: Field): RawObject {
 /** A Go duration, in whole seconds. k0sctl treats zero as not set. */
 function readDurationSeconds(field: Field): number | undefined {
     // `resolveNow` returns the field's text with environment variables substituted.
-    const text = field.resolveNow();
-    const unparsedText = text.replace(DURATION_PART, "");
-    if (unparsedText !== "" && unparsedText !== "0") {
-        field.warn(`${field.name} is ignored: it is not a duration such as 90s or 5m`);
-        return undefined;
-    }
-    const parts = [...text.matchAll(DURATION_PART)].map(
-        ([, amount, unit = ""]) => Number(amount) * (SECONDS_PER_UNIT[unit] ?? 0),
-    );
-    return Math.ceil(parts.reduce((sum, part) => sum + part, 0)) || undefined;
+    const seconds = parseGoDuration(field.resolveNow());
+    if (seconds === undefined) field.warn(`${field.name} is ignored: it is not a duration such as 90s or 5m`);
+    return seconds || undefined;
 }

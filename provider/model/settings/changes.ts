@@ -5,8 +5,10 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { shellQuoteIfNeeded } from "../../basics/shell";
 import { containsUnknown, isMissing, isObject } from "../raw-object";
 import {
+    AGENT_PORT,
     ALLOW_SETTINGS_ENV,
     DEFAULT_VALUES,
+    LOCAL_BALANCER_ENABLED,
     type SettingEffect,
     type SettingRow,
     findSettingRow,
@@ -22,7 +24,12 @@ export interface SettingChange extends Pick<SettingRow, "effect" | "note" | "cut
 
 /** Compares two complete configurations, such as a host's files before and after an edit. */
 export function compareSettingValues(before: SettingSources, after: SettingSources): SettingChange[] {
-    return listDifferences(effectiveValuesOf(before), effectiveValuesOf(after));
+    const values = effectiveValuesOf(after);
+    return listDifferences(effectiveValuesOf(before), values).map((change) =>
+        change.name === AGENT_PORT && !values.has(LOCAL_BALANCER_ENABLED)
+            ? { name: AGENT_PORT, effect: "cluster" }
+            : change,
+    );
 }
 
 /**

@@ -33,6 +33,11 @@ export const LOCAL_BALANCER = "spec.network.nodeLocalLoadBalancing";
 export const LOCAL_BALANCER_ENABLED = `${LOCAL_BALANCER}.enabled`;
 /** May be added but not removed, not even by a rollback, because objects may already be encrypted. */
 export const ENCRYPTION = "spec.api.extraArgs.encryption-provider-config";
+/** Workers load it only for their node-local load balancers. */
+export const AGENT_PORT = "spec.konnectivity.agentPort";
+/** These arguments override the ranges in `spec.network`. */
+export const SERVICE_RANGE_ARGUMENT = "spec.api.extraArgs.service-cluster-ip-range";
+export const POD_RANGE_ARGUMENT = "spec.controllerManager.extraArgs.cluster-cidr";
 export const WORKER_PROFILES = "spec.workerProfiles";
 
 /** An environment variable with the names of the `fixed` settings that one run may change. */
@@ -46,6 +51,8 @@ const disabled = (names: string): string[] => names.split(" ").map((name) => `--
 export const SHARED_FIXED_SETTINGS = [
     ...below("spec.network.", "serviceCIDR podCIDR clusterDomain dualStack primaryAddressFamily provider"),
     "spec.api.extraArgs.etcd-prefix",
+    SERVICE_RANGE_ARGUMENT,
+    POD_RANGE_ARGUMENT,
     ENCRYPTION,
 ];
 
@@ -53,7 +60,11 @@ export const SHARED_FIXED_SETTINGS = [
 const ROWS: readonly SettingRow[] = [
     {
         effect: "fixed",
-        names: below("spec.network.", "serviceCIDR podCIDR dualStack primaryAddressFamily"),
+        names: [
+            ...below("spec.network.", "serviceCIDR podCIDR dualStack primaryAddressFamily"),
+            SERVICE_RANGE_ARGUMENT,
+            POD_RANGE_ARGUMENT,
+        ],
         note: "existing Nodes, pods and Services keep their addresses",
     },
     { effect: "fixed", names: ["spec.network.clusterDomain"], note: "running pods keep searching the old domain" },
@@ -108,6 +119,11 @@ const ROWS: readonly SettingRow[] = [
         when: "added",
         note: "the DaemonSet may stay; remove it with `kubectl -n kube-system delete daemonset kube-proxy`",
     },
+    {
+        effect: "none",
+        names: ["spec.network.calico.overlay"],
+        note: "it applies only to a new IP pool; also set `ipipMode` or `vxlanMode` in Calico's IPPool objects",
+    },
 
     { effect: "registration", names: flags("labels taints no-taints") },
 
@@ -116,6 +132,7 @@ const ROWS: readonly SettingRow[] = [
         names: [
             EXTERNAL_ADDRESS,
             LOCAL_BALANCER_ENABLED,
+            AGENT_PORT,
             ...below(`${LOCAL_BALANCER}.envoyProxy.`, "apiServerBindPort konnectivityServerBindPort"),
             ...below(`${LOCAL_BALANCER}.traefik.`, "apiServerBindPort konnectivityServerBindPort"),
         ],
@@ -128,7 +145,17 @@ const ROWS: readonly SettingRow[] = [
         note: "a node whose `--profile` names this profile cannot start once it is removed",
     },
     { effect: "workers", names: [WORKER_PROFILES, LOCAL_BALANCER, "spec.featureGates", "spec.images.pause"] },
+    {
+        effect: "workers",
+        names: ["spec.images.repository"],
+        note: "k0s's own pods change on all nodes at once, so the registry must already have their images",
+    },
 
+    {
+        effect: "cluster",
+        names: ["spec.network.calico.mode"],
+        note: "existing IP pools keep their encapsulation, so traffic between nodes FAILS until `ipipMode` and `vxlanMode` in Calico's IPPool objects match",
+    },
     {
         effect: "cluster",
         names: ["spec.extensions.helm.charts"],
@@ -144,10 +171,7 @@ const ROWS: readonly SettingRow[] = [
     {
         effect: "cluster",
         names: [
-            ...below(
-                "spec.",
-                "images extensions.helm metricsServer konnectivity.externalAddress konnectivity.agentPort",
-            ),
+            ...below("spec.", "images extensions.helm metricsServer konnectivity.externalAddress"),
             ...below("spec.network.", "kubeProxy kuberouter calico coreDNS"),
             ...flags("disable-components enable-metrics-scraper enable-dynamic-config"),
         ],
@@ -196,12 +220,14 @@ export function isClusterWideField(name: string): boolean {
     return name.startsWith("spec.") && !isBelowAny(name, FILE_ONLY_FIELDS);
 }
 
-/** Whether the setting needs a restart even with dynamic configuration. Konnectivity's ports are read from both places. */
+/** Whether the setting needs a restart even with dynamic configuration. Konnectivity's ports and the feature gates are read from both places. */
 export function isReadAtStart(name: string): boolean {
-    return !isClusterWideField(name) || isBelowAny(name, below("spec.konnectivity.", "adminPort agentPort"));
+    return (
+        !isClusterWideField(name) || isBelowAny(name, [AGENT_PORT, "spec.konnectivity.adminPort", "spec.featureGates"])
+    );
 }
 
-/** k0s's defaults for the settings whose change is refused or reaches the workers. Writing one out is no change. */
+/** k0s's defaults for the settings whose change is refused, has a warning or reaches the workers. Writing one out is no change. */
 export const DEFAULT_VALUES: ReadonlyMap<string, unknown> = new Map(
     Object.entries({
         "spec.api.port": 6443,
@@ -216,6 +242,9 @@ export const DEFAULT_VALUES: ReadonlyMap<string, unknown> = new Map(
         "spec.network.dualStack.IPv6podCIDR": "",
         "spec.network.dualStack.IPv6serviceCIDR": "",
         "spec.network.kubeProxy.disabled": false,
+        "spec.network.calico.mode": "vxlan",
+        "spec.network.calico.overlay": "Always",
+        [AGENT_PORT]: 8132,
         [EXTERNAL_ADDRESS]: "",
         [LOCAL_BALANCER_ENABLED]: false,
         [`${LOCAL_BALANCER}.type`]: "EnvoyProxy",

@@ -5,7 +5,7 @@ import { formatPath, listFields } from "../config-fields";
 import { allFlagValues, flagNames, listDisabledComponents, DATA_DIR, KUBELET_EXTRA_ARGS } from "../flags";
 import { parseRawArgs } from "../raw-args";
 import { UNKNOWN, objectOrEmpty, stringify } from "../raw-object";
-import { DEFAULT_VALUES } from "./table";
+import { DEFAULT_VALUES, POD_RANGE_ARGUMENT, SERVICE_RANGE_ARGUMENT } from "./table";
 
 /** Either a node's inputs, or the content of its files. */
 export interface SettingSources {
@@ -34,9 +34,14 @@ export function declaredValuesOf({ k0sConfig, installFlags, environment }: Setti
                 value: argument,
             })),
         );
-    return new Map([
+    const args = Array.isArray(installFlags) ? installFlags.map(stringify) : [];
+    // k0s.yaml overrides this flag, in which the dashes are optional.
+    const managerArgs = allFlagValues(args, "--kube-controller-manager-extra-args").join(" ");
+    const podRange = /\bcluster-cidr=([^\s"']+)/.exec(managerArgs)?.[1];
+    return new Map<string, unknown>([
+        ...(podRange === undefined ? [] : [[POD_RANGE_ARGUMENT, podRange] as const]),
         ...[...fields, ...rawArgs].map(({ path, value }) => [formatPath(path), value] as const),
-        ...flagValuesOf(Array.isArray(installFlags) ? installFlags.map(stringify) : []),
+        ...flagValuesOf(args),
     ]);
 }
 
@@ -66,14 +71,26 @@ function parseArguments(list: unknown): (readonly [name: string, value: string])
 export function effectiveValuesOf(sources: SettingSources): SettingValues {
     const declared = declaredValuesOf(sources);
     const dataDir = stringify(declared.get("--data-dir") ?? sources.dataDir ?? DATA_DIR);
+    const family = isIPv6(stringify(declared.get("spec.api.address"))) ? "IPv6" : "IPv4";
     const defaults = new Map([
         ...DEFAULT_VALUES,
         ["--kubelet-root-dir", sources.kubeletRootDir ?? `${dataDir}/kubelet`],
         ["spec.storage.etcd.extraArgs.data-dir", `${dataDir}/etcd`],
-        ["spec.network.primaryAddressFamily", isIPv6(stringify(declared.get("spec.api.address"))) ? "IPv6" : "IPv4"],
+        ["spec.network.primaryAddressFamily", family],
+        [SERVICE_RANGE_ARGUMENT, rangesOf(declared, "serviceCIDR", family)],
+        [POD_RANGE_ARGUMENT, rangesOf(declared, "podCIDR", family)],
     ]);
     const values = [...declared].map(([name, value]) => [name, normalize(name, value)] as const);
     return new Map(values.filter(([name, value]) => value !== null && value !== defaults.get(name)));
+}
+
+/** The argument that k0s derives from `spec.network`, with the primary address family first. */
+function rangesOf(declared: SettingValues, field: "serviceCIDR" | "podCIDR", defaultFamily: string): string {
+    const read = (name: string): unknown =>
+        declared.get(`spec.network.${name}`) ?? DEFAULT_VALUES.get(`spec.network.${name}`);
+    if (read("dualStack.enabled") !== true) return stringify(read(field));
+    const ranges = [read(field), read(`dualStack.IPv6${field}`)].map(stringify);
+    return ((read("primaryAddressFamily") ?? defaultFamily) === "IPv6" ? ranges.reverse() : ranges).join(",");
 }
 
 function normalize(name: string, value: unknown): unknown {

@@ -17,6 +17,7 @@ import {
     LEADER_LEASE,
     clusterHealthOf,
     findHarm,
+    findUnsteadyChecks,
     listExemptChecks,
     parseClusterBaseline,
 } from "../../decide/settings/cluster-checks";
@@ -39,6 +40,9 @@ const SETTLE_TIME = 10_000;
 const DNS_RELOAD_TIME = 135_000;
 /** How long an outage may last before the settings are blamed. A rollout that harms no one gets `timeouts.ready`. */
 const OUTAGE_LIMIT = 60_000;
+const UNSTEADY_WATCH_TIME = 60_000;
+/** A chart's timeout does not cover its download. */
+const CHART_MARGIN = 60_000;
 const POLL_INTERVAL = 2000;
 
 export interface ClusterTrial extends ObservationScope, ClusterBaseline {
@@ -82,7 +86,7 @@ export const beginClusterTrial = stage(
         const baseline = { ...before, tolerated, ...(inherited.length === 0 && { operationId: id }) };
         await operation.heldLock.assertHeld();
         await cluster.kube.annotateCluster({ [CLUSTER_BASELINE_ANNOTATION]: JSON.stringify(baseline) });
-        if (namesWithEffect(changes, "cluster").length > 0) {
+        if (namesWithEffect(changes, "cluster", "workers").length > 0) {
             const unchecked = collectReasons(filterHealth(problems, (check) => before.tolerated.includes(check)));
             if (dnsConfigVersion !== undefined && scope.sources.size === 0 && scope.nodeNames.length > 0)
                 log.warn(
@@ -112,20 +116,25 @@ async function selectScope(operation: HostOperation): Promise<ObservationScope> 
     return { nodeNames: nodes.map(({ name }) => name), sources };
 }
 
-/** A check that fails only briefly, as after the previous controller's restart, must not be excused for the whole change. */
+/** Watches the cluster before the change, and for longer if the outcome of a check changes meanwhile. */
 async function findLastingProblems(
     { cluster }: HostOperation,
     scope: ObservationScope,
 ): Promise<Pick<ClusterBaseline, "dnsConfigVersion"> & { readonly problems: NodeHealth }> {
     const first = await observeCluster(cluster, scope);
-    let problems = nonPassingChecks(clusterHealthOf(first));
-    const deadline = Deadline.after(SETTLE_TIME);
-    while (Object.keys(problems).some((check) => !check.startsWith("Node/")) && !deadline.expired) {
+    const initial = nonPassingChecks(clusterHealthOf(first));
+    const samples = [initial];
+    const isWatched =
+        `Lease/${LEADER_LEASE}` in first.leases || Object.keys(initial).some((check) => !check.startsWith("Node/"));
+    let watch = Deadline.after(isWatched ? SETTLE_TIME : 0);
+    const longWatch = Deadline.after(UNSTEADY_WATCH_TIME);
+    while (!watch.expired) {
         await sleep(POLL_INTERVAL);
         const latest = nonPassingChecks(clusterHealthOf(await observeCluster(cluster, scope)));
-        problems = filterHealth(problems, (check) => check in latest);
+        if (!isDeepStrictEqual(Object.keys(latest), Object.keys(initial))) watch = longWatch;
+        samples.push(latest);
     }
-    return { dnsConfigVersion: first.dnsConfigVersion, problems };
+    return { dnsConfigVersion: first.dnsConfigVersion, problems: findUnsteadyChecks(samples) };
 }
 
 /** Waits until the cluster has passed its checks for a while, and then ends the trial. */
@@ -177,6 +186,7 @@ function watchCluster(
     const { cluster, clusterFacts, inputs, target } = operation;
     const timeout = inputs.timeouts.ready * 1000;
     const seenStates = new Set<string>();
+    const chartDeadlines = new Map<string, Deadline>();
     let first: ClusterObservation | undefined;
     let settling: Deadline | undefined;
     let outage: Deadline | undefined;
@@ -198,6 +208,13 @@ function watchCluster(
         ]);
         if (!seenStates.has(state)) deadline.extendTo(Math.max(timeout, SETTLE_TIME + POLL_INTERVAL));
         seenStates.add(state);
+        for (const { name, timeoutSeconds } of rollouts) {
+            if (timeoutSeconds === undefined || !(name in harm)) continue;
+            const own = chartDeadlines.get(name) ?? Deadline.after(timeoutSeconds * 1000 + CHART_MARGIN);
+            chartDeadlines.set(name, own);
+            // Extend in small steps, so that a chart that fails early is not given its whole timeout.
+            if (!own.expired) deadline.extendTo(CHART_MARGIN);
+        }
 
         const what = describe(operation, collectReasons(harm));
         const isOutage = !isRecovery && Object.keys(findHarm(failingChecks(harm), trial.inherited)).length > 0;
