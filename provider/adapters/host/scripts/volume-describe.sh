@@ -13,7 +13,7 @@ for tool in tar find sed join sync; do
     *) printf 'lacks GNU %s\n' "$tool" ;;
     esac
 done
-have flock || echo 'lacks flock'
+for tool in flock gzip b2sum; do have "$tool" || printf 'lacks %s\n' "$tool"; done
 
 if [ ! -e "$DIRECTORY" ] && [ ! -L "$DIRECTORY" ]; then
     content=missing
