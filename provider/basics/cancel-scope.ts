@@ -35,6 +35,10 @@ export function throwIfCancelled(stage: string, { isReversible }: { readonly isR
     throw new CancelledError({ stage, host: scope.host, what: "the run was cancelled", advice });
 }
 
+export function isCancelled(): boolean {
+    return scopes.getStore()?.isCancelled() === true;
+}
+
 /** Records that the node has been changed. From here on, the operation completes despite Ctrl-C. */
 export function markNodeChanged(): void {
     const scope = scopes.getStore();

@@ -11,6 +11,7 @@ import type { HostOperation } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { commandDeadline } from "../timing";
 import { settingsRefusal } from "./settings-refusal";
+import { isCancelled } from "../../basics/cancel-scope";
 
 interface Takeover extends ChartEdit, TakeoverPlan {
     readonly chart: ChartObject | undefined;
@@ -125,7 +126,14 @@ export async function settleTakeovers(operation: HostOperation): Promise<void> {
     for (const chart of charts) {
         const end = decideTakeoverEnd(chart, configs);
         await heldLock.assertHeld();
-        if (end === "complete") await cluster.kube.helm.unprotect(chart);
+        // After Ctrl-C, the user may revert the edit without knowing that it has taken effect.
+        if (end === "complete" && !isCancelled()) {
+            await cluster.kube.helm.unprotect(chart);
+            const { namespace, name } = chart.release;
+            log.warn(
+                `k0s now manages the Helm release ${namespace}/${name}: dropping its chart, also in a revert, uninstalls it`,
+            );
+        }
         if (end === "abandon") await cluster.kube.helm.deleteKeepingRelease(chart);
         if (!listsChart(configs[0], chart.release)) log.warn(describeKeptRelease(chart.release));
     }

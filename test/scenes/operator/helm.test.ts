@@ -89,6 +89,17 @@ describeScenes("undoing an edit of k0s's settings", __filename, [
         },
     },
     {
+        title: "a release survives the revert of a takeover that took effect despite Ctrl-C",
+        start: ONE,
+        async play(scene) {
+            const { helm } = await deploy(scene);
+            scene.once(isStart, scene.cancel);
+            await scene.tryUp(withSpec(DB));
+            await scene.up();
+            assert.deepEqual([helm.uninstalled, holdersOf(scene, "example/db")], [[], []]);
+        },
+    },
+    {
         title: "a corrected takeover upgrades the release, and dropping the chart afterwards uninstalls it",
         start: THREE,
         async play(scene) {
@@ -96,6 +107,7 @@ describeScenes("undoing an edit of k0s's settings", __filename, [
             await scene.tryUp(withSpec(MISSING_DB));
             await scene.up(withSpec(DB));
             assert.deepEqual([helm.uninstalled, helm.history("db").length], [[], 2]);
+            assert.match(scene.warnings, /dropping its chart, also in a revert, uninstalls it/);
             await scene.up();
             assert.deepEqual(helm.uninstalled, ["db"]);
         },
