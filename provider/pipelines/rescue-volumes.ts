@@ -4,7 +4,7 @@
  *
  * copy → stop the containers → delete their pods → copy the changes and verify → switch the volumes → the pods start
  */
-import { throwIfCancelled } from "../basics/cancel-scope";
+import { isCancelled } from "../basics/cancel-scope";
 import { MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import type { NodeObject } from "../model/cluster";
 import type { MoveRecord } from "../model/volume-moves";
@@ -30,11 +30,13 @@ export async function rescueVolumes(operation: HostOperation, node: NodeObject):
         if (!(error instanceof MkeError)) throw error;
         await operation.heldLock.assertHeld();
         await undoMoves(operation);
-        throwIfCancelled("moving volumes", { isReversible: true });
-        if (policy.protection === "none")
+        if (policy.protection === "none" && !isCancelled())
             return operation.log.warn(`the removal strands the volumes that have not moved: ${reasonOf(error)}`);
+        // The revert of a replacement is a create, which adopts only a running node.
+        const needsStart = operation.kind === "worker" && policy.kind === "replacement";
+        const revertAdvice = needsStart ? " Before you revert the change, run `k0s start` on the host." : "";
         const advised = error.withAddedAdvice(
-            `The host is not erased, and the next run continues the move. Only if the data is no longer needed, run ${overrideCommand(operation)}.`,
+            `The host is not erased, and the next run continues the move. Only if the data is no longer needed, run ${overrideCommand(operation)}.${revertAdvice}`,
         );
         throw await blameLostTargets(operation, advised);
     }

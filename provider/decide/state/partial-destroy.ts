@@ -2,17 +2,26 @@
  * A run that shows the provider no program may destroy the whole cluster, or only remove one worker with `--target`.
  * Applications need protection only if their cluster stays (safety.md 38).
  */
-import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
+import { type ClusterFacts, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { NodeDeleteContext, PartialDestroy } from "../../model/handover";
 import { stackOfOwner } from "../../model/owner";
 import { type Selection, selectsNode } from "../../model/selection";
-import { recordedControllers, type RecordedNode, recordedWorkers } from "./recorded-nodes";
+import { recordedControllers, recordedWorkers } from "./recorded-nodes";
+import { type DepartingNode, parseLifecycle } from "../../model/intent";
+import type { RawObject } from "../../model/raw-object";
 
-/** Undefined if nothing shows that the cluster stays. `selection` is undefined if the CLI's arguments are unknown. */
+/** Each is undefined if it cannot be read. */
+export interface CommandFacts {
+    readonly selection: Selection | undefined;
+    /** The outputs of the stack's resources in this cluster. Secrets are encrypted. */
+    readonly stored: readonly RawObject[] | undefined;
+}
+
+/** Undefined if nothing shows that the cluster stays. */
 export function findPartialDestroy(
     { node, deletedNodes }: Pick<NodeDeleteContext, "node" | "deletedNodes">,
     cluster: ClusterFacts,
-    selection: Selection | undefined,
+    { selection, stored }: CommandFacts,
 ): PartialDestroy | undefined {
     const { helperController: helper, members } = cluster;
     const isOwn = (owner = ""): boolean => stackOfOwner(owner) === stackOfOwner(node.owner);
@@ -44,19 +53,36 @@ export function findPartialDestroy(
         if (skipped !== undefined) return `\`--target\` or \`--exclude\` leaves out ${skipped.nodeName}`;
         const kept = others.find(({ lifecycle }) => lifecycle?.protect ?? lifecycle?.retainOnDelete);
         if (kept !== undefined) return `${kept.nodeName} has \`protect\` or \`retainOnDelete\``;
-        // Earlier releases did not record an `onDestroy` that was set later, so their record is only a last resort.
-        const mayEnd = (one: RecordedNode): boolean =>
-            one.mayEndCluster ?? (selection !== undefined || permitsDestroy(one));
-        if (controllers.some(mayEnd) || deletedNodes.some(({ lifecycle }) => lifecycle?.resetsOnDestroy))
-            return undefined;
-        return 'no controller has `onDestroy` or `onLastController` set to "reset"';
+        // The annotations are second best, because an `onDestroy` that was set during an outage is missing there.
+        const mayEnd =
+            stored?.some(mayEndCluster) ??
+            (controllers.some(permitsDestroy) || deletedNodes.some(({ lifecycle }) => lifecycle?.resetsOnDestroy));
+        if (!mayEnd) return 'no controller has `onDestroy` or `onLastController` set to "reset"';
+        const outsider = stored && findNodesOutside(stored, cluster).find(({ name }) => !deletedNames.has(name));
+        return outsider && `Node ${outsider.name} is not in the state of this stack`;
     };
     const evidence = findEvidence();
     if (evidence === undefined) return undefined;
     return { evidence, leavingNames: [...deletedNames, ...selected.map(({ nodeName }) => nodeName)] };
 }
 
+/** With `allowSkippedRemoval`, a controller may go together with its machine. */
+function mayEndCluster({ onLastController, allowSkippedRemoval, lifecycle }: RawObject): boolean {
+    return (
+        onLastController === "reset" ||
+        allowSkippedRemoval === true ||
+        parseLifecycle(lifecycle).resetsOnDestroy === true
+    );
+}
+
+/** The working Nodes that would keep the last controller. With a join token, the same run may terminate their machines. */
+function findNodesOutside(stored: readonly RawObject[], { nodes }: ClusterFacts): NodeObject[] {
+    if (stored.some(({ tokenId }) => tokenId !== undefined)) return [];
+    const known = new Set(stored.flatMap(({ nodeName, machineId }) => [nodeName, machineId]));
+    return nodes.filter(({ ready, name, machineId }) => ready && !known.has(name) && !known.has(machineId));
+}
+
 /** A control plane component permits it only with `onDestroy: "reset"`. A standalone controller is assumed to permit it. */
-export function permitsDestroy({ lifecycle }: RecordedNode): boolean {
+export function permitsDestroy({ lifecycle }: DepartingNode): boolean {
     return lifecycle?.component === undefined || lifecycle.resetsOnDestroy === true;
 }

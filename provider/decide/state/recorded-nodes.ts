@@ -16,7 +16,7 @@ import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
 
 /**
  * An EtcdMember annotation that describes the controller's resource as JSON: `owner`, `host`, `memberId`,
- * `lifecycle` (resource options such as `protect`), `mayEndCluster` and `defaults`.
+ * `lifecycle` (resource options such as `protect`) and `defaults`.
  */
 export const RESOURCE_ANNOTATION = "pulumi-mke/resource";
 
@@ -27,8 +27,7 @@ export const RESOURCE_ANNOTATION = "pulumi-mke/resource";
 export interface RecordedNode extends DepartingNode {
     /** True if `host` is the resource's `host` input. Otherwise it is the node's address inside the cluster. */
     readonly isHostFromProgram: boolean;
-    /** Whether it may be removed as the last controller. Releases up to 0.10.0 recorded neither this nor `defaults`. */
-    readonly mayEndCluster?: boolean;
+    /** Releases up to 0.10.0 did not record it. */
     readonly defaults?: string;
 }
 
@@ -85,7 +84,7 @@ function toRecordedController(etcdMember: EtcdMemberObject, { nodes }: ClusterFa
     const { name, peerAddress } = etcdMember;
     if (etcdMember.memberId === undefined || peerAddress === undefined) return undefined;
     const memberId = memberIdToHex(etcdMember.memberId);
-    const { owner, host, lifecycle, mayEndCluster, defaults } = parseResourceAnnotation(etcdMember, memberId);
+    const { owner, host, lifecycle, defaults } = parseResourceAnnotation(etcdMember, memberId);
     const node =
         nodes.find(({ addresses }) => haveCommonAddress(addresses, [peerAddress])) ??
         nodes.find((candidate) => candidate.name === name);
@@ -97,7 +96,6 @@ function toRecordedController(etcdMember: EtcdMemberObject, { nodes }: ClusterFa
             host,
             lifecycle: parseLifecycle(lifecycle),
             isHostFromProgram: true,
-            ...(typeof mayEndCluster === "boolean" && { mayEndCluster }),
             ...(typeof defaults === "string" && { defaults }),
         };
     }

@@ -134,7 +134,7 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });
             // The handover says which nodes, if any, take over this node's workloads.
-            const handover = handoverOf(run, state, round.facts, plan);
+            const handover = await handoverOf(run, state, round.facts, plan);
             const withdrawals = withdrawalsFor({ ...round, plan }, state);
             await removeNode(
                 { ...round, plan },

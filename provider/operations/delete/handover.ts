@@ -18,11 +18,9 @@ import type { ReconcileRound } from "../reconcile/task";
 import { deleteContextOf } from "./delete-context";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { k0sUnitOf } from "../../decide/state/scenario";
-import { readEngineArguments } from "../../adapters/local/engine-arguments";
-import { findPartialDestroy } from "../../decide/state/partial-destroy";
 import { hasVolumeRule } from "../../decide/workloads/rules";
-import { parseSelection, type Selection } from "../../model/selection";
 import { Deadline, waitFor } from "../../basics/deadline";
+import { readPartialDestroy } from "./partial-destroy";
 
 /** More than the default of `--node-monitor-grace-period`. */
 const NODE_MONITOR_SECONDS = 70;
@@ -31,11 +29,11 @@ const NODE_MONITOR_SECONDS = 70;
  * Collects what the workload checks need to know: which successors exist, and whether the node is still in service.
  * `state` holds the stored outputs of the node to delete.
  */
-export function handoverOf(run: Run, state: NodeOutputs, facts: Facts, plan: RemovePlan): Handover {
+export async function handoverOf(run: Run, state: NodeOutputs, facts: Facts, plan: RemovePlan): Promise<Handover> {
     const deleteContext = deleteContextOf(run, state);
     const successorInputs = run.program.findDeleteBeforeReplace(state)?.successor ?? {};
     const { kind, successors } = determineSuccessors(deleteContext, facts.cluster);
-    const partialDestroy = kind === "destroy" && findPartialDestroy(deleteContext, facts.cluster, readSelection());
+    const partialDestroy = kind === "destroy" && (await readPartialDestroy(run, deleteContext, facts.cluster));
     return {
         ...(partialDestroy ? { kind: "shrink", partialDestroy } : { kind }),
         successors,
@@ -49,11 +47,6 @@ export function handoverOf(run: Run, state: NodeOutputs, facts: Facts, plan: Rem
         // Undefined only if the program declares neither the node's resource nor its component.
         isStillDeclared: run.program.explicitDrain(state) !== undefined,
     };
-}
-
-function readSelection(): Selection | undefined {
-    const args = readEngineArguments();
-    return args && parseSelection(args, process.env);
 }
 
 export function conditionOf(facts: Facts, plan: RemovePlan): Pick<Handover, "isServing" | "hasHostAccess"> {

@@ -16,7 +16,7 @@ interface Context extends Pick<Operation, "cluster" | "inputs"> {
  * nor `retainOnDelete` (safety.md 25). The create of c4 cannot read c1's Pulumi state, so it reads this annotation.
  *
  * `owner` identifies the controller's resource. `lifecycle` holds those two resource options, and identifies the
- * control plane component that lists the controller. Workers read `mayEndCluster` and `defaults` when they are removed.
+ * control plane component that lists the controller. Workers of other stacks read `defaults`.
  */
 export async function recordResourceOptions(
     { cluster, clusterFacts, heldLock, inputs }: Context,
@@ -27,9 +27,8 @@ export async function recordResourceOptions(
     if (id === undefined) return;
     const cachedEtcdMember = clusterFacts.etcdMembers.find((candidate) => candidate.memberId === id);
     const existingRecord = cachedEtcdMember?.annotations[RESOURCE_ANNOTATION];
-    const { owner, host, defaults, onLastController } = inputs;
-    const mayEndCluster = lifecycle.resetsOnDestroy ?? onLastController === "reset";
-    const record = JSON.stringify({ owner, host, memberId, lifecycle, mayEndCluster, defaults });
+    const { owner, host, defaults } = inputs;
+    const record = JSON.stringify({ owner, host, memberId, lifecycle, defaults });
     // A controller without a component, an option or `defaults` needs no annotation, but an outdated one is corrected.
     const isNeeded = Object.keys(lifecycle).length > 0 || defaults !== undefined;
     if (existingRecord === record || (existingRecord === undefined && !isNeeded)) return;

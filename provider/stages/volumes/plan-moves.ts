@@ -34,7 +34,7 @@ import { readMisfit } from "./pod-fit";
 import { RIVAL_ADVICE } from "./rival-volumes";
 
 const NO_TARGET_ADVICE =
-    "Add a node that can take the pod and its volumes, or correct one of these, and run `pulumi up` again.";
+    "Add or prepare a node that stays, and that can take the pod and its volumes. Then repeat the command.";
 
 export interface MovePlan {
     readonly moves: PlannedMove[];

@@ -76,6 +76,15 @@ describeScenes("the volumes of a broken node", __filename, [
         await scene.up();
         await assertServesFrom(scene, db, "w1");
     }),
+    afterStop("serve again if a cancelled replacement is reverted as advised", async (scene, db) => {
+        scene.once(MOVE_STEPS["the last copy"], scene.cancel);
+        assert.match(await scene.tryUp(REPLACED), /cancelled.*`k0s start`/s);
+        scene.sim.getHost("w1").startService();
+        await scene.wait(30);
+        await scene.refresh();
+        await scene.up();
+        await assertServesFrom(scene, db, "w1");
+    }),
     ...[["w1"], ["w2"], ["w1", "w2"]].map((broken): SceneCase => ({
         title: `move with those of an ordered StatefulSet's other node, if k0s has stopped on ${broken.join(" and ")}`,
         start,

@@ -108,6 +108,30 @@ const WAYS: Record<string, Way> = {
         outcomes: REFUSED,
     },
     "a destroy without onDestroy": { start: { plane: {} }, leave: (scene) => scene.destroy(), outcomes: REFUSED },
+    "a destroy without onDestroy, whose state cannot be exported": {
+        start: { plane: {} },
+        leave: (scene) => scene.destroy({ failsExport: true }),
+        outcomes: REFUSED,
+    },
+    "a destroy beside a Node that no stack manages": {
+        async leave(scene) {
+            scene.sim.addJoinedNode("w6", "worker");
+            await scene.wait(60);
+            return scene.destroy();
+        },
+        outcomes: REFUSED,
+    },
+    "a destroy after onDestroy was added during an outage": {
+        start: { plane: {} },
+        async leave(scene) {
+            scene.sim.getHost("c1").powerOff();
+            await scene.up({ plane: { onDestroy: "reset" } });
+            scene.sim.getHost("c1").powerOn();
+            await scene.wait();
+            return scene.destroy();
+        },
+        outcomes: GIVEN_UP,
+    },
     "a destroy": { leave: (scene) => scene.destroy(), outcomes: GIVEN_UP },
     "a destroy with unknown arguments": {
         leave: (scene) => scene.destroy({ hidesArguments: true }),
