@@ -30,8 +30,10 @@ export async function rescueVolumes(operation: HostOperation, node: NodeObject):
         if (!(error instanceof MkeError)) throw error;
         await operation.heldLock.assertHeld();
         await undoMoves(operation);
-        if (policy.protection === "none" && !isCancelled())
-            return operation.log.warn(`the removal strands the volumes that have not moved: ${reasonOf(error)}`);
+        if (policy.protection === "none" && !isCancelled()) {
+            operation.log.warn(`the removal strands the volumes that have not moved: ${reasonOf(error)}`);
+            return;
+        }
         // The revert of a replacement is a create, which adopts only a running node.
         const needsStart = operation.kind === "worker" && policy.kind === "replacement";
         const revertAdvice = needsStart ? " Before you revert the change, run `k0s start` on the host." : "";

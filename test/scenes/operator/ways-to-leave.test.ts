@@ -200,7 +200,10 @@ function toScene(title: string, way: Way, hasRule: boolean): SceneCase {
             const uid = claimUid();
             const errors = await way.leave(scene);
             assert.match(errors, outcome === "refused" ? /data-db-0.* exists only on Node w1/ : /^$/);
-            if (outcome === "given up") return assert.match(scene.warnings, /strands data.*data-db-0/);
+            if (outcome === "given up") {
+                assert.match(scene.warnings, /strands data.*data-db-0/);
+                return;
+            }
             await scene.wait(90);
             assert.deepEqual([db.serving, db.claims.contents.staleReads, claimUid()], [1, [], uid]);
             assert.equal(db.nodes.includes("w1"), outcome !== "moved");
