@@ -51,6 +51,7 @@ import { drainInSlot } from "./drain";
 import { drainAndRemove } from "./drain-and-remove";
 import { clearUpgradeRecordIfDone } from "../stages/upgrade/progress";
 import { rescueVolumes } from "./rescue-volumes";
+import { rescuePolicyOf } from "../stages/workloads/overrides";
 
 /**
  * The remaining work of a controller's removal.
@@ -169,7 +170,7 @@ const tearDown = pipeline((operation: Operation, removal: ControllerRemoval, sho
     return [
         runOn(host, [verifySameEtcdCluster, stopDepartedController]),
         shortenLockLease,
-        node && runOn(host, step(rescueVolumes, node)),
+        node && rescuePolicyOf(operation) && runOn(host, step(rescueVolumes, node)),
         shouldDrainNow && node && steps.drain && step(drainInSlot, { isUpdate: false }),
         requireLockHeld,
         node && step(deleteNode, node),

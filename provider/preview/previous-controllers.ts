@@ -2,7 +2,7 @@
  * Finds the cluster of a control plane whose resources are new. If `hosts` changes from [c1, c2, c3] to [c4, c5, c6],
  * Pulumi creates c4 before it shows the provider any stored resource, so only the stack's state leads to c1.
  */
-import { selectPreviousControllers } from "../decide/plans/previous-controllers";
+import { selectPreviousControllers } from "../model/previous-controllers";
 import { expandControllers } from "../inputs/controllers";
 import { parseLifecycle } from "../model/intent";
 import { stackOfOwner } from "../model/owner";

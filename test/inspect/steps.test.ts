@@ -11,6 +11,8 @@ import { captureStages, TestCluster } from "../world/support/test-cluster";
 const HOOKS = { beforeAdd: ["true"], afterAdd: ["true"], beforeRemove: ["true"], afterRemove: ["true"] };
 /** At the same time as others. */
 const BESIDE = "deleting the EtcdMember";
+/** A removal adds these if the cluster stays, which `inspect` cannot know. */
+const PROTECTIVE = ["waiting for the new nodes' labels", "waiting for starting pods", "checking for losses"];
 
 describe("the steps of a dry run", function () {
     this.timeout("10m");
@@ -38,6 +40,10 @@ describe("the steps of a dry run", function () {
             const there = await reportOn(name, made.outs as NodeOutputs);
             assert.deepEqual([there.state, there.drift, there.update], ["as-described", [], NOTHING]);
             const removed = await captureStages(async () => TestCluster.providerFor(name).delete(made.id, made.outs));
+            for (const stage of PROTECTIVE) {
+                assert.ok(removed.includes(stage), stage);
+                removed.splice(removed.lastIndexOf(stage), 1);
+            }
             assertListed(there.delete, removed);
             assert.ok(removed.includes("running afterRemove"));
         });

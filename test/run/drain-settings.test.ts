@@ -56,7 +56,8 @@ describe("the drain settings of a delete", () => {
             { ...DEFAULTS, protection: "none" },
             { sameKind: pools, all: [...pools, { timeout: 900 }] },
         );
-        assert.deepEqual(drain, { ...DEFAULTS, protection: "standard", timeout: 900 });
+        // The default protection, which depends on the controllers' `defaults`.
+        assert.deepEqual(drain, { ...DEFAULTS, timeout: 900 });
     });
 });
 

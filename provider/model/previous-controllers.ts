@@ -1,6 +1,6 @@
-import { omitUndefined } from "../../basics/omit-undefined";
-import { findKeyInComponent, parseLifecycle } from "../../model/intent";
-import { type RawObject, stringify } from "../../model/raw-object";
+import { omitUndefined } from "../basics/omit-undefined";
+import { findKeyInComponent, parseLifecycle } from "./intent";
+import { type RawObject, stringify } from "./raw-object";
 
 /** What the stack's state records about a control plane. */
 export interface PreviousControllers {
