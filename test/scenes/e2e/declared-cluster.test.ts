@@ -57,6 +57,7 @@ describeEngine(
             const replace = [await engine.urnOf("cp-a")];
             assert.match(await refusalOf(scene, () => engine.up(forced, { replace })), /the program only replaces it/);
 
+            scene.sim.getHost("c2").failingScripts.set("install-service", "no space left on device");
             const blankHost = programOf(scene, { controllers: ["c2"], plane: RESET });
             assert.match(await refusalOf(scene, () => engine.up(blankHost, CONTINUE)), /it stays in the cluster/);
             assert.deepEqual(installed(scene), ["c1"]);
