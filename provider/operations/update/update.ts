@@ -83,13 +83,15 @@ async function liftRolloutTaints(run: Run, state: NodeOutputs, inputs: NodeInput
 /** The removal of a worker reads these inputs of a controller from the cluster. An outage must not keep them from being stored. */
 async function publishStoredInputs(run: Run, olds: NodeOutputs, inputs: NodeInputs): Promise<void> {
     if (inputs.role === "worker") return;
-    if (olds.defaults === inputs.defaults && olds.onLastController === inputs.onLastController) return;
+    const lifecycle = run.program.lifecycleOf(inputs);
+    const changesOnDestroy = lifecycle.component !== undefined && olds.onLastController !== inputs.onLastController;
+    if (olds.defaults === inputs.defaults && !changesOnDestroy) return;
     try {
         await observe(newNode(run, inputs, olds), async ({ cluster }) => {
             const clusterFacts = { etcdMembers: await cluster.kube.etcdMembers() };
             // No other resource writes this annotation, so it needs no lock.
             const context = { cluster, clusterFacts, inputs, heldLock: MARKER_ONLY_LOCK };
-            await recordResourceOptions(context, olds.memberId, run.program.lifecycleOf(inputs));
+            await recordResourceOptions(context, olds.memberId, lifecycle);
         });
     } catch (error) {
         logOf(inputs).warn(

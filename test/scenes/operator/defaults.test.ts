@@ -21,14 +21,15 @@ function assertUnmarked(scene: Scene): void {
 
 describeScenes('defaults: "v1"', __filename, [
     {
-        title: "changes nothing when it is set or removed",
+        title: "changes only the controller's annotation when it is set or removed",
         start: released,
         async play(scene) {
             const count = scene.sim.events.filter(isChange).length;
             await scene.up({ plane });
             assert.equal(scene.outcomes.length, 3);
             await scene.up();
-            assert.equal(scene.sim.events.filter(isChange).length, count);
+            const changes = scene.sim.events.filter(isChange).slice(count);
+            assert.match(changes.map(({ detail }) => `${detail};`).join(""), /^(PATCH \S+\/etcdmembers\/c1;){2}$/);
         },
     },
     {
