@@ -49,7 +49,8 @@ export function findPartialDestroy(
         const mayBeSkipped = others.filter(
             ({ kind }) => kind === "controller" || selection?.includesDependents !== true,
         );
-        const skipped = selection && mayBeSkipped.find((other) => !selected.includes(other));
+        const selectedNodes = new Set(selected);
+        const skipped = selection && mayBeSkipped.find((other) => !selectedNodes.has(other));
         if (skipped !== undefined) return `\`--target\` or \`--exclude\` leaves out ${skipped.nodeName}`;
         const kept = others.find(({ lifecycle }) => lifecycle?.protect ?? lifecycle?.retainOnDelete);
         if (kept !== undefined) return `${kept.nodeName} has \`protect\` or \`retainOnDelete\``;

@@ -129,9 +129,8 @@ export async function settleTakeovers(operation: HostOperation): Promise<void> {
         // After Ctrl-C, the user may revert the edit without knowing that it has taken effect.
         if (end === "complete" && !isCancelled()) {
             await cluster.kube.helm.unprotect(chart);
-            const { namespace, name } = chart.release;
             log.warn(
-                `k0s now manages the Helm release ${namespace}/${name}: dropping its chart, also in a revert, uninstalls it`,
+                `k0s now manages the Helm release ${formatRelease(chart.release)}: dropping its chart, also in a revert, uninstalls it`,
             );
         }
         if (end === "abandon") await cluster.kube.helm.deleteKeepingRelease(chart);
