@@ -76,8 +76,12 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
             if (!report.addFindings(planSummary, await runChecks(plan, unknownInputs), forecastContext)) return false;
             if (drainsNode(plan)) {
                 const isRemoval = plan.kind === "rebuild";
-                // `blockers`, such as an unhealthy cluster, may postpone the update and its drain to a later run.
-                const isTentative = plan.kind === "update-in-place" && plan.blockers.length > 0;
+                // A blocker postpones the drain to a later run, unless an earlier step, such as the controllers'
+                // upgrade, clears it.
+                const isTentative =
+                    plan.kind === "update-in-place" &&
+                    plan.blockers.length > 0 &&
+                    forecastContext.earlierSteps.length === 0;
                 // An upgrade never continues after a failed drain.
                 const settings = isRemoval ? inputs.drain : { ...inputs.drain, onFailure: "fail" as const };
                 const drain = { nodeName, settings, isRemoval, inputs };
