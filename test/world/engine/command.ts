@@ -1,4 +1,4 @@
-/** One `pulumi up` or `pulumi refresh`. Each command has a new provider process, which remembers nothing of earlier commands. */
+/** One preview, update or refresh. Each command has a new provider process, which remembers nothing of earlier commands. */
 import { Queue } from "../../../provider/basics/queue";
 import { ProviderProcess } from "./provider-process";
 import type { Patch } from "./simulated-process";

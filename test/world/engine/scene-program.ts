@@ -9,7 +9,7 @@ import {
     type MkeWorkerPoolArgs,
 } from "pulumi-mke";
 import type { Simulation } from "../sim";
-import { register, type Registrations } from "./sdk-program";
+import { type Phase, register, type Registrations } from "./sdk-program";
 import { connectionVia } from "./setup";
 import type { Stack } from "./stack";
 
@@ -50,7 +50,12 @@ export function hostsOf(program: SceneProgram): string[] {
     return [...namesIn(program.cp), ...workersOf(program)];
 }
 
-export function registerProgram(sim: Simulation, stack: Stack, program: SceneProgram): Promise<Registrations> {
+export function registerProgram(
+    sim: Simulation,
+    stack: Stack,
+    program: SceneProgram,
+    phase?: Phase,
+): Promise<Registrations> {
     const { cp, pools = {}, all, plane, args, per, token } = program;
     const entryOf = (name: string): string | { host: string } => {
         const host = sim.getHost(name).address;
@@ -60,7 +65,7 @@ export function registerProgram(sim: Simulation, stack: Stack, program: ScenePro
         const keyOf = (name: string): string => `n${hosts.split(" ").indexOf(name) + 1}`;
         return Object.fromEntries(namesIn(hosts).map((name) => [keyOf(name), entryOf(name)]));
     };
-    return register(stack.name, () => {
+    const declare = (): Resource[] => {
         const shared = { connection: connectionVia(sim, stack.bastion), ...all };
         const addressesOf = (name: string) => hostsInput({ ...pools, cp }[name] ?? "") as Record<string, string>;
         if (program.declare) return program.declare(shared, addressesOf);
@@ -72,5 +77,6 @@ export function registerProgram(sim: Simulation, stack: Stack, program: ScenePro
         );
         const resources = [controlPlane, ...workerPools].flatMap(({ nodes }) => Object.values<CustomResource>(nodes));
         return token === undefined ? resources : [...resources, new MkeJoinToken("token", { cluster, ...token })];
-    });
+    };
+    return register(stack.name, declare, undefined, phase);
 }

@@ -6,9 +6,10 @@ import { RESOURCES, type Simulation } from "../sim";
 import type { Applications } from "../sim/apps/applications";
 import { isReady } from "../sim/k0s/kubelet";
 import type { KubeObject } from "../sim/model/store";
-import { atNth, isReset, type Listener, type Matcher, subscribe } from "./events";
+import { atNth, isChange, isReset, type Listener, type Matcher, subscribe } from "./events";
 import { isCordoned } from "./queries";
 import { namesIn, registerProgram, type SceneProgram, workersOf } from "./scene-program";
+import type { Phase, Registrations } from "./sdk-program";
 import type { Outcome, Stack, UpOptions } from "./stack";
 
 export { isCordon, isEviction, isReset, isCommandStart as ran } from "./events";
@@ -54,9 +55,15 @@ export class Scene {
 
     /** Builds the cluster in an empty simulation, and adopts it with a first `up`. */
     static async adopt(sim: Simulation, stack: Stack, start: SceneStart): Promise<Scene> {
+        const scene = Scene.build(sim, stack, start);
+        await scene.up();
+        return scene;
+    }
+
+    /** Builds the cluster in an empty simulation, and leaves the stack empty. */
+    static build(sim: Simulation, stack: Stack, start: SceneStart): Scene {
         const scene = new Scene(sim, stack, start);
         scene.buildCluster();
-        await scene.up();
         return scene;
     }
 
@@ -93,16 +100,22 @@ export class Scene {
         return this.sim.cluster.store.get(RESOURCES.nodes, name);
     }
 
-    /** Runs `pulumi up` with these changes to the first program; `all` and `plane` are merged. Returns the errors, or "". */
+    /** Runs `pulumi up --skip-preview` with these changes to the first program; `all` and `plane` are merged. Returns the errors, or "". */
     async tryUp(changes: Partial<SceneProgram> = {}, options: UpOptions = {}): Promise<string> {
-        const { sim, stack, start } = this;
-        const { program, dependencies } = await registerProgram(sim, stack, {
-            ...start,
-            ...changes,
-            all: { timeouts: TIMEOUTS, ...start.all, ...changes.all },
-            plane: { ...(start.role && { role: start.role }), ...start.plane, ...changes.plane },
+        const { program, dependencies } = await this.register(changes, "update");
+        return this.runCommand((withLogging) => this.stack.up(program, withLogging), { ...options, dependencies });
+    }
+
+    /** Runs `pulumi preview`, with the arguments of `tryUp`. Returns the errors, or "". Throws if it writes anything. */
+    async preview(changes: Partial<SceneProgram> = {}, options: UpOptions = {}): Promise<string> {
+        const { program, dependencies } = await this.register(changes, "preview");
+        const since = this.sim.events.length;
+        const errors = await this.runCommand((withLogging) => this.stack.preview(program, withLogging), {
+            ...options,
+            dependencies,
         });
-        return this.runCommand((withLogging) => stack.up(program, withLogging), { ...options, dependencies });
+        assert.deepEqual(this.sim.events.slice(since).filter(isChange), [], "a preview must change nothing");
+        return errors;
     }
 
     async up(changes?: Partial<SceneProgram>, options?: UpOptions): Promise<void> {
@@ -152,6 +165,13 @@ export class Scene {
         if (group === undefined) return network.addLoadBalancer(BALANCER_ADDRESS, hosts);
         group.deregister(...group.targets.filter((host) => !hosts.includes(host)));
         group.register(...hosts.filter((host) => !group.targets.includes(host)));
+    }
+
+    private register(changes: Partial<SceneProgram>, phase: Phase): Promise<Registrations> {
+        const { sim, stack, start } = this;
+        const all = { timeouts: TIMEOUTS, ...start.all, ...changes.all };
+        const plane = { ...(start.role && { role: start.role }), ...start.plane, ...changes.plane };
+        return registerProgram(sim, stack, { ...start, ...changes, all, plane }, phase);
     }
 
     private buildCluster(): void {

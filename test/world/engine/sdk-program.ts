@@ -9,6 +9,9 @@ export interface Registrations extends Required<Pick<UpOptions, "dependencies">>
     readonly program: Program;
 }
 
+/** `pulumi up` runs the program once in each phase. */
+export type Phase = "preview" | "update";
+
 /** The SDK's mocks are global, so programs run one at a time. */
 let previousProgram: Promise<unknown> = Promise.resolve();
 
@@ -17,8 +20,9 @@ export async function register(
     stack: string,
     declare: () => readonly pulumi.Resource[],
     project?: string,
+    phase?: Phase,
 ): Promise<Registrations> {
-    const registrations = await tryRegister(stack, declare, project);
+    const registrations = await tryRegister(stack, declare, project, phase);
     if (registrations.programError !== undefined) throw registrations.programError;
     return registrations;
 }
@@ -28,6 +32,7 @@ export function tryRegister(
     stack: string,
     declare: () => Iterable<pulumi.Resource>,
     project = "project",
+    phase: Phase = "update",
 ): Promise<Registrations> {
     const result = previousProgram.then(async () => {
         const program = new Map<string, RawObject>();
@@ -38,7 +43,7 @@ export function tryRegister(
             if (custom === true) program.set(name, { ...state, ...role });
             return { id: name, state };
         };
-        const isPreview = false;
+        const isPreview = phase === "preview";
         await pulumi.runtime.setMocks({ newResource, call: () => ({}) }, project, stack, isPreview, "organization");
         const registered = recordOptions();
         const nodes: pulumi.Resource[] = [];

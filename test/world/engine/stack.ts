@@ -60,27 +60,31 @@ export class Stack {
         return this.run(async (command) => {
             command.showArguments(program.size === 0 ? "destroy" : "up");
             const snapshot = this.resources();
-            /** Each promise resolves to whether the resource's step has succeeded. */
-            const steps = new Map<string, Promise<boolean>>();
-            for (const [name, args] of program) {
-                if (!command.isTargeted(name)) continue;
-                const dependsOn = options.dependencies?.get(name) ?? [];
-                const prerequisites = Promise.all(dependsOn.flatMap((dependency) => steps.get(dependency) ?? []));
-                const step = prerequisites.then(async (successes) => {
-                    if (options.withoutMachine?.includes(name) === true || successes.includes(false)) return false;
-                    const plan = await command.queuePlanning(() =>
-                        this.plan(command, name, this.withTicket(args), dependsOn),
-                    );
-                    return plan !== undefined && !command.isAborted && this.apply(command, name, plan);
-                });
-                steps.set(name, step);
-            }
-            await Promise.all(steps.values());
+            await this.planEach(command, program, (name, plan) => this.apply(command, name, plan));
             // The hidden input `intent` carries the manifest, the list of all nodes that the program declares. If nodes
             // are skipped, the SDK delivers the manifest through an extra resource, which this loop stands in for.
             for (const name of options.withoutMachine ?? [])
                 command.process.run.program.recordManifest(objectOrEmpty(program.get(name)?.["intent"]));
             if (options.programError === undefined) await this.deleteObsolete(command, program, snapshot);
+        }, options);
+    }
+
+    /**
+     * Calls only `check` and `diff`, because a dynamic provider cannot preview a step, and stores nothing. The outcomes
+     * are the planned steps. The program must have run in the phase "preview".
+     */
+    preview(program: Program, options: UpOptions = {}): Promise<readonly Outcome[]> {
+        return this.run(async (command) => {
+            const list = (node: string, method: Outcome["method"]): void =>
+                void command.outcomes.push({ node, method, error: undefined });
+            await this.planEach(command, program, (name, { action }) => {
+                if (action === "none") return true;
+                list(name, action === "update" ? "update" : "create");
+                if (action !== "update" && this.state.has(name)) list(name, "delete");
+                return true;
+            });
+            if (command.isAborted || options.programError !== undefined) return;
+            for (const [name] of this.obsoleteResources(program)) if (command.isTargeted(name)) list(name, "delete");
         }, options);
     }
 
@@ -150,6 +154,35 @@ export class Stack {
         return [...this.state, ...[...this.replaced].map(([stored, name]): NamedResource => [name, stored])];
     }
 
+    private obsoleteResources(program: Program): NamedResource[] {
+        return this.resources().filter(([name, stored]) => !program.has(name) || this.replaced.has(stored));
+    }
+
+    /** Plans each resource once `carryOut` has succeeded for its dependencies. */
+    private async planEach(
+        command: Command,
+        program: Program,
+        carryOut: (name: string, plan: Plan) => Promise<boolean> | boolean,
+    ): Promise<void> {
+        const { options } = command;
+        /** Each promise resolves to whether the resource's step has succeeded. */
+        const steps = new Map<string, Promise<boolean>>();
+        for (const [name, args] of program) {
+            if (!command.isTargeted(name)) continue;
+            const dependsOn = options.dependencies?.get(name) ?? [];
+            const prerequisites = Promise.all(dependsOn.flatMap((dependency) => steps.get(dependency) ?? []));
+            const step = prerequisites.then(async (successes) => {
+                if (options.withoutMachine?.includes(name) === true || successes.includes(false)) return false;
+                const plan = await command.queuePlanning(() =>
+                    this.plan(command, name, this.withTicket(args), dependsOn),
+                );
+                return plan !== undefined && !command.isAborted && carryOut(name, plan);
+            });
+            steps.set(name, step);
+        }
+        await Promise.all(steps.values());
+    }
+
     /**
      * Fills in the ticket: the ID of the bootstrap resource, which permits creating a cluster. The program ran against
      * mocks, which return a resource's name as its ID, so the real ID is read from the state.
@@ -158,7 +191,8 @@ export class Stack {
         const intent = objectOrEmpty(args["intent"]);
         const { id, urn } = objectOrEmpty(intent["ticket"]);
         if (id === undefined) return args;
-        const ticket = { id: this.state.get(stringify(id))?.id, urn };
+        const pendingId = intent["phase"] === "preview" ? UNKNOWN : undefined;
+        const ticket = { id: this.state.get(stringify(id))?.id ?? pendingId, urn };
         return { ...args, intent: { ...intent, ticket } };
     }
 
@@ -232,9 +266,8 @@ export class Stack {
             }
         };
         for (const [name, stored] of snapshot) if (failed.has(name)) skipDependencies(stored);
-        const isObsolete = ([name, stored]: NamedResource): boolean => !program.has(name) || this.replaced.has(stored);
         while (!command.isAborted) {
-            const obsolete = this.resources().filter(isObsolete);
+            const obsolete = this.obsoleteResources(program);
             const stillNeeded = new Set(obsolete.flatMap(([, { dependsOn }]) => dependsOn));
             const deletable = obsolete.filter(([name, stored]) => !stillNeeded.has(name) && !skipped.has(stored));
             const batch = deletable.filter(([name]) => command.isTargeted(name));
