@@ -11,6 +11,7 @@ const SENTENCES = {
     "update-failed": ["an update of this node did not complete"],
     "update-deferred": ["an update of this node was deferred"],
     "settings-interrupted": ["an earlier change of its k0s settings was interrupted"],
+    "settings-rolled-back": ["an earlier change of its k0s settings was rolled back"],
     "change-unverified": ["the node has not passed its health checks since its last change"],
     "upgrade-interrupted": ["an upgrade of k0s did not complete"],
     "maintenance-interrupted": ["the maintenance of this node did not complete"],

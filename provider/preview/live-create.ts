@@ -36,6 +36,7 @@ import { replacementContextOf } from "../operations/reconcile/remove-dead";
 import { openTarget } from "../operations/reconcile/target";
 import type { NodeOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
+import { recordUpgradeStart, warnOfUpgradeAfterAdoption } from "./live-order";
 import type { LivePreviewContext } from "./live-report";
 
 export const JOIN_SUBJECT = "the join";
@@ -145,11 +146,12 @@ async function reportCreate(
  */
 function reportJoinOrAdoption(
     check: LivePreviewContext,
-    { facts: { inputs, cluster, nodeName }, plan }: { readonly facts: Facts; readonly plan: AddPlanWithHost },
+    { facts, plan }: { readonly facts: Facts; readonly plan: AddPlanWithHost },
     findings: Findings,
     forecastContext: ForecastContext,
 ): boolean {
     const { earlierSteps, report } = check;
+    const { inputs, cluster, nodeName } = facts;
     const { host, role } = inputs;
     const { clusterId, address } = cluster.helperController;
     const assumptionNote = forecastContext.isClusterAssumed
@@ -160,10 +162,15 @@ function reportJoinOrAdoption(
         ? withCollisionCheck(check, { host: plan.host, inputs }, clusterId, findings)
         : findings;
     if (!report.addFindings({ subject: JOIN_SUBJECT, host, description }, allFindings, forecastContext)) return false;
-    if (!isJoin(plan)) return plan.steps.kind === "adopt";
+    if (!isJoin(plan)) {
+        warnOfUpgradeAfterAdoption(check, facts);
+        return plan.steps.kind === "adopt";
+    }
     if (role !== "worker") earlierSteps.add({ clusterId, joiningController: host });
     // A controller that joins with a newer k0s version is part of a cluster upgrade, whose effect is not predicted.
-    if (upgradeByJoin(inputs, cluster) !== undefined) earlierSteps.add({ clusterId, unpredictedResource: report.name });
+    const upgrade = upgradeByJoin(inputs, cluster);
+    if (upgrade !== undefined) earlierSteps.add({ clusterId, unpredictedResource: report.name });
+    if (upgrade?.isFirstController === true) recordUpgradeStart(check, facts);
     return true;
 }
 

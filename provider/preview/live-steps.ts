@@ -6,8 +6,10 @@
 import type { MembershipChanges } from "../decide/plans/live-preview";
 import type { FutureNode } from "../decide/plans/future-joins";
 import { haveCommonAddress } from "../model/addresses";
+import type { ClusterFacts } from "../model/cluster";
 import type { ControllerAddress } from "../model/inputs";
 import type { DepartingNode } from "../model/intent";
+import type { Component } from "../run/program";
 
 /** The predicted effect of one Pulumi step (a create, update or delete) on its cluster. */
 export interface PredictedStep {
@@ -22,6 +24,13 @@ export interface PredictedStep {
     readonly runsLast?: boolean;
 }
 
+/** The controller at `host` starts the upgrade of its control plane. */
+interface UpgradeStart {
+    readonly host: string;
+    readonly component: Component;
+    readonly cluster: ClusterFacts;
+}
+
 /** The steps that the preview has checked so far, in Pulumi's order, and the results that later checks reuse. */
 export class EarlierSteps {
     private readonly steps: PredictedStep[] = [];
@@ -34,6 +43,10 @@ export class EarlierSteps {
      * each of them from waiting for the same timeout.
      */
     readonly unreachableHostLists = new Set<string>();
+    /** By cluster ID: the name of a controller that only a second run upgrades. */
+    readonly deferredUpgrades = new Map<string, string>();
+    /** By the `owner` of each worker that depends on the control plane. */
+    readonly upgradeStartsByWorker = new Map<string, UpgradeStart>();
     private readonly newNodes: (FutureNode & Pick<PredictedStep, "clusterId">)[] = [];
 
     /** Records a node that is about to join, and returns those that join the same cluster before it. */

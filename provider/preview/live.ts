@@ -23,6 +23,7 @@ import { inputsFromOutputs, type NodeOutputs, diagnosticRowOf } from "../state/o
 import { checkCreateAfterReset, checkBootstrap, checkCreate, JOIN_SUBJECT } from "./live-create";
 import { checkDelete } from "./live-delete";
 import { knownControllers, resolvePreviewInputs, skipIfInputsUnknown, isRemovalTentative } from "./live-inputs";
+import { checkWorkerVersion } from "./live-order";
 import { checkRemoval, removalSubject } from "./live-removal";
 import { type LivePreviewContext, LiveReport } from "./live-report";
 import { EarlierSteps } from "./live-steps";
@@ -82,6 +83,7 @@ async function previewCreate(
     if (old) fallbackInputs = { ...inputsFromOutputs(old) };
     else if (isClusterInputUnknown) fallbackInputs = guessClusterInput(context);
     const inputs = resolvePreviewInputs(kind, previewInputs, fallbackInputs);
+    checkWorkerVersion(context, inputs);
     const isPredicted = await tryCheck(
         context,
         { subject: JOIN_SUBJECT, requiredInputs: previewInputs, inputs },
@@ -136,6 +138,7 @@ async function previewUpdate(
 ): Promise<void> {
     const inputs = resolvePreviewInputs(kind, previewInputs, { ...inputsFromOutputs(old) });
     rememberCluster(context, old);
+    checkWorkerVersion(context, inputs);
     const isPredicted = await tryCheck(
         context,
         { subject: UPDATE_SUBJECT, requiredInputs: previewInputs, inputs },

@@ -49,6 +49,7 @@ import {
     refuseClusterChange,
 } from "./refusals";
 import { listedControllerHosts, HostListReview } from "./review-host-lists";
+import { precedesThirdController, THIRD_CONTROLLER_WARNING } from "./second-run";
 import { directoryWarnings, reviewSettings } from "./settings";
 
 const PREVIEW_MODE_ENV_VAR = "PULUMI_MKE_PREVIEW";
@@ -222,20 +223,24 @@ class ChangeReview {
             logOf(news).warn(warning);
         const versionWarning = ignoredVersionWarning(old, news);
         if (versionWarning !== undefined) logOf(news).warn(versionWarning);
-        const votersBefore =
-            kind === "controller"
-                ? new Set([old.host, ...listedControllerHosts({ ...old })].map(normalizeAddress)).size
-                : undefined;
-        const outage = outageWarning(expectedDisruption(old, news, changed), {
-            before: votersBefore,
-            // `[]` leaves out the controllers in the stored inputs, which the program may no longer declare.
-            declared: this.maxVoterCount(old, news, []),
-        });
-        if (outage !== undefined) logOf(news).warn(outage);
+        if (kind === "controller") this.warnOfTooFewVoters(old, news, changed);
         const mayUpgrade =
             news["upgrade"] === "in-place" && !isDeepStrictEqual(objectOrEmpty(news["k0s"])["version"], old.k0sVersion);
         if (mayUpgrade || old.status !== "ready" || !isStateOnlyChange(changed))
             await this.runLivePreview({ action: "update", kind, inputs: news, old }, news);
+    }
+
+    private warnOfTooFewVoters(old: NodeOutputs, news: RawObject, changed: readonly string[]): void {
+        const disruption = expectedDisruption(old, news, changed);
+        const before = new Set([old.host, ...listedControllerHosts({ ...old })].map(normalizeAddress)).size;
+        // `[]` leaves out the controllers in the stored inputs, which the program may no longer declare.
+        const outage = outageWarning(disruption, { before, declared: this.maxVoterCount(old, news, []) });
+        if (outage !== undefined) logOf(news).warn(outage);
+        if (disruption === "none" || before !== 2 || this.intentOf(news)?.phase !== "preview") return;
+        const component = this.run.program.componentOf(parseResourceId(news));
+        // The live preview counts the real voters.
+        if (precedesThirdController(news["owner"], component) && !isLivePreviewEnabled([news]))
+            logOf(news).warn(THIRD_CONTROLLER_WARNING);
     }
 
     private async reviewReplacement(

@@ -23,6 +23,7 @@ const RELEASED: readonly (readonly [release: string, sentence: string, kind: Dri
     ["0.5.0", "the maintenance of this node did not complete", "maintenance-interrupted"],
     ["0.5.0", "maintenance pending", "maintenance-pending"],
     ["0.7.0", "the node has not passed its health checks since its last change", "change-unverified"],
+    ["0.11.0", "an earlier change of its k0s settings was rolled back", "settings-rolled-back"],
 ];
 const SENTENCES = RELEASED.map(([, sentence]) => sentence);
 

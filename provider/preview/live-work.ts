@@ -1,0 +1,25 @@
+import { describeMaintenance } from "../decide/plans/plan-maintenance";
+import type { InputChanges } from "../decide/tasks/changes";
+import { separateEdits } from "../decide/tasks/edits";
+import type { Facts } from "../decide/tasks/facts";
+import type { NodeUpdate } from "../decide/tasks/update";
+import { summarizeDrift } from "../model/drift";
+
+/** What an in-place update does to its node, in the words of the live preview. */
+export function describeWork(
+    { upgrade, maintenance, rollback, repair }: NodeUpdate,
+    facts: Facts,
+    inputChanges: InputChanges,
+): string {
+    const { nodeName } = facts;
+    const { edited, drift } = separateEdits(facts, repair.drift, inputChanges);
+    const work = [
+        upgrade && `upgrades ${nodeName} from ${upgrade.from} to ${upgrade.to}`,
+        rollback && `rolls ${nodeName} back to ${rollback.to}, if that is safe`,
+        maintenance && describeMaintenance(maintenance, nodeName),
+    ].filter((part) => part !== undefined);
+    if (work.length > 0) return work.join(" and ");
+    if (edited.length > 0) work.push(`applies ${edited.map((name) => `\`${name}\``).join(", ")} to ${nodeName}`);
+    if (drift.length > 0) work.push(`repairs ${nodeName}: ${summarizeDrift(drift)}`);
+    return work.join(" and ") || `${nodeName} is healthy and can be updated`;
+}
