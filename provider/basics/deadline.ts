@@ -9,7 +9,7 @@ import { firstLine } from "./text";
 export class Deadline {
     private constructor(
         /** Shared with the copies that `withListener` returns. */
-        private readonly expiry: { at: number },
+        private readonly expiry: { at: number; readonly setAt: number },
         private readonly listener: ((status: string) => void) | undefined,
         /**
          * The name of the input that sets this deadline, such as `timeouts.connect`. Undefined for a built-in limit.
@@ -18,7 +18,7 @@ export class Deadline {
     ) {}
 
     static after(milliseconds: number, input?: string): Deadline {
-        return new Deadline({ at: performance.now() + milliseconds }, undefined, input);
+        return new Deadline({ at: performance.now() + milliseconds, setAt: performance.now() }, undefined, input);
     }
 
     static afterSeconds(seconds: number, input?: string): Deadline {
@@ -29,6 +29,10 @@ export class Deadline {
         return Math.max(0, this.expiry.at - performance.now());
     }
 
+    get elapsed(): number {
+        return performance.now() - this.expiry.setAt;
+    }
+
     get expired(): boolean {
         return this.remaining === 0;
     }
@@ -36,7 +40,7 @@ export class Deadline {
     /** The earlier of this deadline and one that many milliseconds away. */
     within(milliseconds: number): Deadline {
         const at = performance.now() + milliseconds;
-        return at < this.expiry.at ? new Deadline({ at }, this.listener, undefined) : this;
+        return at < this.expiry.at ? new Deadline({ at, setAt: performance.now() }, this.listener, undefined) : this;
     }
 
     /** Postpones this deadline if fewer than that many milliseconds remain. */

@@ -84,6 +84,13 @@ export function hasFinished({ phase }: { readonly phase: string }): boolean {
     return phase === "Succeeded" || phase === "Failed";
 }
 
+/** A container's run that ended with an error. */
+export interface Crash {
+    readonly uptimeMs: number;
+    /** The kubelet delays the restart, or has delayed it. It does so from the second crash in a row. */
+    readonly isRepeated: boolean;
+}
+
 export interface WorkloadPod extends ObjectName {
     readonly uid: string;
     readonly owner: WorkloadOwner | undefined;
@@ -101,6 +108,13 @@ export interface WorkloadPod extends ObjectName {
     readonly problem: string | undefined;
     /** A container has crashed or cannot be created. */
     readonly isFailing: boolean;
+    /** The previous run of each container that has crashed. */
+    readonly crashes: readonly Crash[];
+    /** It is deleted and its containers have exited, but finalizers keep the object, and with it the pod's name. */
+    readonly awaitsFinalizers: boolean;
+    /** When the kubelet accepted it. */
+    readonly acceptedAt: number | undefined;
+    readonly priority: number;
     /** When its Ready condition last changed; 0 if unknown. */
     readonly readySince: number;
     readonly tolerations: readonly Toleration[];

@@ -57,7 +57,7 @@ export interface Operation {
     readonly backups: RunBackups;
     /** Shared by the run's drains in this cluster. */
     readonly drainMemory?: DrainMemory;
-    /** False if `drain.timeout` is only the default. A terminating pod then gets its own grace period. */
+    /** False if `drain.timeout` is only the default. A terminating pod then gets its grace period, and a starting pod 15 minutes. */
     readonly hasExplicitDrainTimeout?: boolean;
     /** The operation removes or replaces a dead node, so other broken nodes do not block it (safety.md 25). */
     readonly isForDeadNode?: boolean;

@@ -1,6 +1,13 @@
 import { createHash } from "node:crypto";
 import { formatSelector, matchesSelector, type SelectorRequirement } from "../../model/selector";
-import type { OwnerObject, WorkloadOwner, WorkloadPod, Resources } from "../../model/workloads";
+import {
+    type Crash,
+    hasFinished,
+    type OwnerObject,
+    type WorkloadOwner,
+    type WorkloadPod,
+    type Resources,
+} from "../../model/workloads";
 import { parsePlacement, parseResources } from "./placement";
 import type { KubeRequester } from "./requester";
 import { JsonReader } from "./json-reader";
@@ -8,6 +15,8 @@ import type { KubeWorkloads } from "./index";
 import { OwnerClient, parseControllingOwner } from "./owners";
 import { findCondition, parsePod } from "./parse";
 import { findPodFault } from "./system";
+
+const FIRST_BACK_OFF_MS = 10_000;
 
 /** Reads pods and their owners. */
 export class WorkloadClient implements KubeWorkloads {
@@ -68,7 +77,7 @@ function podsPath(namespace: string): string {
 
 export function parseWorkloadPod(json: unknown): WorkloadPod {
     const { namespace, name, uid, phase, mirror, ownerKind, gracePeriod, ...details } = parsePod(json);
-    const { deleting, ready, labels = {}, claims = [], tolerations = [] } = details;
+    const { deleting, finalizers, ready, labels = {}, claims = [], tolerations = [] } = details;
     const pod = JsonReader.of(json);
     const spec = pod.object("spec");
     const status = pod.object("status");
@@ -77,7 +86,12 @@ export function parseWorkloadPod(json: unknown): WorkloadPod {
     const fault = findPodFault(name, status);
     const pendingState = scheduledCondition?.string("reason") === "Unschedulable" ? "unschedulable" : "starting";
     const liveState = ready === true ? "ready" : pendingState;
-    const hasEnded = deleting || phase === "Succeeded" || phase === "Failed";
+    const hasEnded = deleting || hasFinished({ phase });
+    const awaitsFinalizers = deleting && hasFinished({ phase }) && finalizers.length > 0;
+    const containerStatuses = [...status.list("initContainerStatuses"), ...status.list("containerStatuses")];
+    const problem = fault
+        ? [fault.reason, fault.message].filter(Boolean).join(": ")
+        : (scheduledCondition ?? findCondition(status, "Ready"))?.string("message");
     const placement = parsePlacement(pod);
     const spreadKeys = placement.spread.filter(({ isRequired }) => isRequired).map(({ topologyKey }) => topologyKey);
     const owner = parseControllingOwner(pod.object("metadata"));
@@ -97,12 +111,14 @@ export function parseWorkloadPod(json: unknown): WorkloadPod {
         owner,
         placement,
         containers: hashContainers(spec, [name, owner?.name ?? name]),
-        hasStarted: [...status.list("initContainerStatuses"), ...status.list("containerStatuses")].some(hasRun),
+        hasStarted: containerStatuses.some(hasRun),
         createdAt: Date.parse(pod.object("metadata").time("creationTimestamp") ?? "") || 0,
         state: hasEnded ? "ended" : liveState,
-        problem: fault
-            ? [fault.reason, fault.message].filter(Boolean).join(": ")
-            : (scheduledCondition ?? findCondition(status, "Ready"))?.string("message"),
+        problem: awaitsFinalizers ? `waiting for finalizers: ${finalizers.join(", ")}` : problem,
+        awaitsFinalizers,
+        crashes: containerStatuses.flatMap((container) => parseCrash(container) ?? []),
+        acceptedAt: Date.parse(status.time("startTime") ?? "") || undefined,
+        priority: spec.integer("priority") ?? 0,
         isFailing: fault !== undefined,
         readySince: Date.parse(findCondition(status, "Ready")?.time("lastTransitionTime") ?? "") || 0,
         runningSince: parseRunningSince(status),
@@ -129,6 +145,21 @@ function parseRunningSince(status: JsonReader): number | undefined {
     });
     const latest = Math.max(...startTimes);
     return Number.isFinite(latest) ? latest : undefined;
+}
+
+function parseCrash(container: JsonReader): Crash | undefined {
+    const [state, previous] = [container.object("state"), container.object("lastState").object("terminated")];
+    const hasCompleted = state.object("terminated").integer("exitCode") === 0;
+    // containerd reports "Unknown" for a container that a reboot has stopped.
+    if (hasCompleted || (previous.integer("exitCode") ?? 0) === 0 || previous.string("reason") === "Unknown")
+        return undefined;
+    const finishedAt = Date.parse(previous.time("finishedAt") ?? "");
+    const delayMs = Date.parse(state.object("running").time("startedAt") ?? "") - finishedAt;
+    return {
+        // A container that could not be started has the start time 0.
+        uptimeMs: finishedAt - (Date.parse(previous.time("startedAt") ?? "") || finishedAt) || 0,
+        isRepeated: state.object("waiting").string("reason") === "CrashLoopBackOff" || delayMs >= FIRST_BACK_OFF_MS,
+    };
 }
 
 function hasRun(container: JsonReader): boolean {

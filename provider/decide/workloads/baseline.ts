@@ -67,7 +67,7 @@ export function withLeavingPods(
     return {
         ...workload,
         ready: workload.ready - released.filter(isOwn).length,
-        podLabels: pods[0]?.labels,
+        podLabels: awaited.find(({ uid }) => workload.pods.some((pod) => pod.uid === uid))?.labels,
         ...(finishing.length > 0 && {
             finishingUids: finishing.map(({ uid }) => uid),
             ...(mayBeBatch && { mayBeBatch }),

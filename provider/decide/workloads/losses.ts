@@ -128,7 +128,12 @@ function volumeLoss(
             volume,
         };
         return fate === "recreate"
-            ? { ...unreplicated, kind: "no-copy", isTransient: peers === "degraded" }
+            ? {
+                  ...unreplicated,
+                  kind: "no-copy",
+                  isTransient: peers === "degraded",
+                  awaitedPods: volume.workload?.pods,
+              }
             : { ...unreplicated, kind: "volume" };
     }
     if (obstacle === undefined) return { kind: fate === "move" ? "moved-volume" : "replicated-volume", what, volume };
@@ -196,6 +201,7 @@ function orderedSetLoss(workload: ObservedWorkload, nodeName: string): Loss | un
         kind: "cannot-return",
         what: `${workloadName(workload)} would not recreate ${evicted.name} while ${blocker.name} is not Ready${problem}`,
         isTransient: !blocker.isFailing,
+        awaitedPods: [blocker],
     };
 }
 
@@ -230,6 +236,7 @@ function nextPodLoss(workload: ObservedWorkload, nodeName: string): Loss | undef
         subject: pod,
         what: `${shortfall.what} since an earlier drain, and would lose ${pod.name} too`,
         isTransient: shortfall.kind !== "no-pod",
+        awaitedPods: workload.pods,
     };
 }
 

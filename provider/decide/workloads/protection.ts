@@ -5,6 +5,7 @@
 import type { Handover } from "../../model/handover";
 import type { Protection } from "../../model/inputs";
 import type { RuleSubject } from "./rules";
+import type { WorkloadPod } from "../../model/workloads";
 
 /** Whether the loss stops: any removal under "strict", a replacement under "standard", a shrink under "standard". */
 type Row = readonly [strict: boolean, replacement: boolean, shrink: boolean];
@@ -74,8 +75,14 @@ export interface Loss {
     readonly what: string;
     /** The loss may go away by itself, for example once a starting pod is Ready. */
     readonly isTransient?: boolean;
+    /** The pods whose readiness would end the loss. */
+    readonly awaitedPods?: readonly WorkloadPod[] | undefined;
     /** The pod for which a rule could resolve the loss. */
     readonly subject?: RuleSubject | undefined;
+}
+
+export function awaitedPodsOf(found: readonly Loss[]): WorkloadPod[] {
+    return found.flatMap(({ awaitedPods = [] }) => awaitedPods);
 }
 
 export interface Policy {

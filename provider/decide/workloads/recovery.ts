@@ -82,7 +82,11 @@ export function findShortfall(workload: ObservedWorkload, drain: DrainContext): 
     const pod = findPodToBlame(workload, needed - ready, drain);
     // The pod was Pending before the new Nodes joined too. It only had room while old and new Nodes overlapped.
     if (pod?.state === "unschedulable" && ready >= (drain.removal?.preJoin?.ready[name] ?? Infinity)) return undefined;
-    const blamed = pod ?? workload.jobPod;
+    // A ReplicaSet replaces a deleted pod at once. Other owners may need its name.
+    const undeleted = workload.pods.find(
+        ({ awaitsFinalizers, ownerKind }) => awaitsFinalizers && ownerKind !== "ReplicaSet",
+    );
+    const blamed = pod ?? workload.jobPod ?? undeleted;
     const what = `${name} has ${ready} of ${needed} Ready pods (${blamed ? describePod(blamed) : "no new pod exists"})`;
     const subject = workload.podLabels && { namespace: workload.namespace, labels: workload.podLabels };
     return {
@@ -90,6 +94,7 @@ export function findShortfall(workload: ObservedWorkload, drain: DrainContext): 
         kind: classifyShortfall(workload, pod, drain),
         what,
         isTransient: true,
+        awaitedPods: workload.pods,
         ...(subject && { subject }),
     };
 }

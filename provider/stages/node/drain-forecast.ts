@@ -8,7 +8,7 @@ import { treatmentOf } from "../../decide/workloads/rules";
 import type { DrainInputs } from "../../model/inputs";
 import { selectsPod } from "../../decide/workloads/baseline";
 import { podsToEvict } from "./drain-round";
-import { qualifiedName } from "../../model/workloads";
+import { qualifiedName, type WorkloadPod } from "../../model/workloads";
 
 export interface BlockingBudget {
     /** Names the budget, the reason and its pods on the Node. */
@@ -29,6 +29,18 @@ export async function forecastBlockingBudgets(
         (pod) => !pod.deleting && treatmentOf(settings, pod).pods !== "wait",
     );
     return pods.length === 0 ? [] : findBlockingBudgets(pods, await kube.disruptionBudgets());
+}
+
+/** The pods, on any Node, that share a budget with one of `pods`. */
+export async function readPodsOfBudgets(
+    kube: Kube,
+    pods: readonly PodObject[],
+    budgets: readonly DisruptionBudget[],
+): Promise<WorkloadPod[]> {
+    const found = new Map<string, WorkloadPod>();
+    for (const { namespace, selector = [] } of budgets.filter((budget) => pods.some((pod) => selectsPod(budget, pod))))
+        for (const pod of await kube.workloads.podsInNamespace(namespace, selector)) found.set(pod.uid, pod);
+    return [...found.values()];
 }
 
 /** Only Ready pods count: whether a budget protects the others depends on its policy and on their phase. */

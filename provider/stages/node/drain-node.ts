@@ -15,6 +15,8 @@ import { timeoutAdvice } from "../workloads/overrides";
 import { loggedStage, nothingToDo, type Outcome, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { protectsWorkloads } from "../../decide/workloads/protection";
+import { allowSlowStarts } from "../workloads/slow-starts";
+import { readPodsOfBudgets } from "./drain-forecast";
 
 const DRAIN_STAGE = "draining";
 const CORDON_STAGE = "cordoning";
@@ -139,6 +141,11 @@ async function evictAll(
                 return { done: "stopped: the kubelet went down during the drain" };
             const result = await drain.runRound();
             if ("done" in result) return result;
+            // A budget releases the next pod once the replacement of the previous one is Ready.
+            await allowSlowStarts(operation, deadline, async () => {
+                const held = drain.remainingPods.filter(({ deleting }) => !deleting);
+                return readPodsOfBudgets(cluster.kube, held, await cluster.kube.disruptionBudgets());
+            });
             return {
                 pendingReason: result.pendingReason + allowGracePeriods(operation, drain.remainingPods, deadline),
             };

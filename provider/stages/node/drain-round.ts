@@ -8,6 +8,7 @@ import { type RuleSettings, staysOnNode, treatmentOf } from "../../decide/worklo
 import type { DrainInputs } from "../../model/inputs";
 import { hasFinished } from "../../model/workloads";
 import { type Outcome, withWarning } from "../stage";
+import { isGone } from "../../decide/workloads/pod-outlook";
 
 /**
  * Limits concurrent evictions. Thousands would delay every other request to this API server, including lock renewals.
@@ -50,7 +51,7 @@ export class Drain {
     ) {}
 
     async runRound(): Promise<PollResult<Outcome>> {
-        const podsOnNode = await this.kube.podsOn(this.nodeName);
+        const podsOnNode = (await this.kube.podsOn(this.nodeName)).filter((pod) => !isGone(pod));
         const { selects = () => true, onSucceeded } = this.scope;
         const { pods, recreatedPods } = this.selectPods(podsToEvict(podsOnNode, this.settings).filter(selects));
         await onSucceeded?.(

@@ -12,6 +12,7 @@ import type { Operation } from "../operation";
 import { loggedStage, onlyIf, type Outcome } from "../stage";
 import { withDrainPolicy } from "./drain-policy";
 import { allowGracePeriods } from "./grace-periods";
+import { isGone } from "../../decide/workloads/pod-outlook";
 
 const STAGE = "tainting the Node";
 const MAX_ATTEMPTS = 5;
@@ -62,7 +63,7 @@ async function pollTaintEvictions(
     const [node, pods] = await Promise.all([kube.node(nodeName), kube.podsOn(nodeName)]);
     const willEvict = taint.effect === "NoExecute" && node !== undefined && hasWorkingKubelet(node);
     const remainingPods = pods.filter(
-        ({ mirror, tolerations = [] }) => willEvict && !mirror && !tolerates(tolerations, taint),
+        (pod) => willEvict && !pod.mirror && !isGone(pod) && !tolerates(pod.tolerations ?? [], taint),
     );
     if (remainingPods.length === 0) return { done: taintId(taint) };
     const names = shortList(remainingPods.map(({ namespace, name }) => `${namespace}/${name}`));

@@ -18,6 +18,7 @@ import { describeClaims, writeMoveRecord } from "./move-records";
 import { readMisfit } from "./pod-fit";
 import { requireNoRivals } from "./rival-volumes";
 import { deleteVolumeObjects, pointVolumesAt, readUsers, readUsersOn } from "./volume-objects";
+import { allowSlowStarts } from "../workloads/slow-starts";
 
 const SWITCH_STAGE = "switching volumes";
 const START_STAGE = "waiting for the moved pods";
@@ -93,7 +94,8 @@ export const awaitMovedPods = stage(
             if (users.some((user) => user.nodeName === record.target && user.hasStarted)) return { done: undefined };
             for (const user of users)
                 if (await awaitsOnlyNodeDeletion(operation, user, record)) return { done: undefined };
-            const pod = users.find((user) => !hasFinished(user));
+            await allowSlowStarts(operation, deadline, () => users);
+            const pod = users.find((user) => !hasFinished(user)) ?? users.find((user) => user.awaitsFinalizers);
             return {
                 pendingReason: pod
                     ? redactToSingleLine(describePod(pod), inputs)

@@ -9,6 +9,8 @@ import { policyOf, recoveryAdvice } from "./overrides";
 import { WorkloadReader } from "./reader";
 import { deleteOrphanedPods } from "./recreate-claims";
 import { describeLosses } from "./refuse-losses";
+import { allowSlowStarts } from "./slow-starts";
+import { awaitedPodsOf } from "../../decide/workloads/protection";
 
 const STAGE = "waiting for the previous replica";
 
@@ -29,6 +31,7 @@ export const awaitReplicas = stage(
             const shortfalls = (await reader.observe(workloads)).flatMap(
                 (workload) => findShortfall(applyMinReadyTime(workload, kube.now()), { ...record, nodes }) ?? [],
             );
+            await allowSlowStarts(operation, deadline, () => awaitedPodsOf(shortfalls));
             const isWaived = deadline.expired && policyOf(operation).protection === "none";
             return isWaived || shortfalls.every(({ kind }) => kind === "spread")
                 ? { done: undefined }

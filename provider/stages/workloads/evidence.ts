@@ -33,6 +33,7 @@ import { remainingOf, takersAmong, takersOf } from "./leaving-nodes";
 import { readPreJoinRecord } from "./pre-join";
 import { WorkloadReader } from "./reader";
 import { withClaimsOf } from "./volume-evidence";
+import { discountCrashLoops } from "../../decide/workloads/pod-outlook";
 
 /** The pods that a drain would evict now. */
 export async function listEvictablePods(kube: Kube, nodeName: string, settings: RuleSettings): Promise<WorkloadPod[]> {
@@ -55,7 +56,7 @@ export async function readAwaitedWorkloads(
     );
     const awaited = pods.filter((pod) => !released.includes(pod) && shouldAwaitReplacement(pod, budgets));
     const workloads = await new WorkloadReader(kube.workloads).observeWorkloadsOf(awaited);
-    return workloads.map((workload) => withLeavingPods(workload, awaited, released));
+    return workloads.map((workload) => withLeavingPods(discountCrashLoops(workload, kube.now()), awaited, released));
 }
 
 /** The workloads of a record with `isUnrecovered` whose owner has still not replaced the evicted pod. */

@@ -22,6 +22,7 @@ import { WorkloadReader } from "./reader";
 import { redactToSingleLine } from "../../model/secrets";
 import { allowGracePeriods } from "../node/grace-periods";
 import { policyOf, recoveryAdvice } from "./overrides";
+import { allowSlowStarts } from "./slow-starts";
 
 const STAGE = "moving replicas";
 
@@ -63,6 +64,7 @@ async function evictAndAwaitReplicas(
         workloadsAtRisk = movingWorkloads;
         // Once the kubelet has stopped, waiting protects no replica.
         if (movingWorkloads.length === 0 || (await watch?.hasKubeletStopped()) === true) return { done: undefined };
+        await allowSlowStarts(operation, deadline, () => movingWorkloads.flatMap(({ pods }) => pods));
         return keepWaitingOrWarn(move, movingWorkloads, deadline);
     };
     return waitFor({

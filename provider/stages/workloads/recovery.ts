@@ -9,7 +9,7 @@
 import type { Kube } from "../../adapters/kube";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { TimeoutError } from "../../basics/errors";
-import { awaitsNodeDeletion, mayProceed, type Policy } from "../../decide/workloads/protection";
+import { awaitedPodsOf, awaitsNodeDeletion, mayProceed, type Policy } from "../../decide/workloads/protection";
 import { applyMinReadyTime, findShortfall, type Shortfall } from "../../decide/workloads/recovery";
 import { isStillAwaited } from "../../decide/workloads/rules";
 import { inServiceNodeNames } from "../../decide/workloads/successors";
@@ -28,6 +28,7 @@ import { deleteOrphanedPods } from "./recreate-claims";
 import { awaitSynced } from "./synced";
 import { warnOfUnmanagedCopies } from "./unmanaged-copies";
 import { bestEffort } from "../../basics/best-effort";
+import { allowSlowStarts } from "./slow-starts";
 
 const WAIT_STAGE = "waiting for workloads";
 const ONLY_WARN: Policy = { protection: "none", kind: undefined };
@@ -160,8 +161,9 @@ const waitForWorkloads = loggedStage(
             pendingWorkloads = pendingWorkloads.filter((workload) => unrecoveredNames.includes(workloadName(workload)));
             const causes = shortfalls.map(({ kind }) => kind).join();
             if (causes !== lastChange.causes) lastChange = { causes, since: performance.now() };
-            const waitedMs = deadline.expired ? Infinity : performance.now() - lastChange.since;
             awaited = shortfalls.filter(isAwaited);
+            await allowSlowStarts(operation, deadline, () => awaitedPodsOf(awaited));
+            const waitedMs = deadline.expired ? Infinity : performance.now() - lastChange.since;
             const isOver = awaited.every((shortfall) => mayProceed(policyFor(shortfall), shortfall, waitedMs));
             if (isOver || deadline.expired) await recordUnrecovered(kube, drainRecord, awaited);
             return isOver ? { done: shortfalls } : { pendingReason: describeLosses(operation, awaited) };

@@ -8,7 +8,7 @@ import { bestEffort } from "../../basics/best-effort";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { TimeoutError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
-import { applyMinReadyTime, byOrdinal } from "../../decide/workloads/recovery";
+import { applyMinReadyTime, byOrdinal, describePod } from "../../decide/workloads/recovery";
 import { belongsTo, peerStatus } from "../../decide/workloads/replicas";
 import { treatmentOf } from "../../decide/workloads/rules";
 import { type Claim, type ClaimToRecreate, qualifiedName, workloadName } from "../../model/workloads";
@@ -18,6 +18,7 @@ import { loggedStage, type Outcome, withWarning } from "../stage";
 import { erasurePolicyOf, timeoutAdvice } from "./overrides";
 import { WorkloadReader } from "./reader";
 import { findUnsynced } from "./synced";
+import { allowSlowStarts } from "./slow-starts";
 
 const STAGE = "deleting local claims";
 
@@ -57,6 +58,11 @@ export const deleteClaims = loggedStage(
             }
             // Before Ctrl-C can end the wait, so that no pod is left waiting for a deleted claim.
             await deleteOrphanedPods(cluster.kube, claims);
+            await allowSlowStarts(operation, deadline, async () => {
+                const workloads = existing.flatMap(({ workload }) => workload ?? []);
+                const family = await new WorkloadReader(cluster.kube.workloads).observeWithSiblings(workloads);
+                return family.flatMap(({ pods }) => pods);
+            });
             return { pendingReason: shortList(reasons, undefined, "; ") };
         };
         const advice = `Get the other replicas Ready and check the claim's finalizers, or ${timeoutAdvice(operation)}.`;
@@ -111,8 +117,11 @@ async function findObstacle(
         .map(({ podName }) => ({ name: podName }))
         .sort(byOrdinal);
     if (next?.name !== claim.podName) return `waits for the replica ${next?.name ?? ""}`;
-    if (group.some(({ pods }) => pods.some((pod) => pod.nodeName === nodeName && pod.claims.includes(claim.name))))
-        return "is still in use";
+    // Kubernetes keeps a claim as long as the object of a scheduled pod refers to it.
+    const user = group
+        .flatMap(({ pods }) => pods)
+        .find((pod) => pod.nodeName === nodeName && pod.claims.includes(claim.name));
+    if (user !== undefined) return `is still in use${user.awaitsFinalizers ? ` (${describePod(user)})` : ""}`;
     const lost = [...existing, ...(await readExistingClaims(kube, progress.claimsToRecreate ?? []))];
     const lostClaims = lost.map((other) => ({ ...other, claim: qualifiedName(other) }));
     const hasSyncCommands = treatmentOf(inputs.drain, claim).syncCommands.length > 0;

@@ -3,13 +3,14 @@ import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { isCertain, isVolumeLoss } from "../../decide/workloads/losses";
-import { type Loss, type Policy, stops } from "../../decide/workloads/protection";
+import { awaitedPodsOf, type Loss, type Policy, stops } from "../../decide/workloads/protection";
 import type { NodeInputs } from "../../model/inputs";
 import { redactToSingleLine } from "../../model/secrets";
 import type { HostOperation, Operation } from "../operation";
 import { type Action, action, stage, stageValue } from "../stage";
 import { adviceFor } from "./loss-advice";
 import { erasurePolicyOf } from "./overrides";
+import { allowSlowStarts } from "./slow-starts";
 
 const STAGE = "checking for losses";
 
@@ -47,6 +48,7 @@ const awaitTransientLosses = stage(
         const poll = async (): Promise<PollResult<Findings>> => {
             const findings = await read();
             const awaited = transientLosses(findings);
+            await allowSlowStarts(operation, deadline, () => awaitedPodsOf(awaited));
             return awaited.length === 0 || deadline.expired
                 ? { done: findings }
                 : { pendingReason: describeLosses(operation, awaited) };

@@ -50,7 +50,12 @@ describe("removing a worker", () => {
         await addWorkers({ onFailure: "fail", timeout: 20 }, ["w1"]);
         sim.addPod("w1", { name: "db", namespace: "shop", blocked: true });
         sim.addPod("w1", { name: "hooked", namespace: "shop", failingWebhook: "guard.example.com" });
-        sim.addPod("w1", { name: "queue", namespace: "shop", finalizers: ["example.com/drained"] });
+        sim.addPod("w1", {
+            name: "queue",
+            namespace: "shop",
+            finalizers: ["example.com/drained"],
+            terminationSeconds: 3600,
+        });
         sim.addPod("w1", { name: "web", namespace: "shop" });
         sim.addPod("w1", { name: "static", namespace: "kube-system", mirror: true });
         await assert.rejects(remove("w1"), (error: Error) => {

@@ -3,6 +3,7 @@ import type { SimCluster } from "../k0s/cluster";
 import { type KubeObject, RESOURCES } from "../model/store";
 import { TIMING } from "../timing";
 import { isActive, nodeOf } from "./manifests";
+import { KILLED_STATUS } from "./pod-status";
 
 export const PVC_PROTECTION = "kubernetes.io/pvc-protection";
 
@@ -30,7 +31,7 @@ export function deleteVolume(cluster: SimCluster, { metadata: { name, finalizers
 export function deletePod(cluster: SimCluster, pod: KubeObject, requestedGrace?: number): void {
     const { store, kubelets, world, apps } = cluster;
     const { name, namespace, uid, finalizers = [], deletionGracePeriodSeconds = Infinity } = pod.metadata;
-    const hasNoContainer = nodeOf(pod) === undefined || ["Succeeded", "Failed"].includes(String(pod.status?.["phase"]));
+    const hasNoContainer = nodeOf(pod) === undefined || hasExited(pod);
     const grace = hasNoContainer ? 0 : (requestedGrace ?? gracePeriodOf(pod));
     if (grace === 0 && finalizers.length === 0) return store.delete(RESOURCES.pods, name, namespace);
     if (grace < deletionGracePeriodSeconds) markTerminating(cluster, pod, grace);
@@ -38,10 +39,23 @@ export function deletePod(cluster: SimCluster, pod: KubeObject, requestedGrace?:
         const current = store.get(RESOURCES.pods, name, namespace);
         if (current === undefined || current.metadata.uid !== uid) return;
         if (kubelets.get(nodeOf(pod) ?? "")?.running !== true) world.clock.after(TIMING.resync, finishDeletion);
-        else if ((current.metadata.finalizers ?? []).length === 0) store.delete(RESOURCES.pods, name, namespace);
+        else completeDeletion(cluster, current);
     };
     const shutdownSeconds = apps.find(pod)?.app.options.shutdownSeconds ?? gracePeriodOf(pod);
     world.clock.after(Math.min(grace, shutdownSeconds), finishDeletion);
+}
+
+/** Reports a terminal phase and deletes the pod without a grace period, as the kubelet does. Finalizers keep the object. */
+export function completeDeletion(cluster: SimCluster, pod: KubeObject): void {
+    const { name, namespace, finalizers = [], deletionGracePeriodSeconds } = pod.metadata;
+    if (finalizers.length === 0) return cluster.store.delete(RESOURCES.pods, name, namespace);
+    if (!hasExited(pod))
+        cluster.store.update(RESOURCES.pods, name, (current) => (current.status = KILLED_STATUS), namespace);
+    if (deletionGracePeriodSeconds !== 0) markTerminating(cluster, pod, 0);
+}
+
+export function hasExited({ status }: KubeObject): boolean {
+    return ["Succeeded", "Failed"].includes(String(status?.["phase"]));
 }
 
 /** `deletionTimestamp` is the end of the grace period, which a later deletion can only shorten. */

@@ -27,6 +27,14 @@ export const SUCCEEDED_STATUS = {
     ],
 };
 
+export const KILLED_STATUS = {
+    phase: "Failed",
+    conditions: [{ type: "Ready", status: "False", reason: "PodFailed" }, SCHEDULED],
+    containerStatuses: [
+        { name: "main", ready: false, restartCount: 0, state: { terminated: { exitCode: 143, reason: "Error" } } },
+    ],
+};
+
 export interface ContainerState {
     readonly ready: boolean;
     readonly waiting?: WaitingState | undefined;

@@ -5,7 +5,7 @@ import { isReady } from "../k0s/kubelet";
 import type { SimHost } from "../model/host";
 import { type KubeObject, type Resource, RESOURCES } from "../model/store";
 import { TIMING } from "../timing";
-import { gracePeriodOf, markTerminating } from "./deletion";
+import { completeDeletion, gracePeriodOf, hasExited, markTerminating } from "./deletion";
 import { type AppOptions, isActive, nodeOf } from "./manifests";
 import { type ContainerState, type PodTimes, scheduledStatus, SUCCEEDED_STATUS, type WaitingState } from "./pod-status";
 
@@ -52,7 +52,7 @@ export class AppPod {
 
     /** A container outlives a restart of k0s, but not a reboot or a `k0s reset`, which clears `host.kubeletName`. */
     get isRunning(): boolean {
-        if (this.container === undefined || this.hasFinished) return false;
+        if (this.container === undefined || hasExited(this.object)) return false;
         const { host, bootCount } = this.container;
         return host.powered && host.bootCount === bootCount && host.kubeletName !== undefined;
     }
@@ -70,7 +70,7 @@ export class AppPod {
         const node = store.get(RESOURCES.nodes, nodeName);
         if (this.hasLasted("orphaned", node === undefined, TIMING.podGc)) return this.delete();
         if (node === undefined) return;
-        if (this.hasFinished) return this.deleteIfTerminating();
+        if (hasExited(this.object)) return this.deleteIfTerminating();
         const isNodeReady = isReady(node.status);
         if (this.hasLasted("unreachable", !isNodeReady, TIMING.podToleration) && kind !== "DaemonSet") this.terminate();
         if (!isNodeReady) return this.reportStatus({ ready: false });
@@ -135,7 +135,7 @@ export class AppPod {
     }
 
     private delete(): void {
-        this.cluster.store.delete(RESOURCES.pods, this.object.metadata.name, this.object.metadata.namespace);
+        completeDeletion(this.cluster, this.object);
     }
 
     /** Returns true if the condition has held in every sync for at least `seconds`. */

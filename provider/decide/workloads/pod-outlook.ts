@@ -1,0 +1,58 @@
+/** What a pod's status shows about its near future: whether to wait for it, and whether to count on it. */
+import { type GracePeriod, hasFinished, type ObservedWorkload, type WorkloadPod } from "../../model/workloads";
+
+const MINUTE_MS = 60_000;
+const MAX_START_MS = 15 * MINUTE_MS;
+/** After a run of this length, the kubelet forgets a container's earlier crashes. */
+const STABLE_RUN_MS = 10 * MINUTE_MS;
+const BRIEF_RUN_MS = 10_000;
+
+interface DeletedPod {
+    readonly deleting: boolean;
+    readonly phase: string;
+    readonly claims?: readonly string[];
+    readonly gracePeriod?: GracePeriod;
+}
+
+/**
+ * True if only the API object is left of a deleted pod. The kubelet reports a terminal phase once no container can be
+ * running, and cuts the grace period to 0 once it has also unmounted the volumes.
+ */
+export function isGone({ deleting, phase, claims = [], gracePeriod }: DeletedPod): boolean {
+    const mayHaveMounts = claims.length > 0 && gracePeriod !== undefined && gracePeriod.endsAt > gracePeriod.startsAt;
+    return deleting && hasFinished({ phase }) && !mayHaveMounts;
+}
+
+/** How many more milliseconds the pod may take to become Ready. 0 unless it is starting on a Node without a fault. */
+export function startTimeLeft(pod: WorkloadPod, now: number): number {
+    const { state, nodeName, isFailing, crashes, createdAt, acceptedAt = createdAt } = pod;
+    const hasFault = isFailing || crashes.some(({ isRepeated }) => isRepeated);
+    if (state !== "starting" || nodeName === undefined || hasFault) return 0;
+    return Math.max(0, acceptedAt + MAX_START_MS - now);
+}
+
+/**
+ * Treats a pod that is only Ready between two crashes as not Ready. That is a pod that has not yet run twice as long as
+ * the crash-looping pods of its owner do. A pod with a claim always counts, because its readiness vouches for data.
+ */
+export function discountCrashLoops(workload: ObservedWorkload, now: number): ObservedWorkload {
+    const hasOutlived = ({ runningSince = 0 }: WorkloadPod, uptimeMs: number): boolean =>
+        now - runningSince >= Math.min(2 * uptimeMs + BRIEF_RUN_MS, STABLE_RUN_MS);
+    const loops = workload.pods.flatMap((pod) =>
+        pod.crashes
+            .filter(({ isRepeated, uptimeMs }) => isRepeated && uptimeMs < STABLE_RUN_MS)
+            .filter(({ uptimeMs }) => pod.isFailing || !hasOutlived(pod, uptimeMs))
+            .map(({ uptimeMs }) => ({ uptimeMs, ownerName: pod.owner?.name })),
+    );
+    const isBetweenCrashes = (pod: WorkloadPod): boolean =>
+        pod.state === "ready" &&
+        pod.claims.length === 0 &&
+        loops.some(({ uptimeMs, ownerName }) => ownerName === pod.owner?.name && !hasOutlived(pod, uptimeMs));
+    // An ordered StatefulSet goes by the readiness of the moment.
+    const discounted = workload.isOrdered === true ? [] : workload.pods.filter(isBetweenCrashes);
+    return {
+        ...workload,
+        ready: workload.ready - discounted.length,
+        pods: workload.pods.map((pod) => (discounted.includes(pod) ? { ...pod, state: "starting" } : pod)),
+    };
+}
