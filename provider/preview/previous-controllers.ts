@@ -1,6 +1,7 @@
 /**
  * Finds the cluster of a control plane whose resources are new. If `hosts` changes from [c1, c2, c3] to [c4, c5, c6],
- * Pulumi creates c4 before it shows the provider any stored resource, so only the stack's state leads to c1.
+ * Pulumi creates c4 before it shows the provider any stored resource, so only the stack's state leads to c1. The
+ * same goes for c4 if that run is killed after erasing c1, and the edit is reverted.
  */
 import { selectPreviousControllers } from "../model/previous-controllers";
 import { expandControllers } from "../inputs/controllers";
@@ -12,20 +13,22 @@ import type { Run } from "../run/run";
 import { readStoredResources } from "./stored-nodes";
 
 /**
- * Call with the checked inputs of a new controller, in a preview and in an update. Unless the run already knows the
- * control plane's cluster, pins that cluster and makes its stored controllers available as helpers.
+ * Call with the checked inputs of a controller that is new or needs a repair, in a preview and in an update. Pins the
+ * control plane's cluster, and makes its stored controllers available as helpers.
  */
 export async function recallPreviousControllers(run: Run, inputs: RawObject): Promise<void> {
     const { component } = parseLifecycle(inputs["lifecycle"]);
     if (component === undefined || run.storedClusterIds.has(component)) return;
-    if (run.program.nodes().some((node) => node.component === component && node.clusterId !== undefined)) return;
 
     const previous = selectPreviousControllers(component, await readStoredOutputs(stackOfOwner(component)));
     run.storedClusterIds.set(component, previous?.clusterId);
     const { id, connection = inputs["connection"] } = objectOrEmpty(inputs["cluster"]);
     if (previous === undefined || !isObject(connection) || !(isMissing(id) || id === previous.clusterId)) return;
+    // A controller that the run already knows may have credentials of its own.
+    const knownHosts = run.controllers.findLinked(previous.clusterId, []).map(({ host }) => host);
+    const hosts = previous.hosts.filter(({ host }) => !knownHosts.includes(host));
     // The stored credentials are encrypted. The current ones are offered only to a host that has the stored host key.
-    const stored = previous.hosts.map(({ host, ...pin }) => ({ host, connection: { ...connection, ...pin } }));
+    const stored = hosts.map(({ host, ...pin }) => ({ host, connection: { ...connection, ...pin } }));
     const listed = parseControllers(expandControllers(inputs)["cluster"], []);
     run.controllers.remember({ clusterId: previous.clusterId, cluster: { controllers: [...stored, ...listed] } });
 }

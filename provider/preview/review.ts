@@ -219,6 +219,7 @@ class ChangeReview {
             ? refuseClusterChange(old, news, listedControllerHosts(news), () => program.nodes())
             : undefined;
         if (refusal !== undefined) throw refusal;
+        if (kind === "controller" && old.status !== "ready") await recallPreviousControllers(this.run, news);
         for (const warning of reviewSettings(this.run, old, news, this.intentOf(news)?.phase === "preview"))
             logOf(news).warn(warning);
         const versionWarning = ignoredVersionWarning(old, news);

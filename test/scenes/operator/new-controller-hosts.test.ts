@@ -51,6 +51,21 @@ describeScenes("replacing every resource of a control plane", __filename, [
     },
     killedAt("the first start of k0s", (event) => serviceActionOf(event) === "start"),
     killedAt("the first reset", isReset),
+    ...["c1", "c1 c2"].map((cp) => ({
+        title: `can be reverted to ${cp} after a kill at the last reset`,
+        start: { ...START, cp },
+        async play(scene: Scene) {
+            scene.once((event) => isReset(event) && event.host === "c1", scene.kill);
+            await scene.tryUp(listOf(scene, "c4 c5"));
+            await scene.wait();
+            // Only a refresh shows that c1 was erased. The resource of c2 is gone, so it joins without one.
+            if (cp !== "c1") assert.doesNotMatch(await scene.tryUp(), /none of the controllers/);
+            assert.equal(await scene.refresh(), "");
+            assert.equal(await scene.preview(), "");
+            await scene.up();
+            assertMembers(scene, cp);
+        },
+    })),
     {
         title: "can be reverted or retried after the first join has failed",
         start: START,

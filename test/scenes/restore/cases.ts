@@ -117,6 +117,17 @@ export const RESTORE_CASES: readonly RestoreCase[] = [
         },
     },
     {
+        title: "is followed by one up that adopts the only controller under a new key",
+        async play(site, recovery) {
+            await site.up(["c1"]);
+            recovery.fetchBackup();
+            site.sim.getHost("c1").powerOff();
+            await recovery.restore({ hosts: ["c1"], on: "c4", gone: ["c1"] });
+            await site.up(["c4"]);
+            assert.deepEqual(differences(site.sim, ["c4"]), []);
+        },
+    },
+    {
         title: "refuses a lost controller as the external address, and moves the worker to a new one",
         async play(site, recovery) {
             const { sim } = site;
