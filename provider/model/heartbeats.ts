@@ -1,5 +1,5 @@
-import { haveCommonAddress } from "./addresses";
 import type { ClusterFacts, Member } from "./cluster";
+import { isNodeOfMember } from "./node-identity";
 
 /**
  * Milliseconds without a heartbeat before a node can count as dead (safety.md 25). A Node stays Ready for 40–50 s after
@@ -26,9 +26,7 @@ export function heartbeatLeasesOf(
     { nodes, etcdMembers }: Pick<ClusterFacts, "nodes" | "etcdMembers">,
 ): string[] {
     // A kubelet's Lease has the name of the Node.
-    const kubeletLeases = nodes
-        .filter(({ addresses }) => haveCommonAddress(addresses, peerHosts))
-        .map((node) => node.name);
+    const kubeletLeases = nodes.filter((node) => isNodeOfMember(node, { peerHosts })).map((node) => node.name);
     // k0s reports the name of its own Lease on the controller's EtcdMember custom resource.
     const reportedLeases = etcdMembers.flatMap(({ memberId, lease }) => (memberId === id ? (lease ?? []) : []));
     return [

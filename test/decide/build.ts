@@ -61,7 +61,7 @@ export function node(name: string, change: Partial<NodeObject> = {}): NodeObject
         addresses: [address(name)],
         machineId: `machine-${name}`,
         kubeletPort: 10250,
-        labels: {},
+        labels: /^c\d/.test(name) ? { "node.k0sproject.io/role": "control-plane" } : {},
         annotations: {},
         taints: [],
         resourceVersion: "1",

@@ -164,7 +164,12 @@ describe("a host's marker", () => {
 });
 
 describe("marking a Node", () => {
-    const owner = { "pulumi-mke/owner": OWNER, "pulumi-mke/token": TOKEN, "pulumi-mke/pool": null };
+    const ownerOf = (name: string): object => ({
+        "pulumi-mke/owner": OWNER,
+        "pulumi-mke/token": TOKEN,
+        "pulumi-mke/pool": null,
+        "pulumi-mke/machine-id": `machine-${name}`,
+    });
     const changes = ({ calls }: OperationFixture): string[] => callsStartingWith(calls, "kube annotate", "kube label");
     const annotated = (node: string, annotations: object): string =>
         `kube annotateNode ${node} ${JSON.stringify(annotations)}`;
@@ -178,19 +183,19 @@ describe("marking a Node", () => {
 
     it("records the owner and, for a worker, its kubelet's API server", async () => {
         const server = "https://10.0.0.1:6443";
-        const worker = annotated("w1", { ...owner, "pulumi-mke/api-server": server });
+        const worker = annotated("w1", { ...ownerOf("w1"), "pulumi-mke/api-server": server });
         assert.deepEqual(await markedBeside("w1", server), [worker]);
-        assert.deepEqual(await markedBeside("c3", server), [annotated("c3", owner)]);
+        assert.deepEqual(await markedBeside("c3", server), [annotated("c3", ownerOf("c3"))]);
     });
 
     it("keeps the recorded API server if none was read", async () => {
-        assert.deepEqual(await markedBeside("w1", undefined), [annotated("w1", owner)]);
+        assert.deepEqual(await markedBeside("w1", undefined), [annotated("w1", ownerOf("w1"))]);
     });
 
     it("records the pool", async () => {
         const world = buildOperation({ name: "w1", inputs: { pool: { name: "web", maxUnavailable: 1 } } });
         await markAdopted(world.operation, undefined);
-        assert.deepEqual(changes(world), [annotated("w1", { ...owner, "pulumi-mke/pool": "web" })]);
+        assert.deepEqual(changes(world), [annotated("w1", { ...ownerOf("w1"), "pulumi-mke/pool": "web" })]);
     });
 
     it("applies the program's labels", async () => {

@@ -10,6 +10,7 @@ import { tolerates, type Toleration } from "../../model/system-pods";
 import type { GracePeriod } from "../../model/workloads";
 import { JsonReader } from "./json-reader";
 import type { LeaseObject, NewLease, PodObject } from "./index";
+import { withoutInheritedOwner } from "../../model/node-identity";
 
 /** The valid statuses of the Joined condition. Any other value counts as unset. */
 const JOINED_STATUSES = ["True", "False", "Unknown"] as const;
@@ -25,7 +26,7 @@ export const parseNode: Parser<NodeObject> = (json) => {
     const node = JsonReader.of(json);
     const [metadata, spec, status] = [node.object("metadata"), node.object("spec"), node.object("status")];
     const ready = findCondition(status, "Ready");
-    return {
+    return withoutInheritedOwner({
         ...parseNameAndUid(metadata),
         ready: ready?.string("status") === "True",
         readySince: Date.parse(ready?.time("lastTransitionTime") ?? "") || 0,
@@ -48,7 +49,7 @@ export const parseNode: Parser<NodeObject> = (json) => {
             podCidrs: undefinedIfEmpty(spec.strings("podCIDRs")),
             finalizers: undefinedIfEmpty(metadata.strings("finalizers")),
         }),
-    };
+    });
 };
 
 /** Only the kubelet writes `False`; the node controller writes `Unknown` when the kubelet stops reporting. */

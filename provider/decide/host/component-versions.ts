@@ -11,6 +11,7 @@ import { type UpgradePathInputs, upgradeTarget } from "../../model/upgrade";
 import { upgradeProblem } from "../plans/plan-upgrade";
 import { learnerMayStall } from "../plans/upgrade-by-join";
 import { oldestControllerVersion } from "../state/controller-versions";
+import { hasControllerKubelet } from "../../model/node-identity";
 
 /** The facts from which version skew and running upgrades are detected. */
 export interface VersionFacts {
@@ -57,7 +58,6 @@ const TERMINAL_STATES = new Set(["Completed", "IncompleteTargets", "Restricted",
 
 /** The MKE version of a control plane Node (docs.mirantis.com, "Obtain the version of the current cluster"). */
 export const MKE_VERSION_LABEL = "mke/version";
-const CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane";
 
 const UPGRADING = /^(upgrad|rollback|rolling.?back)/i;
 
@@ -153,7 +153,7 @@ function detectMkeUpgrade(config: MkeConfigObject, nodes: readonly NodeObject[],
         if (UPGRADING.test(type) && status === "True")
             evidence.push(`MkeConfig reports ${type}${message === "" ? "" : `: ${message}`}`);
     }
-    const otherControllers = nodes.filter(({ name, labels }) => name !== nodeName && CONTROL_PLANE_LABEL in labels);
+    const otherControllers = nodes.filter((node) => node.name !== nodeName && hasControllerKubelet(node));
     for (const { name, labels } of otherControllers) {
         const nodeVersion = labels[MKE_VERSION_LABEL];
         if (nodeVersion !== undefined && differsFromSpec(nodeVersion))

@@ -22,6 +22,7 @@ import {
 import type { RemovalSituation, RemovePlan } from "./plan-types";
 import { chooseLeaveMethod, type LeaveMethod } from "./quorum";
 import type { Refusal } from "./refusal";
+import { formerMachineOf } from "../../model/node-identity";
 
 /** The planned steps of a removal, before the quorum check. */
 export interface RemovalOutline {
@@ -44,11 +45,16 @@ export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOut
     const node = findTargetNode(situation);
     const steps = withStaleNodeDeleted(situation, outline, node);
     const isNodeRetained = node !== undefined && !steps.deleteNode;
+    const nodeReusingAddress = findNodeReusingAddress(situation);
 
     const notes = [...outline.notes];
     if (touchesHost && steps.hostCleanup === "none") notes.push("k0s is not installed: the host is left unchanged");
     if (isNodeRetained)
         notes.push(`Node ${node.name} stays registered: run \`kubectl delete node ${node.name}\` to remove it`);
+    if (nodeReusingAddress !== undefined && formerMachineOf(nodeReusingAddress) !== undefined)
+        notes.push(
+            `Node ${nodeReusingAddress.name} stays: another machine has inherited it, with its labels and taints`,
+        );
     if (resumedOperation !== undefined)
         notes.push(`finishing interrupted operation ${resumedOperation.id} (${resumedOperation.kind})`);
 
@@ -60,7 +66,7 @@ export function buildRemovePlan(situation: RemovalSituation, outline: RemovalOut
         etcdMember: verdict?.object,
         node: steps.deleteNode ? node : undefined,
         controlNode: situation.role === "worker" ? undefined : findTargetControlNode(situation),
-        nodeReusingAddress: findNodeReusingAddress(situation),
+        nodeReusingAddress,
         touchesHost,
         scenario: classification?.scenario.scenario,
         verdict,

@@ -6,12 +6,10 @@
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/cluster";
 import { registeredNodeName } from "../../model/host";
-import type { BackupFacts } from "../../model/restore";
 import { controllerObjectName, OWNER_ANNOTATION } from "../host/names";
-import { formerControllerAddresses, type ReachableNode, type RestorePlan } from "../plans/plan-restore";
+import type { ReachableNode, RestorePlan } from "../plans/plan-restore";
 import { isNodeOf } from "./scenario";
-
-const CONTROL_PLANE_LABEL = "node-role.kubernetes.io/control-plane";
+import { hasControllerKubelet } from "../../model/node-identity";
 
 export interface StaleObjects extends Pick<ClusterFacts, "nodes" | "etcdMembers" | "controlNodes"> {
     /** The restored controller's EtcdMember; undefined until k0s has written its new member ID. */
@@ -24,16 +22,10 @@ export interface StaleObjects extends Pick<ClusterFacts, "nodes" | "etcdMembers"
  * Finds the old controllers' objects. `cluster` was read through the restored controller, so `cluster.helperController`
  * and `plan.target` both describe that controller.
  */
-export function findStaleObjects(cluster: ClusterFacts, plan: RestorePlan, backup: BackupFacts): StaleObjects {
+export function findStaleObjects(cluster: ClusterFacts, plan: RestorePlan): StaleObjects {
     const { host } = plan.target;
     // `plan.workers` are the workers that stay in the cluster.
     const keptWorkerNames = plan.workers.map((worker) => registeredNodeName(worker.host));
-    const staleAddresses = [
-        ...formerControllerAddresses(plan).flat(),
-        ...backup.members.map(({ address }) => address),
-        // The backup's Node for the restored host itself is stale too.
-        ...addressesOf(host),
-    ];
     // An interrupted restore may already have started the controller's kubelet. The Node that this kubelet registered
     // must stay. That Node has no owner annotation, because no Pulumi resource has adopted it yet.
     const isRestoredControllerNode = ({ name, machineId, annotations }: NodeObject): boolean =>
@@ -44,9 +36,12 @@ export function findStaleObjects(cluster: ClusterFacts, plan: RestorePlan, backu
     const possiblyStaleNodes = cluster.nodes.filter(
         (node) => !keptWorkerNames.includes(node.name) && !isRestoredControllerNode(node),
     );
+    // A worker's Node at a former controller's address stays: that worker may have been given the address since.
     const staleControllerNodes = possiblyStaleNodes.filter(
-        ({ name, labels, addresses }) =>
-            CONTROL_PLANE_LABEL in labels || name === plan.nodeName || haveCommonAddress(addresses, staleAddresses),
+        (node) =>
+            hasControllerKubelet(node) ||
+            node.name === plan.nodeName ||
+            haveCommonAddress(node.addresses, addressesOf(host)),
     );
     const restoredEtcdMember = cluster.etcdMembers.find(
         ({ memberId }) => memberId === cluster.helperController.memberId,

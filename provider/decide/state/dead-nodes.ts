@@ -7,6 +7,7 @@ import type { KnownNode } from "../../model/outputs";
 import { hasK0sState } from "../plans/bootstrap";
 import { type NodeLiveness, assessLiveness, type NodeAndMember } from "./liveness";
 import type { HealthExemptions } from "./cluster-health";
+import { isNodeOfMember, isOnOtherMachine } from "../../model/node-identity";
 
 /** Finds the node's Node object and etcd member. Ignores a Node of the same name on another machine. */
 export function findNodeAndMember({ nodeName, machineId, memberId }: KnownNode, cluster: ClusterFacts): NodeAndMember {
@@ -26,8 +27,9 @@ export function livenessOf(identity: KnownNode, cluster: ClusterFacts): NodeLive
     const nodeAndMember = findNodeAndMember(identity, cluster);
     const liveness = assessLiveness(nodeAndMember, cluster);
     const { member } = nodeAndMember;
-    if (liveness.livenessState !== "dead" || member === undefined || heartbeatAge(member, cluster) >= DEAD_AFTER_MS)
-        return liveness;
+    if (liveness.livenessState !== "dead" || member === undefined) return liveness;
+    const nodes = cluster.nodes.filter((node) => !isOnOtherMachine(node, identity));
+    if (heartbeatAge(member, { ...cluster, nodes }) >= DEAD_AFTER_MS) return liveness;
     return { livenessState: "undecided", why: `controller ${member.name} renewed its Lease within the last minute` };
 }
 
@@ -50,9 +52,9 @@ export function isServing(identity: KnownNode, cluster: ClusterFacts): boolean {
  */
 export function exemptForRepair(exemptions: HealthExemptions, { members, nodes }: ClusterFacts): HealthExemptions {
     const brokenMembers = members.filter(({ name, health }) => name !== "" && health !== "healthy");
-    const healthyAddresses = members.filter(({ health }) => health === "healthy").flatMap(({ peerHosts }) => peerHosts);
+    const healthyMembers = members.filter(({ health }) => health === "healthy");
     const notReadyNodes = nodes.filter(
-        ({ ready, addresses }) => !ready && !haveCommonAddress(addresses, healthyAddresses),
+        (node) => !node.ready && !healthyMembers.some((member) => isNodeOfMember(node, member)),
     );
     return {
         ...exemptions,

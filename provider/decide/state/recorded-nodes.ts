@@ -7,12 +7,13 @@
  * EtcdMember objects. This file reads those annotations back.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
-import { haveCommonAddress, matchesAnyOf } from "../../model/addresses";
+import { matchesAnyOf } from "../../model/addresses";
 import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { type ClusterFacts, type EtcdMemberObject, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
 import { type DepartingNode, parseLifecycle } from "../../model/intent";
 import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
+import { hasControllerKubelet, isNodeOfMember } from "../../model/node-identity";
 
 /**
  * An EtcdMember annotation that describes the controller's resource as JSON: `owner`, `host`, `memberId`,
@@ -60,11 +61,11 @@ export function recordedControllers(
     return [...existingControllers, ...partiallyRemoved];
 }
 
-/** Lists the Nodes that have an owner and share no address with an etcd member. */
+/** Lists the Nodes that have an owner and belong to no etcd member. */
 export function recordedWorkers({ nodes, members }: ClusterFacts): RecordedNode[] {
     const hasPeerAddress = matchesAnyOf(members.flatMap(({ peerHosts }) => peerHosts));
     return nodes
-        .filter(({ addresses }) => !hasPeerAddress(addresses))
+        .filter((node) => !hasPeerAddress(node.addresses) || !members.some((member) => isNodeOfMember(node, member)))
         .map(toRecordedWorker)
         .filter((worker) => worker !== undefined);
 }
@@ -80,14 +81,18 @@ function toRecordedWorker(node: NodeObject): RecordedNode | undefined {
     return worker;
 }
 
-function toRecordedController(etcdMember: EtcdMemberObject, { nodes }: ClusterFacts): RecordedNode | undefined {
+function toRecordedController(
+    etcdMember: EtcdMemberObject,
+    { nodes, members }: ClusterFacts,
+): RecordedNode | undefined {
     const { name, peerAddress } = etcdMember;
     if (etcdMember.memberId === undefined || peerAddress === undefined) return undefined;
     const memberId = memberIdToHex(etcdMember.memberId);
     const { owner, host, lifecycle, defaults } = parseResourceAnnotation(etcdMember, memberId);
+    const member = members.find(({ id }) => id === etcdMember.memberId);
     const node =
-        nodes.find(({ addresses }) => haveCommonAddress(addresses, [peerAddress])) ??
-        nodes.find((candidate) => candidate.name === name);
+        nodes.find((candidate) => isNodeOfMember(candidate, { ...member, peerHosts: [peerAddress] })) ??
+        nodes.find((candidate) => candidate.name === name && hasControllerKubelet(candidate));
     const identity = { nodeName: name, ...(node && identityOf(node)), peerAddress, memberId };
     if (typeof owner === "string" && typeof host === "string") {
         return {

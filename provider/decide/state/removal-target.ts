@@ -10,6 +10,7 @@ import { isOtherMachine } from "./identity";
 import { controllerObjectName } from "../host/names";
 import type { RemovalSituation, ReachableSituation } from "../plans/plan-types";
 import { isNodeOf } from "./scenario";
+import { isOnOtherMachine } from "../../model/node-identity";
 
 /** False if the host is unreachable or is now a different machine. The node is then removed from the cluster only. */
 export function canReachOriginalHost(situation: RemovalSituation): situation is RemovalSituation & ReachableSituation {
@@ -23,7 +24,7 @@ export function removalTargetAddresses({ host, peerAddress, state }: RemovalSitu
 
 /**
  * Returns the Node with this node's name, provided that it matches the probed host or the machine ID in the state. If
- * there are no machine IDs to compare, a matching address is enough.
+ * there are no machine IDs to compare, the role and an address must match.
  */
 export function findTargetNode(situation: RemovalSituation): NodeObject | undefined {
     const { host, state, cluster, nodeName } = situation;
@@ -32,7 +33,7 @@ export function findTargetNode(situation: RemovalSituation): NodeObject | undefi
     if (canReachOriginalHost(situation) && isNodeOf(situation.host, node)) return node;
     if (node.machineId !== "" && node.machineId === state?.machineId) return node;
     const isMachineIdUnknown = node.machineId === "" || (host === undefined && state?.machineId === undefined);
-    if (!isMachineIdUnknown) return undefined;
+    if (!isMachineIdUnknown || isOnOtherMachine(node, state)) return undefined;
     return haveCommonAddress(node.addresses, removalTargetAddresses(situation)) ? node : undefined;
 }
 

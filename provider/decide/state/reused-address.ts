@@ -4,9 +4,12 @@
  *
  * Machines are distinguished by machine ID. `state` holds the stored Pulumi outputs of the node that is being removed.
  */
-import type { Member, NodeObject } from "../../model/cluster";
+import type { DepartingNode } from "../../model/intent";
+import type { ClusterFacts, Member, NodeObject } from "../../model/cluster";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { RemovalSituation } from "../plans/plan-types";
+import { isOnOtherMachine } from "../../model/node-identity";
+import { hasHeartbeat } from "./liveness";
 
 /** Finds another machine's Node that has this node's SSH address (`inputs.host`) or cluster address (`peerAddress`). */
 export function findNodeReusingAddress({
@@ -30,6 +33,12 @@ export function isMemberOfOtherMachine({ peerHosts }: Member, { host, state, clu
     return nodes.some((node) => isOnOtherMachine(node, state));
 }
 
-function isOnOtherMachine({ machineId }: NodeObject, state: RemovalSituation["state"]): boolean {
-    return machineId !== "" && state?.machineId !== undefined && machineId !== state.machineId;
+/** Finds the Node of another machine that is running at a departing node's address. */
+export function findRunningNodeAt(departing: DepartingNode, cluster: ClusterFacts): NodeObject | undefined {
+    return cluster.nodes.find(
+        (node) =>
+            isOnOtherMachine(node, departing) &&
+            haveCommonAddress(node.addresses, [departing.peerAddress ?? departing.host]) &&
+            hasHeartbeat(node, cluster),
+    );
 }

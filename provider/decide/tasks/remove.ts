@@ -10,9 +10,12 @@ import { type SkipDeletePlan, planRemove, type RemovePlan } from "../plans/plan"
 import { blocksJoin } from "../plans/predecessors";
 import { DELETE_ORDER_ADVICE, type Refusal, refuse } from "../plans/refusal";
 import { isErasedHostOf, livenessOf, findNodeAndMember } from "../state/dead-nodes";
-import { isOtherMachine } from "../state/identity";
+import { isController, isOtherMachine } from "../state/identity";
 import { type Facts, toMatrixSituation, decideWithGuards, type Plan, type Situation } from "./facts";
 import { withUnmanagedNodeAdvice } from "../state/autoscaled";
+import { findRunningNodeAt } from "../state/reused-address";
+import { isExactNodeOf } from "../state/scenario";
+import { haveCommonAddress } from "../../model/addresses";
 
 /**
  * Seconds to wait for a node to count as dead: a minute without heartbeats, plus the time that Kubernetes needs to
@@ -76,7 +79,8 @@ function decideDestroyCluster(facts: Facts): DestroyClusterPlan | SkipDeletePlan
  * dead controller c1 with c4, its "successor". Pulumi creates c4 before it deletes c1, but etcd accepts no new member
  * while c1 is down. The create of c4 must therefore remove c1 first.
  */
-export function decideDeadRemoval(facts: Facts, deadNode: DepartingNode): RemovalDecision {
+export function decideDeadRemoval(observed: Facts, deadNode: DepartingNode): RemovalDecision {
+    const facts = withoutWorkerAtAddress(observed, deadNode);
     const { cluster, record } = facts;
     const skip = (why: string): SkipDeletePlan => ({ kind: "leave-alone", why, shouldRecheck: false });
     const interruptedOperations = record === undefined ? [] : [record];
@@ -94,6 +98,18 @@ export function decideDeadRemoval(facts: Facts, deadNode: DepartingNode): Remova
         recheckSeconds: WAIT_UNTIL_DEAD_SECONDS,
         advice: "Repair the machine, or power it off and wait a minute. Then run `pulumi up` again.",
     };
+}
+
+/** If a worker of this cluster has the dead node's address now, its response to SSH says nothing about the dead node. */
+function withoutWorkerAtAddress(facts: Facts, deadNode: DepartingNode): Facts {
+    const { host, cluster } = facts;
+    const node = findRunningNodeAt(deadNode, cluster);
+    const isWorkerResponding =
+        node !== undefined &&
+        (host === undefined
+            ? haveCommonAddress(node.addresses, [deadNode.host])
+            : isExactNodeOf(host, node) && !isController(host));
+    return isWorkerResponding ? { ...facts, host: undefined, loginRejected: false } : facts;
 }
 
 /**

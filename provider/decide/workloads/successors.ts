@@ -13,7 +13,6 @@
  * - An "owner" is the ID of a node's Pulumi resource. An annotation on the Node holds that ID.
  * - A "pool" is the nodes of one Pulumi `component`: a worker pool or a control plane.
  */
-import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import {
     type NodeDeleteContext,
@@ -33,6 +32,7 @@ import { hasWorkingKubelet } from "../state/readiness";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../state/recorded-nodes";
 import { findNodeByName } from "../../model/node-lookup";
 import { listUnfinishedUpdates } from "../../model/rollout-turn";
+import { isControllerNode } from "../../model/node-identity";
 
 /**
  * Returns the successors of `context.node`, and the kind of its delete:
@@ -133,9 +133,7 @@ export function findNodeOfResource(resource: Successor, nodes: readonly NodeObje
 export function nodesTakingOver(kind: NodeKind, successors: readonly Successor[], cluster: ClusterFacts): NodeObject[] {
     if (successors.length > 0)
         return successors.flatMap((resource) => findNodeOfResource(resource, cluster.nodes) ?? []);
-    const peerHosts = cluster.members.flatMap((member) => member.peerHosts);
-    const isSameKind = ({ addresses }: NodeObject): boolean =>
-        haveCommonAddress(addresses, peerHosts) === (kind === "controller");
+    const isSameKind = (node: NodeObject): boolean => isControllerNode(node, cluster) === (kind === "controller");
     return cluster.nodes.filter((node) => node.ready && !node.unschedulable && isSameKind(node));
 }
 

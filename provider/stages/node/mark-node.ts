@@ -27,6 +27,7 @@ import { writeHostMarker, captureAppliedSettings } from "../record-operation";
 import { blankLeftoverToken } from "../service/install-service";
 import { loggedStage, nothingToDo, type Outcome, stage, onlyIf } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
+import { MACHINE_ANNOTATION } from "../../model/node-identity";
 
 const TAINT_ATTEMPTS = 5;
 
@@ -76,6 +77,7 @@ async function applyNodeMetadata(operation: HostOperation, deadline: Deadline, k
         // An ID that each `create` generates, to distinguish a node from its replacement. Unrelated to the join token.
         [TOKEN_ANNOTATION]: operation.token,
         [POOL_ANNOTATION]: operation.inputs.pool?.name ?? null,
+        [MACHINE_ANNOTATION]: operation.hostFacts.machineId,
         ...omitUndefined({ [API_SERVER_ANNOTATION]: apiServer }),
     });
 }

@@ -49,13 +49,13 @@ export const deleteStaleObjects = loggedStage(
  * worker has a Node in the backup, but the restore does not handle its host, for example because the host is down.
  */
 async function cleanCluster(
-    { plan, archive }: RestoreContext,
+    { plan }: RestoreContext,
     cluster: ClusterConnection,
     deadline: Deadline,
 ): Promise<PollResult<string[]>> {
     const { kube } = cluster;
     const facts = await readCluster(cluster, {}, deadline);
-    const stale = findStaleObjects(facts, plan, archive.facts);
+    const stale = findStaleObjects(facts, plan);
     if (stale.restoredEtcdMember === undefined) return { pendingReason: "its EtcdMember is not up to date yet" };
     for (const { name, uid } of stale.nodes) await kube.deleteNode(name, uid);
     for (const { name, uid } of stale.etcdMembers) await kube.deleteEtcdMember(name, uid);

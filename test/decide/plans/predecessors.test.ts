@@ -26,7 +26,8 @@ function cluster({
     health?: string;
 }): ClusterFacts {
     const annotations = record === undefined ? {} : { [RESOURCE_ANNOTATION]: JSON.stringify(record) };
-    const node = { name: "c3", addresses: [DEAD], machineId: "m3", annotations: { "pulumi-mke/owner": owner } };
+    const labels = { "node.k0sproject.io/role": "control-plane" };
+    const node = { name: "c3", addresses: [DEAD], labels, machineId: "m3", annotations: { "pulumi-mke/owner": owner } };
     return {
         members: [{ id: 3n, name: "c3", peerHosts: [DEAD], health }],
         etcdMembers: [{ name: "c3", memberId: 3n, peerAddress: DEAD, annotations }],
