@@ -19,7 +19,9 @@ const IN_MEMORY = [
     /^scenes\/e2e\/(printed-programs|rebuild|reinstall|removal|resource-options)/,
     /^scenes\/examples\/clouds/,
     /^scenes\/(matrix\/|states\/|interrupted\/(killed|another-between|others-at-work|power-cut))/,
-    /^scenes\/(configurations\/|interrupted\/full-disk)/,
+    /^scenes\/(configurations\/|interrupted\/(full-disk|rebuild|reinstall)|system-pods|pod-network)/,
+    /^operations\/(upgrade-|version-checks|reverted-update|restart-triggers|living-node|layout)/,
+    /^(scenes\/lifecycle\/(drain|mke|dead-predecessor)|preview\/live-existing|docs\/sequences)/,
 ];
 
 /** Mocha runs these hooks in every worker. Hooks that a shared module declared would apply only to the first file. */
