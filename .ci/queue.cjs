@@ -2,7 +2,8 @@
 
 /**
  * Runs the jobs on standard input side by side, longest first, and ends with `N passed, N failed[, N skipped]`.
- * Each line is `KIND COMMAND`. The order comes from the file `durations`, which has the format of the table at the end.
+ * Each line is `[extra] KIND COMMAND`. The order comes from the file `durations`, which has the format of the table at the end.
+ * Extra jobs come last, shortest first. They are skipped once the number of seconds in the optional argument has passed.
  */
 const { spawn } = require("node:child_process");
 const { once } = require("node:events");
@@ -16,6 +17,7 @@ const [MIN_JOBS, MAX_JOBS] = [3, 7];
 const IDLE_SHARE = 0.12;
 const UNKNOWN_SECONDS = 60;
 const TIME_LIMIT = "60m";
+const EXTRA_UNTIL_MS = Number(process.argv[2] ?? Infinity) * 1000;
 
 /** How each kind of job is counted. */
 const KINDS = {
@@ -40,11 +42,12 @@ function readJobs() {
     const jobs = lines
         .filter((line) => !/^(#|$)/.test(line))
         .map((line) => {
-            const [, kind, command] = /^(\w+) +(.+)$/.exec(line) ?? [];
+            const [, extra, kind, command] = /^(extra )?(\w+) +(.+)$/.exec(line) ?? [];
             if (!Object.hasOwn(KINDS, kind)) throw new Error(`not a job: ${line}`);
-            return { kind, command, expected: durations.get(command) ?? UNKNOWN_SECONDS };
+            return { kind, command, isExtra: extra !== undefined, expected: durations.get(command) ?? UNKNOWN_SECONDS };
         });
-    return jobs.sort((one, other) => other.expected - one.expected);
+    jobs.sort((one, other) => other.expected - one.expected);
+    return [...jobs.filter(({ isExtra }) => !isExtra), ...jobs.filter(({ isExtra }) => isExtra).reverse()];
 }
 
 function announce(text) {
@@ -86,11 +89,13 @@ function whenIdle(action) {
     }, 2000).unref();
 }
 
+/** Returns the results, and the extra jobs for which no time was left. */
 async function runAll(waiting) {
     const started = [];
     let running = 0;
     const startUpTo = (limit) => {
         while (running < limit && waiting.length > 0) {
+            if (waiting[0].isExtra && performance.now() > EXTRA_UNTIL_MS) return;
             const job = waiting.shift();
             running += 1;
             announce(`started (${running} running, ${waiting.length} waiting): ${job.command}`);
@@ -107,18 +112,19 @@ async function runAll(waiting) {
     const results = [];
     // The list grows meanwhile.
     for (const result of started) results.push(await result);
-    return results;
+    return { results, omitted: waiting };
 }
 
-function summarize(results) {
+function summarize({ results, omitted }) {
     console.log("\nDurations:");
     for (const { seconds, command } of results.toSorted((one, other) => other.seconds - one.seconds))
         console.log(`${String(seconds).padStart(5)} s  ${command}`);
+    if (omitted.length > 0) console.log("\nSkipped for lack of time (`.ci/run --all` runs them):");
+    for (const { command } of omitted) console.log(`  ${command}`);
     for (const { verdict, command, output } of results.filter(({ verdict }) => verdict !== "ok"))
         console.log(`\n${verdict}: ${command}\n${/^ {2}\d+ failing$[^]*/m.exec(output)?.[0] ?? output.slice(-3000)}`);
-    const [passed, failed, skipped] = ["passed", "failed", "skipped"].map((key) =>
-        sum(results.map((one) => one[key] ?? 0)),
-    );
+    const total = (key) => sum(results.map((one) => one[key] ?? 0));
+    const [passed, failed, skipped] = [total("passed"), total("failed"), total("skipped") + omitted.length];
     announce(`${results.length} jobs have ended`);
     console.log(`${passed} passed, ${failed} failed${skipped > 0 ? `, ${skipped} skipped` : ""}`);
     process.exitCode = failed === 0 ? 0 : 1;

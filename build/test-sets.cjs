@@ -40,11 +40,44 @@ const SMOKE = ["scenes/lifecycle/api-addresses.test.js", "scenes/e2e/replacement
 /** The longest files first, so that no worker is left with one of them in the end. */
 const FIRST = ["scenes/interrupted/killed", "scenes/matrix/", "scenes/configurations/", "scenes/", "world/sim/"];
 
-/** Arguments of the CI jobs of files that do not run as one whole. */
-const PARTS = {
-    // Its other tests are a sample of the long ones.
-    "scenes/interrupted/killed.test.js": [`-g ${LONG}`],
-    "scenes/rollout/rollout.test.js": ["-g 'at the first node'", "-g 'at the first node' --invert"],
+/** The number of CI jobs that share the long tests of a slow file; see test/world/support/shards.ts. */
+const SHARDS = {
+    "adapters/host/hostile-values.test.js": 2,
+    "operations/upgrade-paths.test.js": 3,
+    "scenes/bootstrap/bootstrap.test.js": 3,
+    "scenes/configurations/configurations.test.js": 3,
+    "scenes/e2e/combined-edits.test.js": 4,
+    "scenes/e2e/combined-upgrades.test.js": 5,
+    "scenes/e2e/components.test.js": 3,
+    "scenes/e2e/dead-machines.test.js": 3,
+    "scenes/e2e/declared-cluster.test.js": 3,
+    "scenes/e2e/drift.test.js": 3,
+    "scenes/e2e/failed-create.test.js": 3,
+    "scenes/e2e/fixed-addresses.test.js": 2,
+    "scenes/e2e/gone-wrong.test.js": 4,
+    "scenes/e2e/keys.test.js": 2,
+    "scenes/e2e/killed.test.js": 4,
+    "scenes/e2e/killed-between.test.js": 3,
+    "scenes/e2e/languages.test.js": 5,
+    "scenes/e2e/life.test.js": 3,
+    "scenes/e2e/listed-hosts.test.js": 3,
+    "scenes/e2e/live-preview.test.js": 3,
+    "scenes/e2e/many-nodes.test.js": 3,
+    "scenes/e2e/outside.test.js": 3,
+    "scenes/e2e/plugin.test.js": 3,
+    "scenes/e2e/removal.test.js": 4,
+    "scenes/e2e/restore.test.js": 2,
+    "scenes/e2e/upgrade.test.js": 2,
+    "scenes/examples/clouds.test.js": 4,
+    "scenes/examples/machines.test.js": 2,
+    "scenes/interrupted/killed.test.js": 7,
+    "scenes/interrupted/killed-lost.test.js": 3,
+    "scenes/interrupted/killed-successor.test.js": 3,
+    "scenes/interrupted/killed-upgrade.test.js": 4,
+    "scenes/interrupted/others-at-work.test.js": 2,
+    "scenes/matrix/matrix.test.js": 3,
+    "scenes/rollout/rollout.test.js": 11,
+    "scenes/states/states.test.js": 9,
 };
 
 const root = dirname(__dirname);
@@ -102,7 +135,7 @@ function hasLong(name) {
 }
 
 const options = {
-    require: ["./dist/test/world/support/root-hooks.js"],
+    require: ["./dist/test/world/support/root-hooks.js", "./dist/test/world/support/shards.js"],
     reporter: "build/mocha-reporter.cjs",
     // Nothing here hangs by being slow: a test that takes 20 s on a busy machine must not fail on one that is five times slower.
     timeout: 180_000,
@@ -137,10 +170,17 @@ function runOf(set) {
     };
 }
 
-/** The tests of `test:integration` and `test:long`, as one job of .ci/queue.cjs per file. */
+/** The tests of `test:integration` and `test:long`, as jobs of .ci/queue.cjs. Shards after a file's first are extra. */
 function ciJobs() {
-    const partsOf = (name) => PARTS[name] ?? (isIntegration(name) ? [""] : hasLong(name) ? [`-g ${LONG}`] : []);
-    return allTests().flatMap((name) => partsOf(name).map((part) => `tests mocha dist/test/${name} ${part}`.trim()));
+    return allTests()
+        .filter((name) => isIntegration(name) || hasLong(name))
+        .flatMap((name) => {
+            const command = `mocha dist/test/${name}${isIntegration(name) ? "" : ` -g ${LONG}`}`;
+            const count = SHARDS[name];
+            if (count === undefined) return `tests ${command}`;
+            const jobOf = (index) => `${index > 0 ? "extra " : ""}tests TEST_SHARD=${index + 1}/${count} ${command}`;
+            return [...Array(count).keys()].map(jobOf);
+        });
 }
 
 module.exports = { ciJobs, runOf };

@@ -9,7 +9,7 @@ permissions:
 jobs:
   all:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 150
     strategy:
       fail-fast: false
       matrix:
@@ -26,4 +26,4 @@ jobs:
             ~/.cache/pulumi-mke
             ~/.pulumi/bin
           key: programs-${{ runner.os }}-${{ hashFiles('test/world/lab/components.sh', 'test/world/tools/build-pulumi.sh') }}
-      - run: sudo --preserve-env=HOME,PATH bash .ci/run
+      - run: sudo --preserve-env=HOME,PATH bash .ci/run --all

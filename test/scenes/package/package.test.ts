@@ -8,6 +8,7 @@ import { commandsOf } from "../../docs/blocks";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { publishWorkingTree } from "../../world/support/git-repository";
 import { root } from "../../world/support/root";
+import { inShard } from "../../world/support/shards";
 import { type Dimension, DIMENSIONS, type Form, FORMS, titleOf } from "./forms";
 import { makeProject, sdkVersion, writePrograms } from "./project";
 import { type FormRun, runForm } from "./run";
@@ -55,8 +56,9 @@ describe("the package, as it is installed, loaded and run", function () {
 
     /** One form uses one core: the next ones run meanwhile. */
     const runOf = (form: Form): Promise<FormRun> => {
-        const first = FORMS.indexOf(form);
-        const [run] = FORMS.slice(first, first + availableParallelism()).map(begin);
+        const forms = inShard(FORMS);
+        const first = forms.indexOf(form);
+        const [run] = forms.slice(first, first + availableParallelism()).map(begin);
         return run ?? assert.fail("no such form");
     };
 
@@ -127,7 +129,7 @@ describe("the package, as it is installed, loaded and run", function () {
     }
 
     for (const form of FORMS) {
-        it(`joins, refreshes and removes nodes: ${titleOf(form)}`, async () => {
+        it(`joins, refreshes and removes nodes: ${titleOf(form)} @long`, async () => {
             const run = await runOf(form);
             const project = await projectOf(form);
 

@@ -71,6 +71,7 @@ describe(".ci/run", () => {
         ["tests echo '9 passed, 0 failed'; exit 1", "10 passed, 1 failed", 1],
         ["tests echo oops", "1 passed, 1 failed", 1],
         ["one false", "1 passed, 1 failed", 1],
+        ["extra one false", "1 passed, 1 failed", 1],
         ["measure true", "1 passed, 0 failed", 0],
         ["measure false", "1 passed, 1 failed", 1],
         ["report true", "1 passed, 0 failed", 0],
@@ -88,6 +89,17 @@ describe(".ci/run", () => {
         const { output } = runQueue("one echo short", "one echo new", "one echo long");
         const startOrder = [...output.matchAll(/started .*: echo (\w+)/g)].map(([, name]) => name);
         assert.deepEqual(startOrder, ["long", "new", "short"]);
+    });
+
+    it("skips only extra jobs when its time is up, and names them", () => {
+        const { output } = run("node .ci/queue.cjs -1", "extra one echo long\none echo short");
+        assert.match(output, /Skipped for lack of time.*\n {2}echo long\n[^]*\n1 passed, 0 failed, 1 skipped$/);
+    });
+
+    it("runs the extra jobs after a slow start only with --all", () => {
+        // Bash continues to count from an inherited value of SECONDS.
+        assert.match(run("SECONDS=3600 bash .ci/run").output, / 0 failed, \d+ skipped$/);
+        assert.match(run("SECONDS=3600 bash .ci/run --all").output, / 0 failed$/);
     });
 
     it("prints a failed test while its job is running", () => {

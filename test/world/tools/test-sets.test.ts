@@ -37,10 +37,9 @@ describe("the test sets", () => {
         assert.equal(new Set(long.spec).size, long.spec.length, "npm run test:long lists a file twice");
     });
 
-    it("have a CI job for each file of the integration and long tests", () => {
+    it("have a required CI job for each file of the integration and long tests", () => {
         const { ciJobs } = requireFromRoot("./build/test-sets.cjs") as { ciJobs: () => string[] };
-        // A job has the form "tests mocha FILE [FLAGS]".
-        const jobFiles = ciJobs().map((job) => job.split(" ")[2]);
+        const jobFiles = ciJobs().flatMap((job) => /^tests .*mocha (\S+)/.exec(job)?.[1] ?? []);
         assert.deepEqual(new Set(jobFiles), new Set([...integration.spec, ...long.spec]));
     });
 

@@ -1,0 +1,40 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, describe, it } from "mocha";
+import { root } from "../support/root";
+
+// The tag is written with an escape, because a file that contains it gets a CI job for its long tests.
+const SUITE = String.raw`
+    const run = (name, tag = "") => it(name + tag, () => void process.stderr.write(name));
+    describe("mixed", () => { run("a"); run("b", " \x40long"); run("c", " \x40long"); });
+    describe("\x40long", () => describe("nested", () => { run("d"); run("e"); }));`;
+
+describe("TEST_SHARD", () => {
+    let folder: string;
+    before(() => {
+        folder = mkdtempSync(join(tmpdir(), "mke-shards-"));
+        writeFileSync(join(folder, "suite.js"), SUITE);
+    });
+    after(() => rmSync(folder, { recursive: true }));
+
+    function run(TEST_SHARD: string | undefined) {
+        const args = [join(root, "node_modules/mocha/bin/_mocha"), "-r", join(__dirname, "../support/shards.js")];
+        return spawnSync(process.execPath, [...args, "suite.js"], {
+            cwd: folder,
+            env: { TEST_SHARD },
+            encoding: "utf8",
+        });
+    }
+
+    it("puts each test in exactly one shard", () => {
+        const ran = [undefined, "1/3", "2/3", "3/3"].map((shard) => run(shard).stderr);
+        assert.deepEqual(ran, ["abcde", "abe", "c", "d"]);
+    });
+
+    it("rejects a shard that does not exist", () => {
+        assert.match(run("4/3").stdout, /TEST_SHARD must be a fraction/);
+    });
+});
