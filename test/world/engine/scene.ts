@@ -123,8 +123,8 @@ export class Scene {
     }
 
     /** Returns the errors, or "". */
-    refresh(): Promise<string> {
-        return this.runCommand((withLogging) => this.stack.refresh(withLogging));
+    refresh(options?: UpOptions): Promise<string> {
+        return this.runCommand((withLogging) => this.stack.refresh(withLogging), options);
     }
 
     /** Returns the errors, or "". */

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../../provider/basics/errors";
 import { atNth, type Listener, type Matcher, subscribe } from "../engine/events";
 import { withSimulation } from "../engine/setup";
-import type { Outcome, Stack } from "../engine/stack";
+import type { Outcome, Stack, UpOptions } from "../engine/stack";
 import type { Simulation } from "../sim";
 import type { SimulationOptions } from "../sim/simulation";
 import { Checker } from "./checker";
@@ -15,6 +15,8 @@ import type { Protection } from "./workloads/intent";
 export const LOCK_EXPIRY_SECONDS = 960;
 /** Every command must finish in this time, whatever it waits for. */
 const COMMAND_LIMIT_SECONDS = 4 * 3600;
+/** Passes a scene's log to standard output, which the soak searches for secrets. */
+export const SCANNED_OUTPUT: UpOptions = { onOutput: (text) => void process.stdout.write(text) };
 
 export interface TrialOptions {
     readonly seed: number;
@@ -32,6 +34,8 @@ export interface TrialOptions {
     readonly membershipProtocols?: readonly string[];
     /** Used only by `--mode operator`. Default: chosen at random. */
     readonly drainProtection?: Protection | undefined;
+    /** Used only by `--mode days`: a regular expression that selects cells by title. */
+    readonly only?: string | undefined;
     /** A deliberate bug in the provider, which the invariants must detect. */
     readonly planted?: PlantedFault;
 }
@@ -108,14 +112,20 @@ export class Trial {
         const disruptionsBefore = checker.faults.disruptions;
         this.note(title);
         checker.notify((invariant) => invariant.beforeCommand?.());
-        const outcomes = await Promise.race([run(), sleep(COMMAND_LIMIT_SECONDS * 1000, undefined, { ref: false })]);
-        checker.require(outcomes !== undefined, `a command has not finished after ${COMMAND_LIMIT_SECONDS} s`);
+        const outcomes = await this.withinLimit(run());
         if (outcomes === undefined) return [];
         this.options.totals.operations += outcomes.length;
         for (const { node, method, error } of outcomes) this.note(`  ${method} ${node}: ${error?.message ?? "done"}`);
         const isUndisturbed = checker.faults.disruptions === disruptionsBefore;
         checker.notify((invariant) => invariant.afterCommand?.(outcomes, isUndisturbed));
         return outcomes;
+    }
+
+    /** Reports a command that exceeds the time limit, and returns undefined for it. */
+    async withinLimit<T>(command: Promise<T>): Promise<T | undefined> {
+        const result = await Promise.race([command, sleep(COMMAND_LIMIT_SECONDS * 1000, undefined, { ref: false })]);
+        this.checker.require(result !== undefined, `a command has not finished after ${COMMAND_LIMIT_SECONDS} s`);
+        return result;
     }
 
     wait(seconds: number): Promise<void> {

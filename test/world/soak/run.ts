@@ -53,6 +53,7 @@ async function main(): Promise<boolean> {
     const sharedOptions = {
         totals,
         skipped,
+        only,
         membershipProtocols: parseList(values.eras),
         drainProtection: protection,
     } as const;
@@ -117,7 +118,13 @@ async function printMinimized(mode: Mode, options: TrialOptions, failure: Report
         mode({ ...options, subnet: 0, totals: { operations: 0 }, skipped });
     const { report, skipped } = await minimize(failure, rerun);
     if (skipped.size === 0) return;
-    const flags = { mode: values.mode, protection: values.protection, eras: values.eras, without: [...skipped].join() };
+    const flags = {
+        mode: values.mode,
+        protection: values.protection,
+        eras: values.eras,
+        only: values.only && `'${values.only}'`,
+        without: [...skipped].join(),
+    };
     const args = Object.entries(flags).flatMap(([name, value]) => (value ? `--${name} ${value}` : []));
     print(`minimized: npm run -s soak -- --clusters 1 --seed ${options.seed} ${args.join(" ")}`);
     printFailure("minimized", report);

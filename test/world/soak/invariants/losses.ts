@@ -53,6 +53,12 @@ export class LossInvariants implements Invariant {
         this.unrecovered.clear();
     }
 
+    /** The application's owner wants only this many pods from now on. */
+    onScaledIn(app: App, replicas: number): void {
+        this.expected.set(app, Math.min(this.expectedOf(app), replicas));
+        this.baseline.set(app, Math.min(this.baselineOf(app), replicas));
+    }
+
     beforeCommand(): void {
         if (this.hasLateFailure) for (const app of this.scene.apps.all) this.lowerExpectation(app);
     }

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { isControllerName, isWorkerName, memberAt, nodeOf, runsKubelet, apiServerOf } from "../../engine/queries";
 import type { Outcome } from "../../engine/stack";
-import { RESOURCES } from "../../sim";
+import { RESOURCES, type Simulation } from "../../sim";
 import type { Checker, Invariant } from "../checker";
 import { errorViolations } from "./errors";
 
@@ -81,13 +81,19 @@ export function failuresAreJustified(checker: Checker, stackCount: number): Inva
         afterCommand(outcomes) {
             checker.report(...outcomes.flatMap(({ error }) => (error ? errorViolations(error.message) : [])));
             if (faults.disruptions > 0) return;
-            for (const { metadata, spec } of sim.cluster.store.list(RESOURCES.leases, "kube-system")) {
-                if (metadata.name.startsWith("pulumi-mke-") && (spec?.["holderIdentity"] ?? "") !== "")
-                    checker.report(`the lock ${metadata.name} was not released`);
-            }
+            checker.report(...leakedLocks(sim));
             checker.requireSuccess(outcomes.filter((outcome) => !isJustified(outcome)));
         },
     };
+}
+
+export function leakedLocks({ cluster }: Simulation): string[] {
+    return cluster.store
+        .list(RESOURCES.leases, "kube-system")
+        .filter(
+            ({ metadata, spec }) => metadata.name.startsWith("pulumi-mke-") && (spec?.["holderIdentity"] ?? "") !== "",
+        )
+        .map(({ metadata }) => `the lock ${metadata.name} was not released`);
 }
 
 /** The provider never starts a second cluster with the first cluster's CA. */

@@ -1,6 +1,7 @@
 /** The values of `--mode`. */
 import type { Mode } from "../driver";
 import { bootstrapMode } from "./bootstrap";
+import { daysMode } from "./days";
 import { editsMode } from "./edits";
 import { faultsMode } from "./faults";
 import { incidentsMode, mistakesMode } from "./mistakes";
@@ -34,5 +35,6 @@ export const MODES: ReadonlyMap<string, Mode> = new Map([
     ["upgrades", upgradesMode],
     ["slips", mistakesMode],
     ["incidents", incidentsMode],
+    ["days", daysMode],
     ["mixed", mixedMode],
 ]);

@@ -1,0 +1,54 @@
+/** Selects the cell of the grid, and its variation, for a seed. */
+import assert from "node:assert/strict";
+import type { TrialRandom } from "../random";
+import { type Change, type ChangeName, CHANGES } from "./changes";
+import { type Condition, CONDITIONS } from "./conditions";
+import type { Variation } from "./day";
+
+export interface Cell {
+    readonly title: string;
+    readonly condition: Condition;
+    readonly change: Change;
+    readonly mayPass: boolean;
+    readonly mayBeRefused: boolean;
+}
+
+const ROWS = Object.entries(CONDITIONS);
+const COLUMNS = Object.keys(CHANGES) as ChangeName[];
+const STANDARD: Variation = { controllers: "c1 c2 c3", workers: "w1 w2 w3", ageSeconds: 600, delaySeconds: 0 };
+const ORDERS = ["1 2 3", "1 3 2", "2 1 3", "2 3 1", "3 1 2", "3 2 1"];
+
+/** The grid is walked diagonally, so that neighbouring seeds differ in both condition and change. */
+const CELLS = Array.from({ length: ROWS.length * COLUMNS.length }, (_, index): Cell => {
+    const [row, condition] = ROWS[index % ROWS.length] ?? assert.fail();
+    const column = COLUMNS[((index % ROWS.length) + Math.floor(index / ROWS.length)) % COLUMNS.length] ?? assert.fail();
+    const { refused = [], either = [] } = condition;
+    return {
+        title: `${row} ${column}`,
+        condition,
+        change: CHANGES[column],
+        mayPass: !refused.includes(column),
+        mayBeRefused: [...refused, ...either].includes(column),
+    };
+});
+
+/** `only` is a regular expression that selects cells by title. */
+export function cellOf(seed: number, only = ""): Cell {
+    const cells = CELLS.filter(({ title }) => new RegExp(only).test(title));
+    return cells[seed % cells.length] ?? assert.fail(`no cell matches ${only}; a title looks like "dead-worker add"`);
+}
+
+/** The first pass through the grid has no variation. */
+export function variationOf(seed: number, random: TrialRandom): Variation {
+    if (seed <= CELLS.length) return STANDARD;
+    const shuffled = (letter: string): string => random.pick(ORDERS).replace(/\d/g, `${letter}$&`);
+    return {
+        ...STANDARD,
+        ...(random.step() && { controllers: shuffled("c"), workers: shuffled("w") }),
+        // The range of ages covers one cycle of a crash loop.
+        ...(random.step() && {
+            ageSeconds: STANDARD.ageSeconds + random.below(360),
+            delaySeconds: random.below(random.pick([5, 60])),
+        }),
+    };
+}

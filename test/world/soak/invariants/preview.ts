@@ -1,0 +1,52 @@
+/** Under `defaults: "v1"`, a preview and the update that follows it agree, unless something else changes in between. */
+import { serviceActionOf } from "../../engine/events";
+import type { Scene } from "../../engine/scene";
+import type { SceneProgram } from "../../engine/scene-program";
+import type { Outcome } from "../../engine/stack";
+import type { SimEvent } from "../../sim";
+import type { Invariant } from "../checker";
+import { SCANNED_OUTPUT, type Trial } from "../driver";
+
+interface Forecast {
+    /** The preview's errors, or "". */
+    readonly refusal: string;
+    /** The program has a defect that may show only once k0s runs with it, such as a chart that does not exist. */
+    readonly hasHiddenDefect: boolean;
+}
+
+export class PreviewAgreement implements Invariant {
+    private forecast: Forecast | undefined;
+
+    constructor(
+        private readonly scene: Scene,
+        private readonly trial: Trial,
+    ) {}
+
+    /** Returns the preview's errors, or "". The trial's next command must be the update to the same program. */
+    async preview(changes: Partial<SceneProgram>, { hasHiddenDefect = false } = {}): Promise<string> {
+        const refusal = (await this.trial.withinLimit(this.scene.preview(changes, SCANNED_OUTPUT))) ?? "unfinished";
+        this.trial.recordTestedCase(refusal === "" ? "a preview passes" : "a preview refuses", `\n${refusal}`);
+        for (const line of this.scene.log) this.trial.note(`  ${line}`);
+        this.forecast = { refusal, hasHiddenDefect };
+        return refusal;
+    }
+
+    /** Call this when something happens that the preview could not read. Injected faults and kills need no call. */
+    invalidate(): void {
+        this.forecast = undefined;
+    }
+
+    onEvent(event: SimEvent): void {
+        if (this.forecast?.hasHiddenDefect === true && serviceActionOf(event).includes("start")) this.invalidate();
+    }
+
+    afterCommand(outcomes: readonly Outcome[], isUndisturbed: boolean): void {
+        const refusal = this.forecast?.refusal;
+        this.invalidate();
+        if (refusal === undefined || !isUndisturbed) return;
+        const { checker } = this.trial;
+        const [failure] = outcomes.flatMap(({ error }) => error?.message ?? []);
+        if (refusal === "") checker.require(failure === undefined, `preview: it passed, but up failed: ${failure}`);
+        else checker.require(failure !== undefined, `preview: it refused an up that succeeds: ${refusal}`);
+    }
+}

@@ -1,0 +1,81 @@
+/** `--mode days`: a common change on a slightly imperfect cluster. One `up` must finish it, or its preview must refuse it. */
+import { hostsOf, type SceneProgram } from "../../engine/scene-program";
+import { invariantViolations } from "../../sim/invariants";
+import { Day, withoutComponents } from "../days/day";
+import { type Cell, cellOf, variationOf } from "../days/grid";
+import { type Mode, runTrial, SCANNED_OUTPUT, type Trial } from "../driver";
+import { claimDeletions } from "../invariants/claim-deletions";
+import { clusterInvariants } from "../invariants/cluster";
+import { errorViolations } from "../invariants/errors";
+import { leakedLocks } from "../invariants/outcomes";
+import { volumeContents } from "../invariants/volume-contents";
+
+export const daysMode: Mode = async (options) => {
+    const cell = cellOf(options.seed, options.only);
+    const report = await runTrial(options, (trial) => scenario(trial, cell), { flapNewNodes: true });
+    const violations = report.violations.map((violation) => `${cell.title}: ${violation}`);
+    const verdict = violations.length === 0 ? "a cell ends as expected" : `UNEXPECTED: ${cell.title}`;
+    return { ...report, violations, testedCases: [...report.testedCases, verdict] };
+};
+
+async function scenario(trial: Trial, cell: Cell): Promise<void> {
+    const { sim, checker, random, options } = trial;
+    const { condition, change } = cell;
+    const day = new Day(trial, variationOf(options.seed, random), change.removal ?? "reboot");
+    const { scene, intent, losses, agreement, variation } = day;
+    const declared = (program: SceneProgram): SceneProgram =>
+        condition.hasNoComponents ? withoutComponents(program) : program;
+    trial.note(`${cell.title} ${JSON.stringify(variation)}`);
+    await scene.up(declared(day.start), SCANNED_OUTPUT);
+    condition.arrange?.(day);
+    await trial.wait(variation.ageSeconds);
+
+    intent.program = declared({ ...day.start, ...change.edit(day) });
+    losses.takeBaseline();
+    checker.add(
+        agreement,
+        ...clusterInvariants(checker),
+        losses,
+        claimDeletions(scene, intent, trial),
+        volumeContents(scene, losses, trial),
+    );
+    const budgeted = day.apps.all.filter((app) => app.options.budget !== undefined && app.serving > 0);
+    for (const app of budgeted) app.minServing = Infinity;
+    await runChange(trial, day, cell);
+
+    for (const { title, minServing } of budgeted) checker.require(minServing > 0, `all pods of ${title} were down`);
+    checker.require(!scene.usable.includes(condition.cordoned ?? ""), "an administrator's cordon was lifted");
+    checker.report(...leakedLocks(sim), ...invariantViolations(sim.world));
+}
+
+/** Runs `pulumi up --yes`, which stops if its refresh or its preview fails. */
+async function runChange(trial: Trial, day: Day, cell: Cell): Promise<void> {
+    const { checker } = trial;
+    const { scene, intent, agreement } = day;
+    const succeeds = async (title: string, command: () => Promise<unknown>): Promise<boolean> => {
+        const outcomes = await trial.runCommand(title, () => command().then(() => scene.outcomes));
+        return outcomes.every(({ error }) => error === undefined);
+    };
+    const isRefreshed = !cell.change.refreshes || (await succeeds("refresh", () => scene.refresh(SCANNED_OUTPUT)));
+    if (!isRefreshed || (await agreement.preview(intent.program)) !== "") {
+        checker.require(cell.mayBeRefused, "the change was refused needlessly");
+        return checker.report(...scene.outcomes.flatMap(({ error }) => (error ? errorViolations(error.message) : [])));
+    }
+    const hasPassed = await succeeds("up", () => scene.tryUp(intent.program, SCANNED_OUTPUT));
+    trial.note(scene.warnings);
+    checker.require(cell.mayPass, "the preview must refuse the change");
+    if (!hasPassed) return checker.report("the update failed");
+    const unfinished = unfinishedHosts(day, cell);
+    checker.require(unfinished.length === 0, `up succeeded, but is not done on ${unfinished.join(", ")}`);
+    await trial.settle(0);
+}
+
+function unfinishedHosts({ scene, sim, start, intent }: Day, { condition, change }: Cell): string[] {
+    const declared = hostsOf(intent.program);
+    const isDone = (name: string): boolean =>
+        scene.node(name) !== undefined && change.isApplied?.(sim.getHost(name)) !== false;
+    return [
+        ...declared.filter((name) => name !== condition.absent && !isDone(name)),
+        ...hostsOf(start).filter((name) => !declared.includes(name) && scene.node(name)),
+    ];
+}
