@@ -29,11 +29,15 @@ describeEngine("the simulated engine's preview", (start) => {
         const edited = (): CustomResource[] => declare({ a: address("w3") }, { tier: "gold" });
         const previewWithCli = () => engine.preview(() => Promise.resolve(void edited()));
 
-        // The two stacks have the same name, so both own the nodes.
-        await engine.up(() => Promise.resolve(void first()));
         const stack = await addStack(sim, "test");
         const adoption = await register(stack.name, first, PROJECT);
         await stack.up(adoption.program, adoption);
+        await engine.up(() => Promise.resolve(void first()));
+        // With the same name and the same ownership tokens, both stacks own the nodes.
+        for (const [name, stored] of stack.state) {
+            const { token } = await engine.outputsOf(name);
+            stack.state.set(name, { ...stored, outs: { ...stored.outs, token } });
+        }
         const { program, dependencies } = await register(stack.name, edited, PROJECT, "preview");
         const output: string[] = [];
         const options = {
