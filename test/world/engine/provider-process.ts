@@ -1,14 +1,22 @@
 /** The provider process of one command. It runs on virtual time, and is called directly instead of over gRPC. */
+import crypto from "node:crypto";
 import { join } from "node:path";
 import type { readStackResources, StoredResource } from "../../../provider/adapters/local/stack-state";
 import type { NodeKind } from "../../../provider/model/inputs";
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { restore } from "../../../provider/restore";
 import type { Run } from "../../../provider/run/run";
+import { parseCertificate } from "../sim/servers/in-memory/certificates";
 import { type Patch, PROVIDER, SimulatedProcess } from "./simulated-process";
 
 /** Virtual time is free, but each poll costs CPU time. */
 const SHORTEST_POLL_MS = 2000;
+/** Every probe of a controller parses the same certificates, which are immutable. */
+const X509Certificate = new Proxy(crypto.X509Certificate, {
+    construct: (Original, [data]: [string | Buffer]) =>
+        String(data).startsWith("-----BEGIN") ? parseCertificate(String(data)) : new Original(data),
+});
+const MODULES = { "node:crypto": { ...crypto, X509Certificate } };
 
 export class ProviderProcess extends SimulatedProcess {
     /** The provider's memory of the current command, which its resources share. */
@@ -19,7 +27,7 @@ export class ProviderProcess extends SimulatedProcess {
     constructor(patches: readonly Patch[], variables: NodeJS.ProcessEnv = {}, onOutput?: (text: string) => void) {
         const env = { ...process.env, ...variables };
         const stdout = onOutput ? { write: onOutput, on: () => undefined } : process.stdout;
-        super({ patches, process: { env, stdout }, shortestSleepMs: SHORTEST_POLL_MS });
+        super({ patches, process: { env, stdout }, modules: MODULES, shortestSleepMs: SHORTEST_POLL_MS });
         const { createNodeProvider } = this.load("node-provider") as typeof import("../../../provider/node-provider");
         const { Run } = this.load("run/run") as typeof import("../../../provider/run/run");
         this.run = new Run();

@@ -3,6 +3,7 @@ import * as pulumi from "@pulumi/pulumi";
 import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import { isObject, objectOrEmpty, type RawObject } from "../../../provider/model/raw-object";
 import { isMarkedSecret, recordOptions, resolveOutput } from "../support/mocks";
+import { withoutStackTraces } from "./sdk-shortcuts";
 import type { Program, UpOptions } from "./stack";
 
 export interface Registrations extends Required<Pick<UpOptions, "dependencies">>, Pick<UpOptions, "programError"> {
@@ -49,7 +50,9 @@ export function tryRegister(
         const nodes: pulumi.Resource[] = [];
         let programError: Error | undefined;
         try {
-            for (const node of declare()) nodes.push(node);
+            withoutStackTraces(() => {
+                for (const node of declare()) nodes.push(node);
+            });
         } catch (error) {
             programError = error as Error;
         }

@@ -21,7 +21,7 @@ type Callback = (...args: readonly unknown[]) => void;
 
 const compiled = new Map<string, ModuleWrapper>();
 /** Every run loads the provider again, and resolving its imports would take longer than running its modules. */
-const resolved = new Map<string, string>();
+const resolvers = new Map<string, { readonly original: NodeJS.Require; readonly files: Map<string, string> }>();
 
 /** A text replacement in the compiled provider. `file` is relative to `provider/` and has no extension. */
 export interface Patch {
@@ -82,15 +82,16 @@ export class SimulatedProcess {
 
     /** Returns the `require` function of the module at this path. */
     requireFor(path: string): (id: string) => unknown {
-        const original = createRequire(path);
+        const resolver = resolvers.get(path) ?? { original: createRequire(path), files: new Map<string, string>() };
+        resolvers.set(path, resolver);
+        const { original, files } = resolver;
         const load = (id: string): unknown => {
             if (this.options.modules?.[id] !== undefined) return this.options.modules[id];
             if (id === "node:timers/promises") return { setTimeout: this.sleep };
             if (id === "node:async_hooks") return { AsyncLocalStorage: LocalStorage };
             if (id === "ssh2") return this.suspendableSsh(original(id) as typeof Ssh2);
-            const key = `${path} ${id}`;
-            const file = resolved.get(key) ?? original.resolve(id);
-            resolved.set(key, file);
+            const file = files.get(id) ?? original.resolve(id);
+            files.set(id, file);
             const isOwnModule = (file.startsWith(PROVIDER) || file.startsWith(SDK)) && file.endsWith(".js");
             return isOwnModule ? this.moduleAt(file) : original(file);
         };
@@ -132,7 +133,11 @@ export class SimulatedProcess {
 }
 
 function compile(path: string, patches: readonly Patch[]): ModuleWrapper {
-    const key = JSON.stringify([path, ...patchesFor(path, patches).map(({ from, to }) => [String(from), to])]);
+    const key =
+        path +
+        patchesFor(path, patches)
+            .map(({ from, to }) => JSON.stringify([String(from), to]))
+            .join("");
     const cached = compiled.get(key);
     if (cached !== undefined) return cached;
     const text = patchedCode(path, patches).replace(/\bimport\(/g, "importOf(");

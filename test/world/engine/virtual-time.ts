@@ -6,6 +6,7 @@ import { performance as realPerformance } from "node:perf_hooks";
 import { install } from "@sinonjs/fake-timers";
 import { useTransport } from "../sim/servers/in-memory";
 import { Link } from "../sim/servers/in-memory/link";
+import { skipProviderSerialization } from "./sdk-shortcuts";
 
 /** The resources that stay open while the process only waits for a timer. Any other resource has pending work. */
 const IDLE_RESOURCE = /^(TCP|Pipe|TTY|Timeout|Tick|Process|Signal|HTTP2)/i;
@@ -21,6 +22,7 @@ const DAYS_AGO = 30;
  */
 export function useVirtualTime(): void {
     useTransport("memory");
+    skipProviderSerialization();
     const { nodeTiming } = realPerformance;
     // grpc-js does not set TCP_NODELAY, so a response in two segments would wait 40 ms for a delayed ACK.
     subscribe("net.server.socket", (message) => void (message as { readonly socket: Socket }).socket.setNoDelay(true));

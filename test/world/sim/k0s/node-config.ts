@@ -5,6 +5,8 @@ import { type Endpoint, endpointOf, httpsUrl, PORTS, canonicalAddress } from "..
 import type { SimHost } from "../model/host";
 import type { Unit } from "../model/units";
 import { versionOfBinary } from "../model/k0s-binary";
+import { memoized } from "../model/memoized";
+import { clone } from "../model/clone";
 
 /** This file exists while k0s runs. */
 export const RUNTIME_CONFIG_PATH = "/run/k0s/k0s.yaml";
@@ -143,11 +145,15 @@ export function certifies({ host, config }: { host: SimHost; config: NodeConfig 
 
 /** Parses the file's first document as YAML 1.1. Throws if the YAML is invalid. */
 export function readConfig(host: SimHost, path: string): RawConfig {
-    const [document] = parseAllDocuments(host.files.text(path) ?? "", { version: "1.1" });
+    return clone(parseConfig(host.files.text(path) ?? ""));
+}
+
+const parseConfig = memoized((text: string): RawConfig => {
+    const [document] = parseAllDocuments(text, { version: "1.1" });
     const [error] = document?.errors ?? [];
     if (error !== undefined) throw error;
     return (document?.toJS() as RawConfig | null | undefined) ?? {};
-}
+});
 
 /** Returns the error with which k0s rejects the configuration, if any (network.go, cplb.go and cplb_linux.go in k0s 1.36.3). */
 export function configProblem(host: SimHost, { raw: { spec }, args }: NodeConfig): string | undefined {

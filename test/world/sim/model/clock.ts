@@ -21,6 +21,8 @@ export class SimClock {
     private frozenTime: number | undefined;
     private isClosed = false;
     private realTimer: NodeJS.Timeout | undefined;
+    /** The simulated time at which `realTimer` fires. */
+    private realTimerDue: number | undefined;
 
     /** `speed` is the number of simulated seconds per real second. At 0, only `advance` moves the clock. */
     constructor(readonly speed: number) {}
@@ -70,6 +72,7 @@ export class SimClock {
     advance(seconds: number): void {
         const target = this.now + seconds;
         this.advancedSeconds += seconds;
+        this.realTimerDue = undefined;
         this.runUntil(target);
     }
 
@@ -103,11 +106,17 @@ export class SimClock {
     }
 
     private scheduleRealTimer(): void {
-        clearTimeout(this.realTimer);
         const next = this.queue[0];
+        if (next !== undefined && next.due === this.realTimerDue) return;
+        clearTimeout(this.realTimer);
+        this.realTimerDue = next?.due;
         if (next === undefined || this.speed === 0 || this.isClosed) return;
         const delayMs = Math.max(0, ((next.due - this.pacedTime) / this.speed) * 1000);
-        this.realTimer = setTimeout(() => this.runUntil(this.pacedTime), Math.min(delayMs, MAX_TIMEOUT_MS)).unref();
+        const fire = (): void => {
+            this.realTimerDue = undefined;
+            this.runUntil(this.pacedTime);
+        };
+        this.realTimer = setTimeout(fire, Math.min(delayMs, MAX_TIMEOUT_MS)).unref();
     }
 }
 

@@ -1,6 +1,7 @@
 /** Creates the certificates of simulated clusters, and writes and parses their kubeconfigs. */
 import { parse, stringify } from "yaml";
 import { type KeyPair, TestCa } from "../../support/pki";
+import { memoized } from "./memoized";
 
 const SERVER_NAMES = ["localhost", "127.0.0.1", "kubernetes", "kubernetes.default.svc"];
 const OTHER_API_SERVERS = 7;
@@ -77,14 +78,14 @@ export function formatKubeconfig(
 }
 
 /** Reads the first cluster and the first user of a kubeconfig. A missing server or CA is returned as "". */
-export function parseKubeconfig(text: string) {
+export const parseKubeconfig = memoized((text: string) => {
     const { clusters, users } = parse(text) as {
         clusters?: { cluster?: Record<string, string> }[];
         users?: { name: string; user: { token?: string } }[];
     };
     const { server = "", "certificate-authority-data": encodedCa = "" } = clusters?.[0]?.cluster ?? {};
     return { server, ca: Buffer.from(encodedCa, "base64").toString(), firstUser: users?.[0] };
-}
+});
 
 export function base64(text: string): string {
     return Buffer.from(text).toString("base64");

@@ -1,5 +1,6 @@
 /** The in-memory store of a simulated cluster's Kubernetes objects. */
 import { omitUndefined } from "../../../../provider/basics/omit-undefined";
+import { clone } from "./clone";
 import type { Random } from "./random";
 
 /** A Kubernetes object as JSON. */
@@ -136,7 +137,7 @@ export class ObjectStore {
 
     /** Copies the objects of another store, without reporting changes. */
     load(source: ObjectStore): void {
-        for (const [key, object] of source.objects) this.put(key, structuredClone(object));
+        for (const [key, object] of source.objects) this.put(key, clone(object));
         this.revision = source.revision;
     }
 
@@ -148,11 +149,11 @@ export class ObjectStore {
     /** The object must not exist yet. */
     create(resource: Resource, object: NewObject): KubeObject {
         const created: KubeObject = {
-            ...structuredClone(object),
+            ...clone(object),
             apiVersion: apiVersionOf(resource),
             kind: resource.kind,
             metadata: {
-                ...structuredClone(object.metadata),
+                ...clone(object.metadata),
                 uid: object.metadata.uid ?? this.random.uuid(),
                 creationTimestamp: this.now(),
                 resourceVersion: this.nextRevision(),
@@ -169,11 +170,11 @@ export class ObjectStore {
         const { name, namespace, uid, creationTimestamp, deletionTimestamp, generation = 1 } = before.metadata;
         const specChanged = JSON.stringify(before.spec) !== JSON.stringify(content.spec);
         const changed: KubeObject = {
-            ...structuredClone(content),
+            ...clone(content),
             apiVersion: before.apiVersion,
             kind: before.kind,
             metadata: {
-                ...structuredClone(content.metadata),
+                ...clone(content.metadata),
                 ...omitUndefined({ name, namespace, uid, creationTimestamp, deletionTimestamp }),
                 generation: specChanged ? generation + 1 : generation,
                 resourceVersion: this.nextRevision(),
@@ -188,7 +189,7 @@ export class ObjectStore {
     update(resource: Resource, name: string, change: (object: KubeObject) => void, namespace?: string): void {
         const before = this.get(resource, name, namespace);
         if (before === undefined) return;
-        const copy = structuredClone(before);
+        const copy = clone(before);
         change(copy);
         const { deletionTimestamp } = copy.metadata;
         // `replace` keeps the stored deletionTimestamp, so a new timestamp must be stored first.

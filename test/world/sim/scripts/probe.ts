@@ -10,6 +10,7 @@ import { sha256Hex } from "../model/checksum";
 import type { SimHost } from "../model/host";
 import { k0sVersionAt, pathsIn } from "./files";
 import type { ScriptHandler } from "./handler";
+import { memoized } from "../model/memoized";
 
 /** The output of `uname -m` for each of Go's architecture names. */
 const UNAME_MACHINES = { amd64: "x86_64", arm64: "aarch64", arm: "armv7l" };
@@ -161,10 +162,13 @@ function describeUploadedFiles({ files }: SimHost, markerPath: string): FactValu
 
 function kubeconfigCluster({ files }: SimHost, path: string): Record<string, string> | undefined {
     const text = files.text(path);
-    if (text === undefined) return undefined;
+    return text === undefined ? undefined : firstClusterIn(text);
+}
+
+const firstClusterIn = memoized((text: string) => {
     const kubeconfig = parse(text) as { clusters?: { cluster?: Record<string, string> }[] } | null;
     return kubeconfig?.clusters?.[0]?.cluster;
-}
+});
 
 /** A join token file is blank if it has only comments and empty lines. */
 function tokenFileState({ files, units }: SimHost): "absent" | "blank" | "token" {

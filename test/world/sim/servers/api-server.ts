@@ -13,6 +13,7 @@ import { HttpsServer } from "./https-server";
 import type { HttpRequest, HttpResponse } from "./in-memory/http";
 import { withRenewals } from "./kubelet-leases";
 import { type ApiRequest, type ApiResponse, parseTarget, StatusError } from "./api-request";
+import { memoized } from "../model/memoized";
 
 /** These fields are stored in simulated time. Responses convert them, because clients compare them with real clocks. */
 const TIME_FIELDS =
@@ -141,11 +142,13 @@ export class ApiServers {
         const offsetMs = this.toHostTime(this.world().clock.realTimeOffsetMs);
         if (Math.abs(offsetMs) < 1) return json;
         return json.replace(TIME_FIELDS, (_match, fieldPrefix: string, time: string) => {
-            const servedTime = new Date(Date.parse(time) + offsetMs);
-            return fieldPrefix + servedTime.toISOString().replace(/\.\d+Z$/, "Z");
+            const second = Math.floor((Date.parse(time) + offsetMs) / 1000);
+            return fieldPrefix + formatSecond(second);
         });
     }
 }
+
+const formatSecond = memoized((second: number) => new Date(second * 1000).toISOString().replace(".000", ""));
 
 function parseRequest({ method, url, contentType = "application/json", body }: HttpRequest): ApiRequest {
     const { pathname: path, searchParams: query } = new URL(url, "https://localhost");

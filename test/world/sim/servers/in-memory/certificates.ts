@@ -1,5 +1,6 @@
 /** Certificate checks for the in-memory transport, which performs no TLS handshake. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
+import { memoized } from "../../model/memoized";
 
 /** One side of mutual TLS, in PEM: the CA that it trusts, and its own certificate and key. */
 export interface Identity {
@@ -31,14 +32,3 @@ const matchesCaAndKey = memoized((cert: string, key: string, ca: string) => {
     const leaf = parseCertificate(cert);
     return leaf.verify(parseCertificate(ca).publicKey) && leaf.checkPrivateKey(createPrivateKey(key));
 });
-
-/** Caches the results of a function whose arguments are strings. */
-export function memoized<A extends readonly string[], R>(compute: (...args: A) => R): (...args: A) => R {
-    const results = new Map<string, R>();
-    return (...args) => {
-        const key = args.join("\0");
-        const result = results.get(key) ?? compute(...args);
-        results.set(key, result);
-        return result;
-    };
-}

@@ -1,7 +1,8 @@
 /** Replacements for Node's TLS functions in the in-memory transport. */
 import { EventEmitter } from "node:events";
 import tls from "node:tls";
-import { type Identity, memoized, parseCertificate, trustEachOther } from "./certificates";
+import { memoized } from "../../model/memoized";
+import { type Identity, parseCertificate, trustEachOther } from "./certificates";
 import { MemoryChannel } from "./channel";
 import type { HttpsService } from "./http";
 
