@@ -85,7 +85,7 @@ function selectHeartbeats(
     ];
 }
 
-function renewTimesOf(leases: readonly LeaseObject[]): Record<string, number> {
+export function renewTimesOf(leases: readonly LeaseObject[]): Record<string, number> {
     const renewTimes = leases.map(({ name, renewTime }) => [name, Date.parse(renewTime)] as const);
     return Object.fromEntries(renewTimes.filter(([, time]) => !Number.isNaN(time)));
 }

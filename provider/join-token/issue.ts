@@ -6,6 +6,7 @@ import { omitUndefined } from "../basics/omit-undefined";
 import { type JoinTokenPlan, planJoinToken } from "../decide/plans/plan-join-token";
 import type { IssuedToken, JoinTokenInputs, JoinTokenState } from "../model/join-token";
 import { compareVersions } from "../model/k0s-version";
+import { JOIN_TOKEN_ANNOTATION_PREFIX } from "../model/worker-group";
 import { retireControllersBehind } from "../operations/upgrade/retire-controllers";
 import type { Run } from "../run/run";
 import { clusterOf, logOf, withIssuingCluster, withListedCluster } from "./connect";
@@ -42,6 +43,7 @@ export async function create(run: Run, inputs: JoinTokenInputs): Promise<JoinTok
                     advice: "The token was revoked. Restart the controllers with `restartTriggers`, so that they load k0s.yaml.",
                 });
             }
+            await kube.annotateCluster({ [JOIN_TOKEN_ANNOTATION_PREFIX + tokenId]: inputs.owner });
             for (const warning of plan.warnings) logOf(inputs).warn(warning);
             return buildState(inputs, plan, { token, tokenId, clusterId, caFingerprint, joinAddress, ...expiry });
         },
@@ -54,7 +56,12 @@ export async function update(run: Run, state: JoinTokenState, inputs: JoinTokenI
     await retireReplacedControllers(run, inputs);
     const { plan, replacementReason } = await withListedCluster(
         inputs,
-        (connection, deadline) => observeToken(connection, state, inputs, deadline),
+        async (connection, deadline) => {
+            const observation = await observeToken(connection, state, inputs, deadline);
+            if (observation.replacementReason === undefined)
+                await connection.kube.annotateCluster({ [JOIN_TOKEN_ANNOTATION_PREFIX + state.tokenId]: inputs.owner });
+            return observation;
+        },
         WITH_RETRIES,
     );
     // `diff` did not reach the cluster, and an update cannot turn into a replacement.

@@ -6,6 +6,7 @@ import type { ClusterConnection } from "../cluster/helper";
 import { hasSurelyExpired } from "../decide/plans/plan-join-token";
 import { JOIN_TOKEN_TYPE, type JoinTokenState } from "../model/join-token";
 import { buildResourceUrn } from "../model/owner";
+import { JOIN_TOKEN_ANNOTATION_PREFIX, REVOKED_TOKEN_ANNOTATION } from "../model/worker-group";
 import type { Run } from "../run/run";
 import { logOf, withIssuingCluster } from "./connect";
 
@@ -54,6 +55,7 @@ async function invalidate(
     await helperController.invalidateJoinToken(k0sPath, dataDir, tokenId, deadline);
     if (await kube.hasBootstrapToken(tokenId))
         throw new CommandError({ stage: STAGE, host: helperController.address, what: "its Secret still exists" });
+    await kube.annotateCluster({ [JOIN_TOKEN_ANNOTATION_PREFIX + tokenId]: null, [REVOKED_TOKEN_ANNOTATION]: tokenId });
     return true;
 }
 

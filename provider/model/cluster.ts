@@ -1,4 +1,5 @@
 import type { UpgradeRecord } from "./upgrade";
+import type { WorkerGroup } from "./worker-group";
 
 /** A snapshot of a cluster's etcd and Kubernetes state, read through one of its controllers. */
 export interface ClusterFacts {
@@ -29,6 +30,8 @@ export interface ClusterFacts {
     readonly checkedHeartbeats?: readonly string[];
     /** The API server's time when it listed the Nodes, in milliseconds since 1970. Ages are measured against it. */
     readonly now: number;
+    /** Set for an operation on a node, if the cluster has workers that no stack manages. */
+    readonly workerGroup?: WorkerGroup | undefined;
     /** True when the `MkeConfig` CRD exists. */
     readonly mke: boolean;
     /** Set while controllers run different versions because pulumi-mke is upgrading them. */

@@ -105,6 +105,8 @@ export interface SystemRollout {
     readonly name: string;
     /** What the rollout still waits for, or undefined if it is complete. Not redacted. */
     readonly waitsFor: string | undefined;
+    /** Set while a Deployment or DaemonSet waits only for pods. */
+    readonly pods?: Readonly<Record<"desired" | "updated" | "available", number>>;
     /** Set while Helm may be at work on a chart, which shows no progress until it ends. */
     readonly timeoutSeconds?: number;
 }

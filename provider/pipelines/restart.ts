@@ -20,6 +20,7 @@ export const checkOtherControllers = pipeline((operation: HostOperation) => {
     const member = findNodeMember(operation);
     // The argument lists the Nodes and etcd members that are allowed to be unhealthy.
     return step(requireStableCluster, {
+        purpose: "update",
         nodeNames: ignoredNodes(operation),
         memberIds: member === undefined ? [] : [member.id],
     });

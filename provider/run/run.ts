@@ -48,6 +48,7 @@ export class Run {
     readonly storedClusterIds = new Map<string | undefined, string | undefined>();
     readonly controllerStates = new ControllerStates();
     readonly joinTokens = new KnownJoinTokens();
+    readonly startedAt = performance.now();
     /** By cluster ID: the controller whose delete ended last. Its settings serve to put withdrawn controllers back. */
     readonly lastControllerDeletes = new Map<string | undefined, { inputs: NodeInputs; state: NodeOutputs }>();
     /**

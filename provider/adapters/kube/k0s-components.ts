@@ -60,6 +60,7 @@ function toRollout(
     return {
         name: `${kind}/${metadata.requiredString("name")}`,
         waitsFor: isComplete ? undefined : `of ${desired} pods, ${updated} are up to date and ${available} available`,
+        ...(isObserved && !isComplete && { pods: { desired, updated, available } }),
     };
 }
 

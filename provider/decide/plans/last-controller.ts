@@ -24,6 +24,7 @@ import { LAST_CONTROLLER_ADVICE } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
 import { isHealthy, findNodeOfHost } from "../state/scenario";
 import { checkGuards } from "./guards";
+import { nodesThatCount } from "../state/other-nodes";
 
 export type LastControllerDecision =
     SkipDeletePlan | Refusal | { readonly kind: "end-cluster"; readonly otherNodes: readonly string[] };
@@ -56,7 +57,9 @@ export function planClusterDestroy(
             "it is the last controller: removing it destroys the cluster and all its data, which the program does not allow";
         return { ...refuse(what, [], "quorum"), advice: LAST_CONTROLLER_ADVICE };
     }
-    const otherNodes = cluster.nodes.map(({ name }) => name).filter((name) => name !== nodeName);
+    const otherNodes = nodesThatCount(cluster, "cut-off")
+        .map(({ name }) => name)
+        .filter((name) => name !== nodeName);
     return { kind: "end-cluster", otherNodes };
 }
 

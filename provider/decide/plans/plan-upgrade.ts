@@ -8,6 +8,7 @@ import { ownershipMarkerOf } from "../state/identity";
 import type { NodeInCluster } from "../state/unfinished-update";
 import { refuse, type Refusal } from "./refusal";
 import { isNodeWorking, type Repair } from "./repair-plan";
+import { nodesThatCount } from "../state/other-nodes";
 
 /** The facts that decide whether a node's k0s is upgraded in place. */
 export interface UpgradeSituation extends NodeInCluster {
@@ -103,7 +104,7 @@ export function upgradeProblem(
     }
     if (inputs.role === "worker") return undefined;
     const minKubeletMinor = (parseVersion(target)?.minor ?? 0) - MAX_KUBELET_SKEW;
-    const outdatedNode = cluster.nodes.find(({ kubeletVersion = "" }) =>
+    const outdatedNode = nodesThatCount(cluster, "cut-off").find(({ kubeletVersion = "" }) =>
         isBeforeMinor(kubeletVersion, minKubeletMinor),
     );
     return (

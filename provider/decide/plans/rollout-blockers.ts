@@ -73,7 +73,8 @@ export function healthBlockers(situation: RolloutSituation): Problem[] {
     // NotReady workers do not block a controller, or a node that resumes its interrupted turn. In a pool, the limit is
     // `maxUnavailable` instead, which `describeExhaustedPool` checks.
     const ignoresNotReadyWorkers = !isWorker || inputs.pool !== undefined || hasUnfinishedWork;
-    const exempt = {
+    const exempt: HealthExemptions = {
+        purpose: "update",
         nodeNames: [nodeName, ...inProgress, ...departing.nodeNames],
         // A controller does not ignore departing etcd members, because they count towards quorum until they have left.
         memberIds: ownMember === undefined ? departing.memberIds : [ownMember.id],

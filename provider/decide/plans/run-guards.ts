@@ -34,7 +34,8 @@ import { createClusterFilter, findUnjoinedNodes, type ClusterContext } from "../
 import { recordedControllers, recordedWorkers } from "../state/recorded-nodes";
 import { annotatedSuccessorOwners, findNodeOfResource } from "../workloads/successors";
 import { type Refusal, refuse } from "./refusal";
-import { withUnmanagedNodeAdvice } from "../state/autoscaled";
+import { allowForTerminations } from "./remaining-nodes";
+import { nodesThatCount } from "../state/other-nodes";
 import { permitsDestroy } from "../state/partial-destroy";
 
 export interface RemovalFacts {
@@ -256,20 +257,19 @@ function refuseIncompleteDestroy(context: NodeDeleteContext, cluster: ClusterFac
     if (!removesEveryMember) return undefined;
     const droppedWorkers = selectDepartingNodes("worker", recordedWorkers(cluster), node.owner, departures);
     const droppedNodeNames = new Set([...droppedControllers, ...droppedWorkers].map(({ nodeName }) => nodeName));
-    const remainingNodes = cluster.nodes.map(({ name }) => name).filter((name) => !droppedNodeNames.has(name));
+    const remainingNodes = nodesThatCount(cluster, "cut-off")
+        .map(({ name }) => name)
+        .filter((name) => !droppedNodeNames.has(name));
     const mayDestroyCluster = controllersToRemove.some(permitsDestroy);
     if (remainingNodes.length === 0 && mayDestroyCluster) return undefined;
     const reason = mayDestroyCluster
         ? `other Nodes remain: ${shortList(remainingNodes)}`
         : 'its `onDestroy` is not "reset"';
-    return refuseDelete(
+    const refusal = refuseDelete(
         `the program drops every controller, but the last one could not be removed, because ${reason}`,
-        withUnmanagedNodeAdvice(
-            `Put the controllers back into the program. To destroy the cluster, remove its workers first. ${DESTROY_CLUSTER_ADVICE}`,
-            remainingNodes,
-            cluster,
-        ),
+        `Put the controllers back into the program. To destroy the cluster, remove its workers first. ${DESTROY_CLUSTER_ADVICE}`,
     );
+    return allowForTerminations(refusal, remainingNodes, cluster);
 }
 
 /**
@@ -289,16 +289,15 @@ function refuseDestroyBesideForeignNodes(context: NodeDeleteContext, cluster: Cl
     );
     if (!otherMemberIds.every((id) => stackNodes.some(({ memberId }) => memberId === id))) return undefined;
     const ownNames = new Set([...stackNodes, ...deletedNodes].map(({ nodeName }) => nodeName));
-    const foreignNames = cluster.nodes.map(({ name }) => name).filter((name) => !ownNames.has(name));
+    const foreignNames = nodesThatCount(cluster, "cut-off")
+        .map(({ name }) => name)
+        .filter((name) => !ownNames.has(name));
     if (foreignNames.length === 0) return undefined;
-    return refuseDelete(
+    const refusal = refuseDelete(
         `this run is removing the control plane, but its last controller could not be removed, because Nodes that this stack does not own remain: ${shortList(foreignNames)}`,
-        withUnmanagedNodeAdvice(
-            "Remove those nodes first, for example by destroying their stack. To keep the cluster and remove only some controllers, target one per run.",
-            foreignNames,
-            cluster,
-        ),
+        "Remove those nodes first, for example by destroying their stack. To keep the cluster and remove only some controllers, target one per run.",
     );
+    return allowForTerminations(refusal, foreignNames, cluster);
 }
 
 /** After Ctrl-C, refuses any operation that has not started (safety.md 18). */

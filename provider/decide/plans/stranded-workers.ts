@@ -11,6 +11,9 @@ import type { Role } from "../../model/inputs";
 import { controllerAddresses, normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { API_SERVER_ANNOTATION } from "../host/names";
+import { isWorker, nodesThatCount } from "../state/other-nodes";
+
+export { isWorker };
 
 /** How workers reach the API, as the cluster is configured. */
 export interface ApiAccess {
@@ -40,7 +43,7 @@ export function describeStrandedWorkers(
     const nonVirtualAddresses = leavingAddresses.filter(
         (address) => !haveCommonAddress([address], cluster.virtualAddresses ?? []),
     );
-    return cluster.nodes
+    return nodesThatCount(cluster, "cut-off")
         .filter((node) => isWorker(node, cluster))
         .flatMap((node) =>
             describeApiDependency(node, cluster, { leavingAddresses: nonVirtualAddresses, fixedAddresses }, access),
@@ -190,10 +193,4 @@ export function isLoopback(server: string): boolean {
 function serverHost(url: string | undefined): string | undefined {
     if (url === undefined || !URL.canParse(url)) return undefined;
     return normalizeAddress(new URL(url).hostname);
-}
-
-export function isWorker({ name, addresses }: NodeObject, { controlNodes, members }: ClusterFacts): boolean {
-    const peers = members.flatMap((member) => member.peerHosts);
-    const hasControlNode = controlNodes.some((object) => object.name === name);
-    return !hasControlNode && !haveCommonAddress(addresses, peers);
 }

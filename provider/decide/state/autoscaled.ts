@@ -2,9 +2,8 @@
  * Autoscaled Nodes are NotReady while they start and terminate, which does not make the cluster unhealthy
  * (safety.md 22).
  */
-import type { ClusterFacts, NodeObject } from "../../model/cluster";
+import type { NodeObject } from "../../model/cluster";
 import { OWNER_ANNOTATION } from "../host/names";
-import { isWorker } from "../plans/stranded-workers";
 
 /** A Node that has not become Ready by this age has failed to start. */
 const STARTUP_MS = 5 * 60_000;
@@ -20,26 +19,11 @@ const TERMINATION_TAINTS = [
 ];
 
 /**
- * True if a NotReady worker is managed by no stack, and is starting or being terminated. `now` is the API server's
+ * True if a worker is managed by no stack, and is starting or being terminated. `now` is the API server's
  * time.
  */
 export function isScalingInOrOut(node: NodeObject, now: number): boolean {
     return isUnmanaged(node) && (isStarting(node, now) || isTerminating(node));
-}
-
-/**
- * Adds a way forward if some of the named Nodes, which block a destroy, are workers of no stack. They may still be
- * Ready, because the same destroy has only just terminated their machines.
- */
-export function withUnmanagedNodeAdvice(advice: string, names: readonly string[], cluster: ClusterFacts): string {
-    const unmanaged = cluster.nodes.filter(
-        (node) => names.includes(node.name) && isUnmanaged(node) && isWorker(node, cluster),
-    );
-    if (unmanaged.length === 0) return advice;
-    return (
-        `${advice} The Node of a terminated machine remains until it is deleted: if the workers that no stack manages are gone, ` +
-        `run \`k0s kubectl delete node ${unmanaged.map(({ name }) => name).join(" ")}\` on a controller.`
-    );
 }
 
 export function isUnmanaged({ annotations }: NodeObject): boolean {

@@ -11,7 +11,7 @@ import type { NodeInputs } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/intent";
 import { MISSED_RESTORE_ANNOTATION } from "../../model/restore";
 import { assessLiveness } from "./liveness";
-import { isScalingInOrOut } from "./autoscaled";
+import { type CheckPurpose, nodesThatCount } from "./other-nodes";
 import { awaitsNetwork, describeNotReady } from "./readiness";
 import type { Topic } from "../../basics/topics";
 
@@ -27,6 +27,8 @@ const CNI_ADVICE = 'If this program installs the CNI after the nodes, set `waitF
 export interface HealthExemptions {
     readonly nodeNames: readonly string[];
     readonly memberIds: readonly bigint[];
+    /** Selects the Nodes that count. Default "join". */
+    readonly purpose?: CheckPurpose;
     /** Nodes that are locked by another operation that may or may not still be running. The check waits for them. */
     readonly unconfirmedNodeNames?: readonly string[];
     /** Another operation is changing the control plane, so problems of etcd members may be transient. */
@@ -167,10 +169,11 @@ function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Prob
     const isExempt = (node: NodeObject): boolean =>
         exemptions.nodeNames.includes(node.name) ||
         hasNoHeartbeatSinceRestore(node, cluster) ||
-        (isWorker(node) && isScalingInOrOut(node, now)) ||
         (exemptions.ignoresMissingNetwork === true && awaitsNetwork(node));
 
-    const notReady = nodes.filter((node) => !node.ready && !isExempt(node));
+    const notReady = nodesThatCount(cluster, exemptions.purpose ?? "join").filter(
+        (node) => !node.ready && !isExempt(node),
+    );
     const notReadyWorkers = notReady.filter(isWorker);
     const limit = notReadyWorkerLimit(exemptions, nodes.filter(isWorker).length);
     // Waiting helps if the limit would be met once the workers with a transient problem have recovered.
@@ -221,7 +224,10 @@ function isDeletableDeadNode(node: NodeObject, cluster: ClusterFacts): boolean {
  * deleted (docs/node-matrix.md, scenarios 0a and 1).
  */
 function staleNodeAdvice({ name }: NodeObject): string {
-    return `The kubelet of Node ${name} has stopped: if its machine is gone or was wiped, run \`kubectl delete node ${name}\`.`;
+    return (
+        `The kubelet of Node ${name} has stopped: if its machine is gone or was wiped, run \`kubectl delete node ${name}\`. ` +
+        "Deleting a Node prevents moving its local volumes."
+    );
 }
 
 /** True if the Node became NotReady too recently to count as unhealthy. `now` is the API server's time. */

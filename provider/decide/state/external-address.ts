@@ -12,6 +12,7 @@ import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import type { RemovalContext } from "../../model/manifest";
 import { departingControllers } from "./departing-nodes";
+import { nodesThatCount } from "./other-nodes";
 
 /** The planned stop of one controller. Controllers are identified by their etcd member IDs. */
 export interface ControllerStop {
@@ -103,17 +104,25 @@ function groupRespondersBy(key: "source" | "address", samples: readonly AddressS
  */
 export function isClusterBeingDestroyed(
     cluster: ClusterFacts,
+    inputs: Pick<NodeInputs, "onLastController">,
+    departures: RemovalContext,
+): boolean {
+    const peers = cluster.members.flatMap(({ peerHosts }) => peerHosts);
+    // A worker is a Node without an etcd peer address. Ignore Nodes that this run is removing, rebuilding or starting.
+    const hasWorkers = nodesThatCount(cluster, "cut-off").some(
+        ({ name, addresses }) => !haveCommonAddress(addresses, peers) && !departures.inFlightNodeNames.includes(name),
+    );
+    return !hasWorkers && givesUpCluster(cluster, inputs, departures);
+}
+
+/** True if the program allows the cluster's end, and keeps none of its controllers. */
+export function givesUpCluster(
+    cluster: ClusterFacts,
     { onLastController }: Pick<NodeInputs, "onLastController">,
     departures: RemovalContext,
 ): boolean {
-    const { members, nodes } = cluster;
-    const peers = members.flatMap(({ peerHosts }) => peerHosts);
-    // A worker is a Node without an etcd peer address. Ignore Nodes that this run is removing, rebuilding or starting.
-    const hasWorkers = nodes.some(
-        ({ name, addresses }) => !haveCommonAddress(addresses, peers) && !departures.inFlightNodeNames.includes(name),
-    );
     // "reset" is the user's permission to remove the last controller.
-    if (onLastController !== "reset" || hasWorkers) return false;
+    if (onLastController !== "reset") return false;
     const currentClusterId = cluster.helperController.clusterId;
     return !departures.declaredNodes.some(
         ({ kind, clusterId = currentClusterId }) => kind === "controller" && clusterId === currentClusterId,

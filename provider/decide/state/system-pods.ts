@@ -115,7 +115,10 @@ export function hasComponentFailed(pods: readonly SystemPod[], component: string
     return pods.some((pod) => pod.component === component && (pod.fault ?? pod.restartedAt) !== undefined);
 }
 
-function shouldRunOnNode({ nodeSelectorTerms, tolerations }: DaemonSet, { labels, taints }: NodeObject): boolean {
+export function shouldRunOnNode(
+    { nodeSelectorTerms, tolerations }: DaemonSet,
+    { labels, taints }: NodeObject,
+): boolean {
     const isTolerated = (taint: NodeTaint): boolean =>
         taint.effect === "PreferNoSchedule" ||
         // Kubernetes adds tolerations for these to the pods of every DaemonSet.

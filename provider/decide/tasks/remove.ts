@@ -12,10 +12,10 @@ import { DELETE_ORDER_ADVICE, type Refusal, refuse } from "../plans/refusal";
 import { isErasedHostOf, livenessOf, findNodeAndMember } from "../state/dead-nodes";
 import { isController, isOtherMachine } from "../state/identity";
 import { type Facts, toMatrixSituation, decideWithGuards, type Plan, type Situation } from "./facts";
-import { withUnmanagedNodeAdvice } from "../state/autoscaled";
 import { findRunningNodeAt } from "../state/reused-address";
 import { isExactNodeOf } from "../state/scenario";
 import { haveCommonAddress } from "../../model/addresses";
+import { allowForTerminations } from "../plans/remaining-nodes";
 
 /**
  * Seconds to wait for a node to count as dead: a minute without heartbeats, plus the time that Kubernetes needs to
@@ -66,12 +66,13 @@ function decideDestroyCluster(facts: Facts): DestroyClusterPlan | SkipDeletePlan
     const plan = planClusterDestroy(toMatrixSituation(facts), facts.inputs);
     if (plan.kind !== "end-cluster") return plan;
     if (plan.otherNodes.length === 0) return { kind: "end-cluster", shouldRecheck: false };
-    return {
+    const refusal: Refusal = {
         ...refuse(`other Nodes still exist: ${plan.otherNodes.join(", ")}`, []),
         stage: "removing the last controller",
-        advice: withUnmanagedNodeAdvice(`Remove them first. ${DELETE_ORDER_ADVICE}`, plan.otherNodes, facts.cluster),
+        advice: `Remove them first. ${DELETE_ORDER_ADVICE}`,
         mayResolveInRun: true,
     };
+    return allowForTerminations(refusal, plan.otherNodes, facts.cluster);
 }
 
 /**

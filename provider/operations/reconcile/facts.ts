@@ -40,6 +40,7 @@ import { detectReplacedMachines, withWorkerApiServers } from "./probe-other-host
 import { OwnHelperError } from "./retry-policy";
 import type { Session } from "./session";
 import { shortTimeoutSeconds, isUnreachable, PROBE_STAGE } from "./target";
+import { withWorkerGroup } from "./worker-group";
 
 /**
  * An operation saves a record of its progress in the Lease that backs its lock, so that a later run can resume it.
@@ -186,7 +187,10 @@ async function gatherSituation(
     pendingEtcdQuery?: Promise<TargetEtcd | UnresponsiveEtcd>,
 ): Promise<Situation> {
     const { inputs, state, target } = session;
-    const [firstProbe, cluster] = await Promise.all([probe(), pendingCluster]);
+    const [firstProbe, cluster] = await Promise.all([
+        probe(),
+        pendingCluster.then((facts) => withWorkerGroup(session, facts)),
+    ]);
     // A probe fails either because the host is unreachable or because its SSH host key has changed. A changed key may
     // mean that a new machine has the address.
     const acceptsNewHostKey =

@@ -28,6 +28,7 @@ import type { Operation } from "../operation";
 import { stage, withWarning } from "../stage";
 import { exemptDeparting } from "../../decide/state/departing-nodes";
 import { exemptForRepair } from "../../decide/state/dead-nodes";
+import { givesUpCluster } from "../../decide/state/external-address";
 
 /**
  * Refuses to start on an unhealthy cluster (MKE 4 "Add nodes", "Cluster state check", "Etcd cluster state check").
@@ -36,7 +37,8 @@ import { exemptForRepair } from "../../decide/state/dead-nodes";
 export const requireStableCluster = stage(
     "checking the cluster",
     ({ timeouts }) => timeouts.ready,
-    async (operation: Operation, baseExemptions: HealthExemptions, deadline: Deadline) => {
+    async (operation: Operation, requested: HealthExemptions, deadline: Deadline) => {
+        const baseExemptions = allowForDestroy(operation, requested);
         // This is a dry run, or an early check before the operation takes its lock.
         if (operation.heldLock === NO_LOCK) {
             requireHealthySnapshot(operation, baseExemptions);
@@ -73,6 +75,18 @@ export const requireStableCluster = stage(
     },
 );
 
+/** A destroy silences the workers of a join token on purpose. */
+function allowForDestroy(
+    { clusterFacts, inputs, departures }: Operation,
+    exemptions: HealthExemptions,
+): HealthExemptions {
+    const endsGroup =
+        exemptions.purpose === "removal" &&
+        clusterFacts.workerGroup?.joinToken !== undefined &&
+        givesUpCluster(clusterFacts, inputs, departures());
+    return endsGroup ? { ...exemptions, purpose: "cut-off" } : exemptions;
+}
+
 /** Checks only the planning snapshot. Does not read the cluster again, and does not wait. */
 function requireHealthySnapshot(
     { inputs, clusterFacts: cluster, isForDeadNode, departures }: Operation,
@@ -92,7 +106,7 @@ export const verifyMembership = stage(
     ({ timeouts }) => timeouts.api,
     async (operation: Operation, change: MembershipChange, deadline: Deadline) => {
         const expected = expectedIds(operation.clusterFacts, change);
-        const baseExemptions = { nodeNames: [operation.nodeName], memberIds: [] };
+        const baseExemptions: HealthExemptions = { purpose: "update", nodeNames: [operation.nodeName], memberIds: [] };
         const watcher = watchOtherOperations(operation);
         // Problems that already existed when the operation was planned were accepted then, so they are ignored here.
         const existingProblems = new Set(
@@ -176,7 +190,7 @@ async function findProblems(
  * - NotReady Nodes that the inputs `preflight.maxNotReadyWorkers` and `waitFor` tolerate (`withNodeTolerance`).
  */
 async function readWithExemptions(
-    { cluster, heldLock, inputs, kind, departures }: Operation,
+    { cluster, clusterFacts, heldLock, inputs, kind, departures }: Operation,
     baseExemptions: HealthExemptions,
     watcher: ConcurrentChangeWatcher,
     deadline: Deadline,
@@ -200,7 +214,7 @@ async function readWithExemptions(
         unconfirmedNodeNames,
         isControlPlaneChanging,
     };
-    return { facts, exemptions };
+    return { facts: { ...facts, workerGroup: clusterFacts.workerGroup }, exemptions };
 }
 
 function unhealthyClusterError({ cluster, wasAlreadyChanged }: Operation, problems: readonly Problem[]): RefusedError {

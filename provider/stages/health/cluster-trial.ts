@@ -30,7 +30,8 @@ import { isHealthWaived } from "../node/node-host";
 import type { HostOperation } from "../operation";
 import { stopDroppedTakeovers } from "../service/helm-takeovers";
 import { loggedStage, nothingToDo, stage, stageValue, withWarning } from "../stage";
-import { type ObservationScope, observeCluster } from "./observe-cluster";
+import type { ObservationScope } from "./observe-cluster";
+import { observeTrial } from "./observe-trial";
 import { MAX_SOURCE_HOSTS, findSourceHost } from "./traffic";
 
 const STAGE = "verifying the cluster";
@@ -118,10 +119,10 @@ async function selectScope(operation: HostOperation): Promise<ObservationScope> 
 
 /** Watches the cluster before the change, and for longer if the outcome of a check changes meanwhile. */
 async function findLastingProblems(
-    { cluster }: HostOperation,
+    operation: HostOperation,
     scope: ObservationScope,
 ): Promise<Pick<ClusterBaseline, "dnsConfigVersion"> & { readonly problems: NodeHealth }> {
-    const first = await observeCluster(cluster, scope);
+    const first = await observeTrial(operation, scope);
     const initial = nonPassingChecks(clusterHealthOf(first));
     const samples = [initial];
     const isWatched =
@@ -130,7 +131,7 @@ async function findLastingProblems(
     const longWatch = Deadline.after(UNSTEADY_WATCH_TIME);
     while (!watch.expired) {
         await sleep(POLL_INTERVAL);
-        const latest = nonPassingChecks(clusterHealthOf(await observeCluster(cluster, scope)));
+        const latest = nonPassingChecks(clusterHealthOf(await observeTrial(operation, scope)));
         if (!isDeepStrictEqual(Object.keys(latest), Object.keys(initial))) watch = longWatch;
         samples.push(latest);
     }
@@ -171,10 +172,10 @@ export const waitForWorkingCluster = loggedStage(
  * A Node that stays down under the old settings has died of another cause. An open trial would blame every later update
  * for it, including the run that replaces the node.
  */
-export async function endTrialIfNodeIsDown({ cluster }: HostOperation, trial: ClusterTrial): Promise<void> {
-    const harm = findHarm(clusterHealthOf(await observeCluster(cluster, trial)), trial.tolerated);
+export async function endTrialIfNodeIsDown(operation: HostOperation, trial: ClusterTrial): Promise<void> {
+    const harm = findHarm(clusterHealthOf(await observeTrial(operation, trial)), trial.tolerated);
     if (Object.keys(harm).some((check) => check.startsWith("Node/")))
-        await cluster.kube.annotateCluster({ [CLUSTER_BASELINE_ANNOTATION]: null });
+        await operation.cluster.kube.annotateCluster({ [CLUSTER_BASELINE_ANNOTATION]: null });
 }
 
 function watchCluster(
@@ -183,7 +184,7 @@ function watchCluster(
     isRecovery: boolean,
     deadline: Deadline,
 ): Promise<void> {
-    const { cluster, clusterFacts, inputs, target } = operation;
+    const { clusterFacts, inputs, target } = operation;
     const timeout = inputs.timeouts.ready * 1000;
     const seenStates = new Set<string>();
     const chartDeadlines = new Map<string, Deadline>();
@@ -192,7 +193,7 @@ function watchCluster(
     let outage: Deadline | undefined;
     let dnsReload: Deadline | undefined;
     const poll = async (): Promise<PollResult<undefined>> => {
-        const observed = await observeCluster(cluster, trial);
+        const observed = await observeTrial(operation, trial);
         first ??= observed;
         if (dnsReload === undefined && observed.dnsConfigVersion !== trial.dnsConfigVersion) {
             dnsReload = Deadline.after(isRecovery ? 0 : DNS_RELOAD_TIME);

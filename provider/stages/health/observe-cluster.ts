@@ -1,6 +1,7 @@
 /** Observes what a controller's settings can break outside that controller. decide/settings/cluster-checks.ts judges it. */
 import type { HostView } from "../../adapters/host";
 import { DNS_PORT, queryDns } from "../../adapters/host/dns-query";
+import type { LeaseObject } from "../../adapters/kube";
 import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
 import type { ClusterConnection } from "../../cluster/controller";
@@ -29,7 +30,7 @@ export interface ObservationScope {
 export async function observeCluster(
     cluster: ClusterConnection,
     { nodeNames, sources }: ObservationScope,
-): Promise<ClusterObservation> {
+): Promise<ClusterObservation & { readonly heartbeats: readonly LeaseObject[] }> {
     const { kube } = cluster;
     const [leaders, heartbeats, rollouts, dns] = await Promise.all([
         Promise.all(LEADER_LEASES.map(([namespace, name]) => kube.lease(namespace, name))),
@@ -46,6 +47,7 @@ export async function observeCluster(
     ]);
     return {
         leases,
+        heartbeats,
         rollouts,
         now,
         dnsConfigVersion: dns?.configVersion,

@@ -14,12 +14,13 @@ import { crossesMinor, isOlder, minorsBehind } from "../../model/k0s-version";
 import type { HostOperation, HostContext } from "../operation";
 import { commandDeadline } from "../timing";
 import { k0sPathIfContainerdRuns } from "./image-bundles";
+import { nodesThatCount } from "../../decide/state/other-nodes";
 
 /** Logs the cluster-wide warnings. Called only for the first controller that is upgraded. */
 export async function warnAboutCluster(operation: HostOperation, change: VersionChange): Promise<void> {
     warnIfDefined(operation, pinnedImagesWarning(await readImageSettings(operation.cluster), change));
     warnIfDefined(operation, kubeletSkewWarning(operation, change));
-    const outdatedNodes = operation.clusterFacts.nodes
+    const outdatedNodes = nodesThatCount(operation.clusterFacts, "cut-off")
         .filter(({ kubeletVersion = "" }) => exceedsSupportedSkew(kubeletVersion, change.to))
         .map(({ name }) => name);
     if (outdatedNodes.length === 0) return;

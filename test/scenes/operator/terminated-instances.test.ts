@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
-import type { Scene } from "../../world/engine/scene";
+import { isScript } from "../../world/engine/events";
+import { ran, type Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
+import { holdersOf, withSpec } from "../../world/engine/settings";
+import { Manifests } from "../../world/sim/k0s/manifests";
 import { launchUnmanaged, RESOURCES } from "../../world/sim";
 import { publishRelease } from "../../world/sim/release";
 import { describeScenes } from "./scenes";
@@ -33,14 +36,15 @@ async function launch(scene: Scene, ...names: string[]): Promise<void> {
 
 /** Without a cloud controller manager, nothing taints or deletes the Node. */
 async function terminate(scene: Scene, ...names: string[]): Promise<void> {
-    for (const name of names) scene.sim.getHost(name).powerOff();
+    powerOff(scene, ...names);
     await scene.wait(150);
 }
 
-function deleteAdvisedNodes({ sim }: Scene, error: string): void {
-    const names = [...error.matchAll(/kubectl delete node ([^`]+)`/g)].flatMap(([, list = ""]) => list.split(" "));
-    assert.notDeepEqual(names, [], error);
-    for (const name of names) sim.cluster.store.delete(RESOURCES.nodes, name);
+const FLAG = withSpec({ api: { extraArgs: { "event-ttl": "2h" } } });
+const isRestart = isScript("service");
+
+function powerOff(scene: Scene, ...names: string[]): void {
+    for (const name of names) scene.sim.getHost(name).powerOff();
 }
 
 describeScenes("the Nodes of terminated instances", __filename, [
@@ -58,28 +62,54 @@ describeScenes("the Nodes of terminated instances", __filename, [
         },
     },
     {
-        title: "stop a controller's replacement and destroy only until the advice is followed",
-        start,
+        title: "stop neither a controller's replacement nor destroy, with a token from 0.10.0",
+        start: { ...start, all: { hooks: { afterAdd: ["sleep 120"] } } },
         async play(scene) {
+            scene.sim.cluster.store.update(
+                RESOURCES.namespaces,
+                "kube-system",
+                ({ metadata }) => (metadata.annotations = {}),
+            );
             await launch(scene, "a", "b", "c");
             await terminate(scene, "a");
-            deleteAdvisedNodes(scene, await scene.tryUp({ cp: "c2" }));
+            scene.once(ran("sleep 120", "c2"), () => powerOff(scene, "b"));
+            assert.equal(await scene.preview({ cp: "c2" }), "");
             await scene.up({ cp: "c2" });
-            await terminate(scene, "b");
-            await scene.up({ cp: "c3", plane: { preflight: { maxNotReadyWorkers: "100%" } } });
-            await terminate(scene, "c");
-            deleteAdvisedNodes(scene, await scene.destroy());
-            assert.deepEqual([await scene.destroy(), scene.erased], ["", ["c1", "c2", "c3"]]);
+            assert.match(await scene.destroy(), /other Nodes still exist: c\b/);
+            powerOff(scene, "c");
+            assert.deepEqual([await scene.destroy(), scene.erased], ["", ["c1", "c2"]]);
         },
     },
     {
-        title: "are named by a destroy of three controllers even while they are still Ready",
+        title: "are awaited by a destroy of three controllers while they are still Ready",
         start: { ...start, cp: "c1 c2 c3" },
         async play(scene) {
-            await launch(scene, "a");
-            scene.sim.getHost("a").powerOff();
-            deleteAdvisedNodes(scene, await scene.destroy());
+            await launch(scene, "a", "b");
+            scene.sim.world.clock.after(15, () => powerOff(scene, "a", "b"));
             assert.deepEqual([await scene.destroy(), scene.stack.state.size], ["", 0]);
+        },
+    },
+    {
+        title: "neither roll a good setting back nor excuse a bad one",
+        start,
+        async play(scene) {
+            new Manifests(scene.sim.cluster);
+            await launch(scene, "a", "b");
+            scene.once(isRestart, () => powerOff(scene, "a"));
+            await scene.up(FLAG);
+            await scene.wait(60);
+            const broken = withSpec({ network: { kubeProxy: { extraArgs: { broken: "true" } } } });
+            assert.match(await scene.tryUp(broken), /kube-proxy has not rolled out/);
+            assert.deepEqual(holdersOf(scene, "broken"), []);
+        },
+    },
+    {
+        title: "fail a setting after which the whole group is silent",
+        start,
+        async play(scene) {
+            await launch(scene, "a", "b");
+            scene.once(isRestart, () => powerOff(scene, "a", "b"));
+            assert.match(await scene.tryUp(FLAG), /Node\/a does not renew its Lease/);
         },
     },
 ]);

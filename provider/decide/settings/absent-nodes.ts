@@ -1,0 +1,32 @@
+/** Keeps the Nodes that do not count, and their pods, from failing the trial of new settings or excusing a failure. */
+import { shortList } from "../../basics/text";
+import type { NodeObject } from "../../model/cluster";
+import type { DaemonSet, SystemPod, SystemRollout } from "../../model/system-pods";
+import { shouldRunOnNode } from "../state/system-pods";
+
+export interface AbsentNodes {
+    /** NotReady Nodes that do not count. */
+    readonly nodes: readonly NodeObject[];
+    /** Their pods in `kube-system`. */
+    readonly pods: readonly SystemPod[];
+    readonly daemonSets: readonly DaemonSet[];
+}
+
+/** Judges a rollout by its pods on the other Nodes. */
+export function withoutAbsentPods(rollout: SystemRollout, { nodes, pods, daemonSets }: AbsentNodes): SystemRollout {
+    if (rollout.pods === undefined) return rollout;
+    const { desired, updated, available } = rollout.pods;
+    const daemonSet = daemonSets.find(({ name }) => `DaemonSet/${name}` === rollout.name);
+    // The name of a Deployment's pod ends in the hash of its template and a random suffix.
+    const isLostReplica = ({ name, ready, deleting }: SystemPod): boolean =>
+        !ready && !deleting && `Deployment/${name.replace(/(-[^-]+){2}$/, "")}` === rollout.name;
+    const absent = daemonSet ? nodes.filter((node) => shouldRunOnNode(daemonSet, node)) : pods.filter(isLostReplica);
+    const needed = desired - absent.length;
+    if (available < needed) return rollout;
+    if (updated >= needed) return { name: rollout.name, waitsFor: undefined };
+    if (daemonSet === undefined || absent.length === 0) return rollout;
+    // Their pods use up the DaemonSet's `maxUnavailable`.
+    const names = shortList(absent.map(({ name }) => name));
+    const hint = `NotReady Nodes hold it up (${names}): if their machines are gone, run \`kubectl delete node\``;
+    return { ...rollout, waitsFor: `${rollout.waitsFor}; ${hint}` };
+}

@@ -1,0 +1,61 @@
+/**
+ * Decides which Nodes a check takes into account (safety.md 22). Controllers and the workers of any stack always count.
+ * The other workers, the "group", come and go without a run, and often leave their Nodes behind.
+ */
+import { haveCommonAddress } from "../../model/addresses";
+import type { ClusterFacts, NodeObject } from "../../model/cluster";
+import { isScalingInOrOut, isUnmanaged } from "./autoscaled";
+import { assessLiveness, hasHeartbeat } from "./liveness";
+
+/**
+ * What a check protects:
+ * - `join`, `removal`: a membership change, which needs a healthy cluster.
+ * - `update`: a restart, an upgrade, a maintenance or a change of settings.
+ * - `cut-off`: a step after which a worker could not return, such as the removal of its API server.
+ */
+export type CheckPurpose = "join" | "removal" | "update" | "cut-off";
+
+/** `aliveBefore` names Nodes that were alive before a change that an earlier run may have begun. */
+export function nodesThatCount(
+    cluster: ClusterFacts,
+    purpose: CheckPurpose,
+    aliveBefore: readonly string[] = [],
+): NodeObject[] {
+    const { nodes, now, heartbeats } = cluster;
+    const { joinToken, runStartedAt = 0 } = cluster.workerGroup ?? {};
+    const group = new Set(unmanagedWorkers(cluster));
+    // Without a token, nothing suggests that a silent group was scaled to zero.
+    const since = purpose === "removal" && joinToken !== "active" ? 0 : runStartedAt;
+    const silenced = findSilencedGroup(
+        cluster,
+        ({ name }) => (heartbeats[name] ?? 0) >= since || aliveBefore.includes(name),
+    );
+    const counts = (node: NodeObject): boolean => {
+        if (purpose === "cut-off")
+            return (
+                joinToken === undefined || assessLiveness({ node, member: undefined }, cluster).livenessState !== "dead"
+            );
+        if (isScalingInOrOut(node, now)) return false;
+        if (hasHeartbeat(node, cluster)) return node.ready || purpose !== "update";
+        return silenced.includes(node) || (purpose === "join" && joinToken !== "active");
+    };
+    return nodes.filter((node) => !group.has(node) || counts(node));
+}
+
+/** The workers that the change may have cut off: none of the group is left, and it does not look like one lost machine. */
+function findSilencedGroup(cluster: ClusterFacts, wasAlive: (node: NodeObject) => boolean): NodeObject[] {
+    const alive = cluster.nodes.filter((node) => isWorker(node, cluster) && hasHeartbeat(node, cluster));
+    if (alive.some(isUnmanaged)) return [];
+    const silenced = unmanagedWorkers(cluster).filter((node) => wasAlive(node) && !isScalingInOrOut(node, cluster.now));
+    return silenced.length === 1 && alive.length > 0 ? [] : silenced;
+}
+
+export function unmanagedWorkers(cluster: ClusterFacts): NodeObject[] {
+    return cluster.nodes.filter((node) => isUnmanaged(node) && isWorker(node, cluster));
+}
+
+export function isWorker({ name, addresses }: NodeObject, { controlNodes, members }: ClusterFacts): boolean {
+    const peers = members.flatMap((member) => member.peerHosts);
+    const hasControlNode = controlNodes.some((object) => object.name === name);
+    return !hasControlNode && !haveCommonAddress(addresses, peers);
+}

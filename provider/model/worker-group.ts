@@ -1,0 +1,17 @@
+/** Annotations of `kube-system` show every stack that workers join with an `MkeJoinToken`. This one ends in a token's ID. */
+export const JOIN_TOKEN_ANNOTATION_PREFIX = "pulumi-mke/join-token-";
+/** Outlasts the token, because `destroy` deletes the token before the controllers. */
+export const REVOKED_TOKEN_ANNOTATION = "pulumi-mke/revoked-join-token";
+
+/** What is known about the workers that no stack manages. */
+export interface WorkerGroup {
+    /** Undefined if the cluster never had an `MkeJoinToken`, or if no check can depend on it. */
+    readonly joinToken?: "active" | "revoked" | undefined;
+    /** By the API server's clock, in milliseconds since 1970. */
+    readonly runStartedAt: number;
+}
+
+export function parseJoinTokenStatus(annotations: Readonly<Record<string, string>>): WorkerGroup["joinToken"] {
+    if (Object.keys(annotations).some((key) => key.startsWith(JOIN_TOKEN_ANNOTATION_PREFIX))) return "active";
+    return REVOKED_TOKEN_ANNOTATION in annotations ? "revoked" : undefined;
+}
