@@ -4,10 +4,9 @@
  */
 import { shortList } from "../basics/text";
 import { predictCluster } from "../decide/plans/live-preview";
-import { describeMaintenance } from "../decide/plans/plan-maintenance";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { causesDisruption } from "../decide/plans/change-sequence";
-import type { NodeUpdate } from "../decide/tasks/update";
+import type { Facts } from "../decide/tasks/facts";
 import { summarizeDrift } from "../model/drift";
 import type { NodeInputs } from "../model/inputs";
 import { type DryRun, withDryRun } from "../operations/dry-run";
@@ -17,7 +16,9 @@ import { requireSameCluster } from "../operations/update/update";
 import type { NodeOutputs } from "../state/outputs";
 import { describeAdd, reportDeadNodeRemovals } from "./live-create";
 import { withPreviewTimeouts } from "./live-inputs";
+import { forecastTiming } from "./live-order";
 import type { LivePreviewContext } from "./live-report";
+import { describeWork } from "./live-work";
 
 /** How the preview's messages refer to the operation. */
 export const UPDATE_SUBJECT = "the update";
@@ -70,7 +71,7 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
             const planSummary = {
                 subject: UPDATE_SUBJECT,
                 host: inputs.host,
-                description: describeUpdate(plan, nodeName, earlierChanges.unpredictedResources),
+                description: describeUpdate(check, plan, facts, old),
             };
             // `addFindings` prints the results, and returns false if a check failed.
             if (!report.addFindings(planSummary, await runChecks(plan, unknownInputs), forecastContext)) return false;
@@ -107,7 +108,9 @@ function keepsHealthAndVersion(plan: AcceptedUpdatePlan): boolean {
     );
 }
 
-function describeUpdate(plan: AcceptedUpdatePlan, nodeName: string, unpredictedResources: readonly string[]): string {
+function describeUpdate(check: LivePreviewContext, plan: AcceptedUpdatePlan, facts: Facts, old: NodeOutputs): string {
+    const { nodeName } = facts;
+    const { unpredictedResources } = check.earlierSteps.summarizeBefore(old.clusterId);
     switch (plan.kind) {
         case "add":
             return describeAdd(plan, nodeName);
@@ -116,7 +119,9 @@ function describeUpdate(plan: AcceptedUpdatePlan, nodeName: string, unpredictedR
         case "rebuild":
             return `removes ${nodeName}, resets its host and joins it again: ${summarizeDrift(plan.drift)}`;
         case "update-in-place": {
-            const workDescription = describeNodeUpdate(plan, nodeName);
+            const workDescription = describeWork(plan, facts, inputChangesOf(old, facts.requested));
+            const order = forecastTiming(check, facts, plan);
+            if (order !== undefined) return `${workDescription} ${order}`;
             if (plan.blockers.length === 0) return workDescription;
             const timing =
                 unpredictedResources.length === 0
@@ -125,19 +130,4 @@ function describeUpdate(plan: AcceptedUpdatePlan, nodeName: string, unpredictedR
             return `${workDescription} ${timing} this: ${plan.blockers.map(({ what }) => what).join("; ")}`;
         }
     }
-}
-
-function describeNodeUpdate(
-    { upgrade, maintenance, rollback, repair: { drift } }: NodeUpdate,
-    nodeName: string,
-): string {
-    const work = [
-        upgrade && `upgrades ${nodeName} from ${upgrade.from} to ${upgrade.to}`,
-        rollback && `rolls ${nodeName} back to ${rollback.to}, if that is safe`,
-        maintenance && describeMaintenance(maintenance, nodeName),
-    ].filter((part) => part !== undefined);
-    if (work.length > 0) return work.join(" and ");
-    return drift.length > 0
-        ? `repairs ${nodeName}: ${summarizeDrift(drift)}`
-        : `${nodeName} is healthy and can be updated`;
 }

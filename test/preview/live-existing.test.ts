@@ -168,12 +168,12 @@ describe("the live preview of an update", () => {
         scene.sim.advance(120);
         const output = await scene.preview("c1", { installFlags: ["--debug"] });
         assert.match(output, /^c1: warning: the update would be refused: etcd member c3 .* healthy/);
-        assert.match(await scene.preview("c2", { labels: { a: "b" } }), /^c2: live: repairs c2: label a .* missing$/);
+        assert.match(await scene.preview("c2", { labels: { a: "b" } }), /^c2: live: applies `labels` to c2$/);
     });
 
     it("fails for a flag that k0s does not have", async () => {
         await scene.adopt(["w1"]);
-        assert.match(await scene.preview("w1", { installFlags: ["--debug"] }), /^w1: live: w1 is healthy/);
+        assert.match(await scene.preview("w1", { installFlags: ["--debug"] }), /^w1: live: applies `installFlags`/);
         await assert.rejects(scene.preview("w1", { installFlags: ["--unknown"] }), {
             message: /unknown flag: --unknown/,
         });
@@ -184,11 +184,11 @@ describe("the live preview of an update", () => {
         const k0sConfig = { spec: { api: { extraArgs: { "audit-policy-file": "/etc/audit.yaml" } } } };
         assert.equal(
             await scene.preview("c1", { k0sConfig, files: { "/etc/audit.yaml": { content: "{}" } } }),
-            "c1: live: c1 is healthy and can be updated (not checked: the values of the k0s settings)",
+            "c1: live: applies `k0sConfig`, `files` to c1 (not checked: the values of the k0s settings)",
         );
         assert.match(
             await scene.preview("c1", { k0sConfig, files: UNKNOWN }),
-            /^c1: live: c1 is healthy .*not checked: `files`, files that k0s\.yaml refers to/,
+            /^c1: live: applies `k0sConfig` to c1 .*not checked: `files`, files that k0s\.yaml refers to/,
         );
         scene.newRun();
         assert.match(await scene.preview("c1", { k0sConfig }), /^c1: warning: .* missing files: \/etc\/audit\.yaml/);

@@ -46,6 +46,7 @@ type BlockedUpdate = Pick<BlockedTurn, "kind" | "what">;
 const FAILURE_DRIFT: readonly DriftKind[] = [
     "update-failed",
     "settings-interrupted",
+    "settings-rolled-back",
     "upgrade-interrupted",
     "maintenance-interrupted",
     "change-unverified",
