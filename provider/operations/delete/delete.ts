@@ -125,11 +125,7 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
             // The unhealthy etcd members that prevent this controller from leaving.
             node.blockingMemberIds = blockingMemberIds(facts);
             // `recheck` runs after the delete has waited in a queue, because another node may have failed meanwhile.
-            node.recheck = () => {
-                const refusal = plan.kind === "leave-alone" ? undefined : checkDeleteGuards(node, facts);
-                // These facts are old by then. The plan under the lock waits for a transient cause to pass.
-                return refusal?.shouldRecheck === true ? undefined : refusal;
-            };
+            node.recheck = () => (plan.kind === "leave-alone" ? undefined : checkDeleteGuards(node, facts));
         },
         prepare: async ({ plan, ...round }) => {
             if (plan.kind === "remove") await waitUntilNotReady({ ...round, plan });

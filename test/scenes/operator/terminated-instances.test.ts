@@ -82,7 +82,7 @@ describeScenes("the Nodes of terminated instances", __filename, [
     },
     {
         title: "are awaited by a destroy of three controllers while they are still Ready",
-        start: { ...start, cp: "c1 c2 c3" },
+        start: { ...start, cp: "c1 c2 c3", all: { timeouts: { ready: 300 } } },
         async play(scene) {
             await launch(scene, "a", "b");
             scene.sim.world.clock.after(15, () => powerOff(scene, "a", "b"));
