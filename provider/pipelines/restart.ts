@@ -2,7 +2,7 @@
  * The checks before and after a restart of k0s on an existing node. Each `pipeline` callback returns the steps to run
  * in order. `step(fn, argument)` binds an argument to a step.
  */
-import { haveCommonAddress } from "../model/addresses";
+import { isWorker } from "../decide/state/other-nodes";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
 import { waitForProcesses } from "../stages/health/processes";
 import { requireLockHeld, shortenLockLease } from "../stages/hold-lock";
@@ -30,9 +30,8 @@ export const checkOtherControllers = pipeline((operation: HostOperation) => {
  * The Nodes that the health check ignores: this node and all workers. A broken worker must not block a controller's
  * restart.
  */
-function ignoredNodes({ nodeName, clusterFacts: { nodes, members } }: HostOperation): string[] {
-    const memberAddresses = members.flatMap(({ peerHosts }) => peerHosts);
-    const workers = nodes.filter(({ addresses }) => !haveCommonAddress(addresses, memberAddresses));
+function ignoredNodes({ nodeName, clusterFacts }: HostOperation): string[] {
+    const workers = clusterFacts.nodes.filter((node) => isWorker(node, clusterFacts));
     return [nodeName, ...workers.map(({ name }) => name)];
 }
 

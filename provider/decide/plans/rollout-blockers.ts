@@ -8,10 +8,11 @@
  * A blocker never fails the update. Suppose that w1 cannot be upgraded because w2 is down. If w1's update failed,
  * Pulumi would skip the remaining steps, including the repair or delete of w2 that would unblock w1.
  */
-import { findMemberByAddress, haveCommonAddress } from "../../model/addresses";
+import { findMemberByAddress } from "../../model/addresses";
 import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import { isOlder, minorsBehind } from "../../model/k0s-version";
+import { isControllerNode } from "../../model/node-identity";
 import { parseOwner } from "../../model/owner";
 import { TURN_ANNOTATIONS, type TurnKind, listUnfinishedUpdates } from "../../model/rollout-turn";
 import { clusterProblems, type HealthExemptions, type Problem, withNodeTolerance } from "../state/cluster-health";
@@ -113,10 +114,7 @@ function describeUnfinishedUpdates({ cluster, inputs, nodeName, inProgress, depa
         const updates = listBlockingUpdates(object, inputs.owner);
         return updates.map((update) => `the ${update} of ${kind} ${object.name} has not completed`);
     };
-    const peers = cluster.members.flatMap(({ peerHosts }) => peerHosts);
-    const nodes = cluster.nodes.filter(
-        ({ addresses }) => inputs.role === "worker" || haveCommonAddress(addresses, peers),
-    );
+    const nodes = cluster.nodes.filter((node) => inputs.role === "worker" || isControllerNode(node, cluster));
     const remainingMembers = cluster.members.filter(({ id }) => !departing.memberIds.includes(id));
     // `cluster.members` is etcd's own member list. `cluster.etcdMembers` holds k0s's EtcdMember objects, which carry
     // the annotations of controllers that have no Node.

@@ -9,6 +9,7 @@ import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "
 import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/intent";
+import { isControllerNode, isNodeOfMember } from "../../model/node-identity";
 import { MISSED_RESTORE_ANNOTATION } from "../../model/restore";
 import { assessLiveness } from "./liveness";
 import { type CheckPurpose, nodesThatCount } from "./other-nodes";
@@ -153,12 +154,8 @@ function leavingMemberProblems({ members, etcdMembers }: ClusterFacts, exemption
 
 /** Reports the NotReady Nodes. Workers are reported only if more of them are NotReady than `maxNotReadyWorkers`. */
 function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Problem[] {
-    const { nodes, members, controlNodes, now } = cluster;
-    const peers = [
-        ...members.flatMap(({ peerHosts }) => peerHosts),
-        ...controlNodes.flatMap((controlNode) => controlNode.addresses),
-    ];
-    const isWorker = ({ addresses }: NodeObject): boolean => !haveCommonAddress(addresses, peers);
+    const { nodes, now } = cluster;
+    const isWorker = (node: NodeObject): boolean => !isControllerNode(node, cluster);
     const isTransient = (node: NodeObject): boolean =>
         isBrieflyNotReady(node, now) ||
         exemptions.unconfirmedNodeNames?.includes(node.name) === true ||
@@ -215,7 +212,7 @@ function toleranceAdvice(count: number): string {
 
 /** True for a dead Node that the user can delete. Deleting it would not help while etcd still lists its member. */
 function isDeletableDeadNode(node: NodeObject, cluster: ClusterFacts): boolean {
-    const isMember = cluster.members.some(({ peerHosts }) => haveCommonAddress(peerHosts, node.addresses));
+    const isMember = cluster.members.some((member) => isNodeOfMember(node, member));
     return !isMember && assessLiveness({ node, member: undefined }, cluster).livenessState === "dead";
 }
 

@@ -12,7 +12,7 @@ import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import type { RemovalContext } from "../../model/manifest";
 import { departingControllers } from "./departing-nodes";
-import { nodesThatCount } from "./other-nodes";
+import { isWorker, nodesThatCount } from "./other-nodes";
 
 /** The planned stop of one controller. Controllers are identified by their etcd member IDs. */
 export interface ControllerStop {
@@ -107,10 +107,9 @@ export function isClusterBeingDestroyed(
     inputs: Pick<NodeInputs, "onLastController">,
     departures: RemovalContext,
 ): boolean {
-    const peers = cluster.members.flatMap(({ peerHosts }) => peerHosts);
-    // A worker is a Node without an etcd peer address. Ignore Nodes that this run is removing, rebuilding or starting.
+    // Ignore Nodes that this run is removing, rebuilding or starting.
     const hasWorkers = nodesThatCount(cluster, "cut-off").some(
-        ({ name, addresses }) => !haveCommonAddress(addresses, peers) && !departures.inFlightNodeNames.includes(name),
+        (node) => isWorker(node, cluster) && !departures.inFlightNodeNames.includes(node.name),
     );
     return !hasWorkers && givesUpCluster(cluster, inputs, departures);
 }

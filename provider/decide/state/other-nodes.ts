@@ -2,7 +2,7 @@
  * Decides which Nodes a check takes into account (safety.md 22). Controllers and the workers of any stack always count.
  * The other workers, the "group", come and go without a run, and often leave their Nodes behind.
  */
-import { haveCommonAddress } from "../../model/addresses";
+import { isControllerNode } from "../../model/node-identity";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import { isScalingInOrOut, isUnmanaged } from "./autoscaled";
 import { assessLiveness, hasHeartbeat } from "./liveness";
@@ -54,8 +54,6 @@ export function unmanagedWorkers(cluster: ClusterFacts): NodeObject[] {
     return cluster.nodes.filter((node) => isUnmanaged(node) && isWorker(node, cluster));
 }
 
-export function isWorker({ name, addresses }: NodeObject, { controlNodes, members }: ClusterFacts): boolean {
-    const peers = members.flatMap((member) => member.peerHosts);
-    const hasControlNode = controlNodes.some((object) => object.name === name);
-    return !hasControlNode && !haveCommonAddress(addresses, peers);
+export function isWorker(node: NodeObject, cluster: ClusterFacts): boolean {
+    return !isControllerNode(node, cluster);
 }
