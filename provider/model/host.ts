@@ -263,6 +263,8 @@ export interface OperationRecord {
      * first of `settings` are then the last that worked, whatever the state has.
      */
     readonly isReverted?: true;
+    /** The new settings failed, and k0s runs with the old ones again. Absent in records of older releases. */
+    readonly isRolledBack?: true;
     /** For an upgrade, and stored only in the marker. Absent in records of older releases. */
     readonly origin?: UpgradeOrigin;
 }

@@ -224,7 +224,7 @@ async function revertController(changed: HostOperation, inputs: NodeInputs): Pro
         plan.restart && restartController,
         step(reconcileControlPlaneTaint, harmful),
         () => captureAppliedSettings(operation, commandDeadline()),
-        () => writeHostMarker(operation, { ...record, restart: false }, commandDeadline()),
+        () => writeHostMarker(operation, { ...record, restart: false, isRolledBack: true }, commandDeadline()),
         plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
     ]);
 }

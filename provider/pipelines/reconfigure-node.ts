@@ -224,7 +224,9 @@ async function restoreSettings(operation: HostOperation, plan: ReconfigurePlan, 
     // program. If this write fails, the only cost is an unnecessary restart.
     const { record } = operation.progress.lastMarkerWrite ?? {};
     if (record?.kind === RECONFIGURE || record?.kind === "add")
-        await writeHostMarker(operation, { ...record, restart: false }, commandDeadline()).catch(() => undefined);
+        await writeHostMarker(operation, { ...record, restart: false, isRolledBack: true }, commandDeadline()).catch(
+            () => undefined,
+        );
     // Clear the annotation that makes other nodes wait for this restart. Suppose that c1 accepted the new settings and
     // c2 was rolled back. When the user reverts the program, Pulumi updates c1 first, and c2's annotation would block
     // c1.

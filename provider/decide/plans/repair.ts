@@ -156,7 +156,8 @@ function planPendingSettings(situation: RepairSituation): Repair {
 /** Names the interrupted updates. If there are none, reports a change that has not passed its health checks yet. */
 function unfinishedUpdateDrift(situation: RepairSituation, operation: OperationRecord | undefined): Drift[] {
     const kinds: FixedDriftKind[] = [];
-    if (operation?.kind === RECONFIGURE) kinds.push("settings-interrupted");
+    if (operation?.kind === RECONFIGURE)
+        kinds.push(operation.isRolledBack ? "settings-rolled-back" : "settings-interrupted");
     if (operation?.kind === "upgrade") kinds.push("upgrade-interrupted");
     if (unfinishedUpdatesOnNode(situation).includes("maintenance")) kinds.push("maintenance-interrupted");
     if (kinds.length === 0 && hasUnverifiedChange(situation)) kinds.push("change-unverified");

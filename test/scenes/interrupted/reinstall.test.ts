@@ -12,6 +12,7 @@ import {
 
 const MARKED = "program w1 write-file /etc/pulumi-mke/node.json";
 const DRIFT = ["an earlier change of its k0s settings was interrupted"];
+const ROLLED_BACK = ["an earlier change of its k0s settings was rolled back"];
 
 describe("a change of k0s settings", function () {
     this.timeout("10m");
@@ -136,7 +137,7 @@ describe("a change of k0s settings", function () {
         assert.deepEqual(argsOf("w1"), before);
         sim.onEvent(undefined);
         await world.settle();
-        assert.deepEqual(settings(await world.refresh("w1", made)), ["degraded", DRIFT]);
+        assert.deepEqual(settings(await world.refresh("w1", made)), ["degraded", ROLLED_BACK]);
         const found = await world.update("w1", made.id, made.outs, { installFlags: ["--profile=right"] });
         assert.deepEqual(settings(found), ["ready", []]);
         sim.assertInvariants();
@@ -172,7 +173,7 @@ describe("a change of k0s settings", function () {
         sim.onEvent(undefined);
         await world.settle();
         const outs = await world.refresh("c3", made);
-        assert.deepEqual(settings(outs), ["degraded", DRIFT]);
+        assert.deepEqual(settings(outs), ["degraded", ROLLED_BACK]);
         const found = await world.update("c3", made.id, outs);
         assert.deepEqual(settings(found), ["ready", []]);
         sim.assertInvariants();

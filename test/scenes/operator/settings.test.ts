@@ -198,7 +198,7 @@ describeScenes("changed k0s settings", __filename, [
             );
             await scene.refresh();
             assert.equal(
-                storedDrift(scene).filter((drift) => drift.includes("k0s settings was interrupted")).length,
+                storedDrift(scene).filter((drift) => drift.includes("k0s settings was rolled back")).length,
                 3,
             );
             assert.match(await scene.tryUp(BAD_DNS), /the cluster works again/);
