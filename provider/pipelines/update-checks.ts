@@ -24,7 +24,12 @@ import type { Changes } from "../decide/tasks/changes";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { findEtcdUpgradeStep } from "../model/etcd-upgrade";
 import { checkFlags } from "../stages/checks/check-flags";
-import { checkNewExternalAddress, checkSettingEffects, requireNoRevertedPeer } from "../stages/checks/setting-effects";
+import {
+    checkWorkersLeftBehind,
+    checkNewExternalAddress,
+    checkSettingEffects,
+    requireNoRevertedPeer,
+} from "../stages/checks/setting-effects";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { checkDropIns, type DropInChange, type NextK0s, listDropInsExcept } from "../stages/files/drop-ins";
 import { requireReferencedFiles, requireFilesUnreferenced } from "../stages/files/files-in-use";
@@ -285,6 +290,16 @@ export const runUpdateChecks = pipeline((_: HostOperation, context: UpdateContex
     UPDATE_CHECKS.map(({ steps }) => step(pipeline(steps), context)),
 );
 
+/**
+ * A preview does not know the address of a new load balancer, and assumes that it differs. Once `pulumi up` knows it,
+ * the old balancer is already due for deletion.
+ */
+const UNKNOWN_ADDRESS_CHECK: Check<HostOperation, UpdateContext> = {
+    name: "the workers that use the external address",
+    requiredAccess: "cluster",
+    steps: (operation) => () => checkWorkersLeftBehind(operation, undefined),
+};
+
 /** Runs the read-only checks, and returns their failures instead of throwing them. */
 export function dryRunUpdate(
     operation: HostOperation,
@@ -293,15 +308,18 @@ export function dryRunUpdate(
 ): Promise<Findings> {
     const context = updateContextOf(plan);
     const { upgrade } = plan;
+    const updateChecks = unknownInputs?.includes(EXTERNAL_ADDRESS)
+        ? [UNKNOWN_ADDRESS_CHECK, ...UPDATE_CHECKS]
+        : UPDATE_CHECKS;
     // Skip the upgrade checks if there is no upgrade, or if an interrupted run has already started the new version.
-    if (upgrade?.restart !== true) return dryRunChecks(UPDATE_CHECKS, operation, context, unknownInputs);
+    if (upgrade?.restart !== true) return dryRunChecks(updateChecks, operation, context, unknownInputs);
     // A dry run checks only this node. The "helper" is the controller through which the cluster is accessed.
     const singleNodeContext = {
         controllers: [],
         etcd: { hosts: [operation.target], isFirst: false },
         source: new StepResult(helperBinary(operation)),
     };
-    const checks = [...Object.values(UPGRADE_CHECKS), ...UPDATE_CHECKS];
+    const checks = [...Object.values(UPGRADE_CHECKS), ...updateChecks];
     return dryRunChecks<HostOperation, UpdateContext & UpgradeContext>(
         checks,
         operation,

@@ -7,6 +7,8 @@ import { NODE_FIELDS } from "../inputs/schema";
 import { type RawObject, objectOrEmpty, containsUnknown, isObject } from "../model/raw-object";
 import type { ControllerAddress, NodeInputs, NodeKind } from "../model/inputs";
 import { parseControllers } from "../run/known-controllers";
+import { readField } from "../model/config-fields";
+import { EXTERNAL_ADDRESS } from "../model/settings/table";
 
 /** A short connection timeout, because Pulumi waits for each `check` before it shows the next resource. */
 const CONNECT_SECONDS = 10;
@@ -18,6 +20,13 @@ const INPUTS_ALLOWED_UNKNOWN = [
     ...["cluster", "labels", "taints", "startupTaints", "files", "environment", "k0sConfig", "registry"],
     ...["hooks", "backup", "lock", "mke", "timeouts", "restartTriggers", "maintenance"],
 ];
+
+/** The names of the inputs that hold an unknown value, and of the external address if it is such a value. */
+export function listUnknownInputs(previewInputs: RawObject): string[] {
+    const address = readField(previewInputs["k0sConfig"], EXTERNAL_ADDRESS.split("."));
+    const values: RawObject = { ...previewInputs, [EXTERNAL_ADDRESS]: address };
+    return Object.keys(values).filter((name) => containsUnknown(values[name]));
+}
 
 /** Returns the reason to skip the dry run if a required input is unknown. */
 export function skipIfInputsUnknown(previewInputs: RawObject): SkippedPreparation | undefined {

@@ -22,7 +22,13 @@ import type { Run } from "../run/run";
 import { inputsFromOutputs, type NodeOutputs, diagnosticRowOf } from "../state/outputs";
 import { checkCreateAfterReset, checkBootstrap, checkCreate, JOIN_SUBJECT } from "./live-create";
 import { checkDelete } from "./live-delete";
-import { knownControllers, resolvePreviewInputs, skipIfInputsUnknown, isRemovalTentative } from "./live-inputs";
+import {
+    listUnknownInputs,
+    knownControllers,
+    resolvePreviewInputs,
+    skipIfInputsUnknown,
+    isRemovalTentative,
+} from "./live-inputs";
 import { checkWorkerVersion } from "./live-order";
 import { checkRemoval, removalSubject } from "./live-removal";
 import { type LivePreviewContext, LiveReport } from "./live-report";
@@ -49,7 +55,7 @@ export async function previewLive(run: Run, change: PlannedChange): Promise<void
         run,
         earlierSteps,
         report,
-        unknownInputs: Object.keys(previewInputs).filter((name) => containsUnknown(previewInputs[name])),
+        unknownInputs: listUnknownInputs(previewInputs),
     };
     if (change.action === "create") await previewCreate(context, change.kind, change.inputs);
     else if (change.action === "update") await previewUpdate(context, change);

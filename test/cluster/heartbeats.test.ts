@@ -14,6 +14,8 @@ function clusterOf(count: number, isReady = (index: number) => index !== 5): Kub
         name: `n${index}`,
         ready: isReady(index),
         addresses: [`10.0.0.${index}`],
+        labels: index === 0 ? { "node.k0sproject.io/role": "control-plane" } : {},
+        annotations: {},
     }));
     const leaseOf = (name: string) => ({ name, renewTime: new Date(1000).toISOString() });
     const kube = {

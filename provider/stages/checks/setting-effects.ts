@@ -40,6 +40,7 @@ import { chartEditsOfJoiner, checkTakeovers } from "../service/helm-takeovers";
 import type { ReconfigurePlan } from "../service/plan-reconfigure";
 import { settingsRefusal } from "../service/settings-refusal";
 import { loggedStage, onlyIf } from "../stage";
+import { ADDRESS_CHANGE_ADVICE, describeWorkersLeftBehind } from "../../decide/settings/address-change";
 
 const ADDRESS_STAGE = "checking the new external address";
 
@@ -68,7 +69,30 @@ export function checkSettingEffects(operation: HostOperation, plan: ReconfigureP
     }
     if (plan.config !== undefined && plan.restart && mayRemoveLeader(operation))
         checkLateEffects(operation, plan.changes);
+    // If only the host has another address, the update undoes a manual edit or an interrupted run.
+    if (plan.config !== undefined && changesAddress(plan.changes) && changesAddress(declared))
+        checkWorkersLeftBehind(operation, parseK0sYaml(plan.config.content));
     for (const warning of plan.warnings) operation.log.warn(warning);
+}
+
+function changesAddress(changes: readonly SettingChange[]): boolean {
+    return changes.some(({ name }) => name === EXTERNAL_ADDRESS);
+}
+
+/** `config` is the controller's next k0s.yaml, or undefined if a preview does not know the new external address. */
+export function checkWorkersLeftBehind(operation: HostOperation, config: unknown): void {
+    const { cluster, clusterFacts, inputs, log, permittedSettings = [] } = operation;
+    const what = describeWorkersLeftBehind(clusterFacts, {
+        from: externalServerOf(cluster.config),
+        to: externalServerOf(config),
+        virtualAddresses: virtualAddressesOf(config ?? cluster.config),
+    });
+    if (what === undefined) return;
+    if (inputs.defaults === undefined || inputs.allowStrandedWorkers || isBelowAny(EXTERNAL_ADDRESS, permittedSettings))
+        return log.warn(`${what}: keep it until you have replaced them`);
+    throw settingsRefusal(operation, what, {
+        advice: [ADDRESS_CHANGE_ADVICE, nothingChangedNote(operation.wasAlreadyChanged)],
+    });
 }
 
 /**
@@ -180,12 +204,11 @@ export const checkNewExternalAddress = onlyIf(
 /** A joining controller can bring an edit too, as when one run changes `k0sConfig` and replaces the controllers. */
 export async function checkJoinerSettings(operation: HostOperation): Promise<void> {
     const { cluster, inputs, peerAddress, peers, log } = operation;
-    const listChanges = (config: unknown): SettingChange[] => {
-        const inherit = (k0sConfig?: RawObject, declarer?: string): SettingSources => ({
-            k0sConfig: parseK0sYaml(configForJoiner(config, { address: peerAddress }, k0sConfig, declarer)),
-        });
-        return compareSettingValues(inherit(), inherit(inputs.k0sConfig, declarerOf(operation)));
-    };
+    const inherit = (config: unknown, k0sConfig?: RawObject, declarer?: string): SettingSources => ({
+        k0sConfig: parseK0sYaml(configForJoiner(config, { address: peerAddress }, k0sConfig, declarer)),
+    });
+    const listChanges = (config: unknown): SettingChange[] =>
+        compareSettingValues(inherit(config), inherit(config, inputs.k0sConfig, declarerOf(operation)));
     const changes = [
         ...listChanges(cluster.config).filter(({ name }) => !isClusterWideField(name)),
         ...listChanges(await readClusterWideConfig(cluster)).filter(({ name }) => isClusterWideField(name)),
@@ -194,6 +217,8 @@ export async function checkJoinerSettings(operation: HostOperation): Promise<voi
         operation,
         changes.filter(({ name }) => isBelowAny(name, SHARED_FIXED_SETTINGS)),
     );
+    if (changesAddress(changes))
+        checkWorkersLeftBehind(operation, inherit(cluster.config, inputs.k0sConfig, declarerOf(operation)).k0sConfig);
     await checkTakeovers(operation, chartEditsOfJoiner(operation));
     // The existing controllers' own updates apply and check the edit.
     const isRolledOut = peers

@@ -62,4 +62,19 @@ describeScenes("reused addresses", __filename, [
             assert.equal(scene.log.join().includes("another machine has inherited it"), hostName === "w1");
         },
     })),
+    ...["", "-new"].map((suffix) => ({
+        title: `c2${suffix} and w1${suffix} join and leave at the addresses of the terminated instances c2 and w1`,
+        start: { ...start, cp: "c1", role: "controller+worker" as const },
+        async play(scene: Scene) {
+            for (const name of ["c2", "w1"]) {
+                scene.sim.addJoinedNode(name, "worker");
+                await reuseAddress(scene, name, name + suffix);
+            }
+            const grown = { cp: "c1 c2 c3", pools: { pool: "w1" } };
+            assert.equal(await scene.preview(grown), "");
+            await scene.up(grown);
+            await scene.up({ cp: "c1 - c3" });
+            assert.deepEqual([...scene.erased].sort(), ["c2", "w1"]);
+        },
+    })),
 ]);

@@ -1,0 +1,37 @@
+/**
+ * A worker keeps the API address with which it joined. A run redirects only its own workers, and Pulumi deletes a
+ * replaced load balancer at the end of that run (safety.md 39).
+ */
+import { shortList } from "../../basics/text";
+import { type HostPort, formatHostPort, haveCommonAddress, isSameServer } from "../../model/addresses";
+import type { ClusterFacts } from "../../model/cluster";
+import { ALLOW_SETTINGS_ENV, EXTERNAL_ADDRESS } from "../../model/settings/table";
+import { isAddressOfOneController } from "../plans/stranded-workers";
+import { nodesThatCount, unmanagedWorkers } from "../state/other-nodes";
+
+export interface AddressChange {
+    readonly from: HostPort | undefined;
+    /** Undefined if the address is removed, or is not known yet. */
+    readonly to: HostPort | undefined;
+    /** The virtual IPs that k0s serves after the change. */
+    readonly virtualAddresses: readonly string[];
+}
+
+/** Describes the running workers that would stay on a former external address which may disappear. */
+export function describeWorkersLeftBehind(
+    cluster: ClusterFacts,
+    { from, to, virtualAddresses }: AddressChange,
+): string | undefined {
+    if (from === undefined || isSameServer(from, to)) return undefined;
+    if (haveCommonAddress([from.host], virtualAddresses) || isAddressOfOneController(cluster, from.host))
+        return undefined;
+    // A worker that is NotReady has nothing to lose, and the change may be the repair of a deleted balancer.
+    const nodes = nodesThatCount(cluster, "cut-off").filter(({ ready }) => ready);
+    const names = unmanagedWorkers({ ...cluster, nodes }).map(({ name }) => name);
+    if (names.length === 0) return undefined;
+    return `workers that no stack manages (${shortList(names)}) cannot follow a change of ${EXTERNAL_ADDRESS}, and lose the API once ${formatHostPort(from)} is gone`;
+}
+
+export const ADDRESS_CHANGE_ADVICE =
+    "Keep the old load balancer in the program, next to the new one, and run " +
+    `\`${ALLOW_SETTINGS_ENV}=${EXTERNAL_ADDRESS} pulumi up\`. Then replace these workers, and delete the old balancer last.`;

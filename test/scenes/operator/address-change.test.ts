@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { UNKNOWN } from "../../../provider/model/raw-object";
+import type { Scene } from "../../world/engine/scene";
+import { registerProgram } from "../../world/engine/scene-program";
+import { addSecondBalancer, SECOND_BALANCER, withSpec } from "../../world/engine/settings";
+import { launchUnmanaged } from "../../world/sim";
+import { describeScenes } from "./scenes";
+
+const start = { cp: "c1", balancer: "spread", token: {} } as const;
+const NEW_BALANCER = withSpec({ api: { externalAddress: SECOND_BALANCER } });
+const LEFT_BEHIND = /workers that no stack manages \(i1\) cannot follow/;
+
+/** Pulumi's mocks do not pass an unknown value on as the engine does, so it is inserted after the registration. */
+async function previewUnknownAddress({ sim, stack }: Scene): Promise<string> {
+    const { program, dependencies } = await registerProgram(
+        sim,
+        stack,
+        { ...start, plane: { defaults: "v1" } },
+        "preview",
+    );
+    const inputs = { ...program.get("cp-n1"), k0sConfig: { spec: { api: { externalAddress: UNKNOWN } } } };
+    const outcomes = await stack.preview(new Map(program).set("cp-n1", inputs), {
+        dependencies,
+        onOutput: () => undefined,
+    });
+    return outcomes.map(({ error }) => error?.message).join();
+}
+
+describeScenes("a new external address with unmanaged workers", __filename, [
+    {
+        title: 'is refused by the preview and by up under "v1", and the advice keeps the workers running',
+        start: { ...start, plane: { defaults: "v1" } },
+        async play(scene) {
+            for (const name of ["i1", "gone"]) launchUnmanaged(scene.sim, name, 1);
+            await scene.wait(30);
+            scene.sim.getHost("gone").powerOff();
+            await scene.wait(120);
+            addSecondBalancer(scene);
+            assert.match(await previewUnknownAddress(scene), LEFT_BEHIND);
+            assert.match(await scene.preview(NEW_BALANCER), LEFT_BEHIND);
+            assert.match(await scene.preview({ ...NEW_BALANCER, cp: "c2" }), LEFT_BEHIND);
+            const [, variable = "", value] = /`(\w+)=(\S+) pulumi up`/.exec(await scene.tryUp(NEW_BALANCER)) ?? [];
+            const options = { env: { [variable]: value } };
+            assert.equal(await scene.preview(NEW_BALANCER, options), "");
+            await scene.up(NEW_BALANCER, options);
+            await scene.wait(120);
+            assert.ok(scene.usable.includes("i1"));
+            assert.equal(scene.stack.state.get("token")?.outs["joinAddress"], `https://${SECOND_BALANCER}:6443`);
+            await scene.up(NEW_BALANCER);
+        },
+    },
+    {
+        title: 'only causes a warning without "v1"',
+        start,
+        async play(scene) {
+            launchUnmanaged(scene.sim, "i1", 1);
+            await scene.wait(30);
+            addSecondBalancer(scene);
+            await scene.up(NEW_BALANCER);
+            assert.match(scene.warnings, LEFT_BEHIND);
+        },
+    },
+]);
