@@ -56,7 +56,7 @@ const settleMove = loggedStage(
                 isSourceLost &&
                 (await pointAt(operation, record, "source")).includes(false) &&
                 (await readUsersOn(operation, record, "source")).length === 0;
-            if (needsCopy || !(await isCopyUnused(operation, record, deadline))) {
+            if (needsCopy || (await withdrawCopy(operation, record, deadline)) === "maybe-written") {
                 await finishMove(operation, record);
                 return withWarning(
                     `${describeClaims(record)} stays on ${record.target}, because ${needsCopy ? `${record.source} is broken` : "it may have been written to there"}`,
@@ -86,28 +86,34 @@ function pointAt({ cluster }: Operation, { volumes }: MoveRecord, side: MoveSide
     );
 }
 
-/** If this returns true, no PersistentVolume points at the copy, so it stays unused. */
-async function isCopyUnused(operation: Operation, record: MoveRecord, deadline: Deadline): Promise<boolean> {
-    const { kube } = operation.cluster;
-    if (record.phase === "moved") return false;
-    if (record.phase === "switching" && !(await pointAt(operation, record, "target")).includes(true)) return true;
-    const hasStarted = async (): Promise<boolean> =>
-        (await readUsersOn(operation, record, "target")).some((pod) => pod.hasStarted);
-    const target = (await hasStarted()) ? undefined : await bestEffort(reachVolumes(operation, record.target));
-    if (target === undefined) return false;
-    await writeMoveRecord(kube, { ...record, phase: "returning" });
+/** Takes the copy out of use, unless a pod may have written to it. After "unused", no PersistentVolume points at it. */
+async function withdrawCopy(
+    operation: Operation,
+    record: MoveRecord,
+    deadline: Deadline,
+): Promise<"unused" | "maybe-written"> {
+    if (record.phase === "moved") return "maybe-written";
+    if (record.phase === "switching" && !(await pointAt(operation, record, "target")).includes(true)) return "unused";
+    if ((await readUsersOn(operation, record, "target")).some((pod) => pod.hasStarted)) return "maybe-written";
+    const target = await bestEffort(reachVolumes(operation, record.target));
+    if (target === undefined) return "maybe-written";
+    await writeMoveRecord(operation.cluster.kube, { ...record, phase: "returning" });
     await deleteVolumeObjects(operation, record.volumes);
-    const stopAndCompare = async (): Promise<boolean> => {
-        await repeatUntilDone(operation, async () => {
-            const pods = await readUsersOn(operation, record, "target");
-            for (const pod of pods.filter(({ state }) => state !== "ended")) await kube.deletePod(pod, undefined);
-            return pods[0] && `${pods[0].name} is still on ${record.target}`;
-        });
-        // A pod may have run and been deleted unobserved, so only the content is proof.
+    // A pod may have run and been deleted unobserved, so only the content is proof.
+    const isUnchanged = async (): Promise<boolean> => {
         for (const volume of record.volumes) if (!(await target.isUnchanged(volume, deadline))) return false;
         return true;
     };
-    return (await bestEffort(stopAndCompare())) === true;
+    return (await bestEffort(deletePodsOfCopy(operation, record).then(isUnchanged))) ? "unused" : "maybe-written";
+}
+
+async function deletePodsOfCopy(operation: Operation, record: MoveRecord): Promise<void> {
+    await repeatUntilDone(operation, async () => {
+        const pods = await readUsersOn(operation, record, "target");
+        for (const pod of pods.filter(({ state }) => state !== "ended"))
+            await operation.cluster.kube.deletePod(pod, undefined);
+        return pods[0] && `${pods[0].name} is still on ${record.target}`;
+    });
 }
 
 /** Makes the copy the volume for good. The old directory is kept. */
