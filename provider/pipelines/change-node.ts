@@ -164,28 +164,22 @@ const changeVersion = pipeline((_: HostOperation, { upgrade, rollback, changes, 
 const applySettingsAndRepair = pipeline((operation: HostOperation, context: UpdateContext, isRedirected: boolean) => {
     const { changes, repair, sequence, reconfigure } = context;
     const hasSwitchedVersion = hasChange(sequence, "version");
-    // Earlier steps can make the planned repair outdated.
-    let { action } = repair;
-    // A redirect of the kubelet leaves k0s stopped.
-    if (isRedirected) action = "start";
-    // A version switch has already started k0s. For "adopt", `repairNode` does nothing.
-    else if (hasSwitchedVersion) action = "adopt";
+    // A version switch has started k0s, which leaves nothing to repair. A redirect of the kubelet has stopped k0s again.
+    const remainingRepair = hasSwitchedVersion ? undefined : repair.action;
+    const action = isRedirected ? "start" : remainingRepair;
+    const repairSteps = [action && step(repairNode, action), requireProcessesRecovered];
     const isRestartTriggered = changes.restart && !hasSwitchedVersion;
     const plan = isRestartTriggered
         ? { ...(reconfigure.value ?? RESTART_ONLY_PLAN), restart: true }
         : reconfigure.value;
     // Nothing needs rewriting. If the settings have changed, the host already has them, so only record them.
     if (plan === undefined)
-        return [
-            changes.settings && (() => captureAppliedSettings(operation, commandDeadline())),
-            step(repairNode, action),
-            requireProcessesRecovered,
-        ];
+        return [changes.settings && (() => captureAppliedSettings(operation, commandDeadline())), repairSteps];
     const isStopped = action === "start";
     return [
         plan.restart && transferEtcdLeadership,
         step(reconfigureNode, plan, { stopped: isStopped }),
-        !plan.restart && !isStopped && [step(repairNode, action), requireProcessesRecovered],
+        !plan.restart && !isStopped && repairSteps,
     ];
 });
 
