@@ -8,6 +8,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import {
+    type Field,
     type FieldPath,
     annotationPath,
     isListEntry,
@@ -36,8 +37,10 @@ export interface ReplacedValues {
 
 export interface ConfigEdit {
     readonly desired: RawObject | undefined;
-    /** Earlier values of `k0sConfig`: that of the last successful run, then those of interrupted updates. */
-    readonly previous: readonly (RawObject | undefined)[];
+    /** The `k0sConfig` of the last successful run. */
+    readonly lastGood: RawObject | undefined;
+    /** The `k0sConfig` of each update that has failed or was interrupted since. */
+    readonly attempted: readonly (RawObject | undefined)[];
     /** See `ReplacedValues`. */
     readonly declarer: string;
     /** Do not record what `null` removes, because those values have broken the controller and must not return. */
@@ -56,7 +59,7 @@ export function applyEdit(current: RawObject, edit: ConfigEdit, fallback: RawObj
     const { values: recorded } = readReplacedValues(current);
     const dropped = recorded.filter(({ path }) => findByPath(declared, path) === undefined);
     const unrecorded = revertUnrecorded(restoreValues(current, dropped), edit, recorded, fallback);
-    const lastDeclared = listFields(edit.previous[0]);
+    const lastDeclared = listFields(edit.lastGood);
     // If the program only wrote out another tool's chart, keep the record. A retry would otherwise uninstall the chart.
     const values = dropped.filter(
         ({ path, before, applied }) => isListEntry(path) && applied !== undefined && matches(before, applied),
@@ -88,24 +91,25 @@ export function restoreValues(config: RawObject, values: readonly ReplacedValue[
 /** Handles the dropped fields that were set at the bootstrap, or by a release that recorded nothing. */
 function revertUnrecorded(
     current: RawObject,
-    { desired, previous }: ConfigEdit,
+    { desired, lastGood, attempted }: ConfigEdit,
     recorded: readonly ReplacedValue[],
     fallback: RawObject,
 ): EditedConfig {
     const accounted = [...recorded, ...listFields(desired)];
+    const droppedFrom = (earlier: RawObject | undefined): Field[] =>
+        listFields(earlier).filter(({ path }) => !accounted.some((field) => startsWithPath(path, field.path)));
+    const fallbackAt = (path: FieldPath): unknown => readField(fallback, path) ?? undefined;
     const kept: FieldPath[] = [];
     let config = current;
-    for (const [index, previousConfig] of previous.entries()) {
-        for (const { path, value } of listFields(previousConfig)) {
-            const isAccounted = accounted.some((field) => startsWithPath(path, field.path));
-            if (isAccounted || !matches(readField(config, path), value)) continue;
-            // An entry that is missing from a list that the program still declares is meant to go.
-            const isRemovedEntry =
-                index === 0 && isListEntry(path) && readField(desired, path.slice(0, -1)) !== undefined;
-            config = withField(config, path, isRemovedEntry ? undefined : (readField(fallback, path) ?? undefined));
-            if (index === 0 && path[0] === "spec" && matches(readField(config, path), value)) kept.push(path);
-        }
+    for (const { path, value } of droppedFrom(lastGood)) {
+        if (!matches(readField(config, path), value)) continue;
+        // An entry that is missing from a list that the program still declares is meant to go.
+        const isRemovedEntry = isListEntry(path) && readField(desired, path.slice(0, -1)) !== undefined;
+        config = withField(config, path, isRemovedEntry ? undefined : fallbackAt(path));
+        if (path[0] === "spec" && matches(readField(config, path), value)) kept.push(path);
     }
+    for (const { path, value } of attempted.flatMap(droppedFrom))
+        if (matches(readField(config, path), value)) config = withField(config, path, fallbackAt(path));
     return { config, kept };
 }
 

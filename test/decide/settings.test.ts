@@ -116,8 +116,11 @@ describe("the effect of a changed k0s setting", () => {
 
 describe("an edit of a k0s configuration", () => {
     const edit = (current: RawObject, previous: object, desired: object) =>
-        applyEdit(current, { previous: [{ spec: previous }], desired: { spec: desired }, declarer: "cp" }, current)
-            .config;
+        applyEdit(
+            current,
+            { lastGood: { spec: previous }, attempted: [], desired: { spec: desired }, declarer: "cp" },
+            current,
+        ).config;
     const foreign = { spec: withCharts(helmChart("openebs")) };
 
     it("keeps another tool's chart that the program wrote out and dropped, also when the update is repeated", () => {
@@ -140,11 +143,11 @@ describe("an edit of a k0s configuration", () => {
     });
 
     it("writes only the changed cluster-wide fields to the ClusterConfig object", () => {
-        const previous = [{ spec: { images: { repository: "a" } } }];
+        const lastGood = { spec: { images: { repository: "a" } } };
         const desired = { spec: { images: { repository: "a" }, api: { port: 1 }, telemetry: { enabled: true } } };
         const { spec } = editClusterConfig(
             { spec: { images: { repository: "b" } } },
-            { previous, desired, declarer: "cp" },
+            { lastGood, attempted: [], desired, declarer: "cp" },
         );
         assert.deepEqual(spec, { images: { repository: "b" }, telemetry: { enabled: true } });
     });

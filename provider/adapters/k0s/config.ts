@@ -59,7 +59,7 @@ export function configForJoiner(
     const unrecorded = listFields(desired)
         .filter(({ path, value }) => declarer === undefined || isDeepStrictEqual(readField(inherited, path), value))
         .reduce<RawObject>((config, { path }) => withField(config, path, readField(desired, path)), {});
-    const edit = { desired, previous: [unrecorded], declarer: declarer ?? record.declarer };
+    const edit = { desired, lastGood: unrecorded, attempted: [], declarer: declarer ?? record.declarer };
     const { config } = applyEdit(withReplacedValues(inherited, { ...record, values }), edit, inherited);
     const formerAddresses = listFormerAddresses(objectOrEmpty(helperConfig), config, [undefined]);
     return stringifyK0sYaml(withFormerAddresses(withHostSans(config, joiner.sans ?? []), formerAddresses));
@@ -157,8 +157,10 @@ export function applyConfigChange(
 
 /** Applies `disableConflictingBalancer` to each version of `k0sConfig`. */
 export function withoutConflictingBalancer(edit: ConfigEdit, config: RawObject): ConfigEdit {
-    const previous = edit.previous.map((userConfig) => disableConflictingBalancer(userConfig, config));
-    return { ...edit, previous, desired: disableConflictingBalancer(edit.desired, config) };
+    const [desired, lastGood, ...attempted] = [edit.desired, edit.lastGood, ...edit.attempted].map((userConfig) =>
+        disableConflictingBalancer(userConfig, config),
+    );
+    return { ...edit, desired, lastGood, attempted };
 }
 
 /**

@@ -10,7 +10,9 @@ import { isClusterWideField } from "../../model/settings/table";
  */
 export function editClusterConfig(current: RawObject, edit: ConfigEdit): RawObject {
     const isUnchanged = (path: FieldPath): boolean =>
-        edit.previous.every((config) => isDeepStrictEqual(readField(config, path), readField(edit.desired, path)));
+        [edit.lastGood, ...edit.attempted].every((config) =>
+            isDeepStrictEqual(readField(config, path), readField(edit.desired, path)),
+        );
     const isFileOnly = (path: FieldPath): boolean => !isClusterWideField(formatPath(path));
     const desired = listFields(edit.desired)
         .filter(({ path }) => isFileOnly(path))

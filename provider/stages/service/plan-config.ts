@@ -25,15 +25,16 @@ export interface ConfigPlan extends FilePlan {
     readonly after: unknown;
 }
 
-/** `history` starts with the last settings that worked. */
+/** The history starts with the last settings that worked. */
 export function configEditOf(
     operation: HostOperation,
-    history: readonly NodeSettings[],
+    [lastGood, ...attempted]: readonly NodeSettings[],
     desired: NodeSettings,
 ): ConfigEdit {
     return {
         desired: desired.k0sConfig,
-        previous: history.map(({ k0sConfig }) => k0sConfig),
+        lastGood: lastGood?.k0sConfig,
+        attempted: attempted.map(({ k0sConfig }) => k0sConfig),
         declarer: declarerOf(operation),
         isRepair: findFailingProcesses(operation.hostFacts).length > 0,
     };
@@ -50,7 +51,10 @@ export async function planConfigChange(
     if (kind === "worker") return unchanged;
     const path = lastFlagValue(args, "--config") ?? CONFIG_PATH;
     const currentContent = (await target.readFile(path, deadline))?.toString("utf8");
-    if (currentContent === undefined && [edit.desired, ...edit.previous].every((config) => config === undefined))
+    if (
+        currentContent === undefined &&
+        [edit.desired, edit.lastGood, ...edit.attempted].every((config) => config === undefined)
+    )
         return unchanged;
     const before = parseOrRefuse(operation, path, currentContent);
     const workerServers = clusterFacts.nodes
@@ -92,8 +96,8 @@ export async function planDynamicConfig(
     if (!isObject(current)) return undefined;
     // While dynamic configuration was disabled, the object has missed the program's edits, so all fields count as changed.
     const wasDynamic = usesDynamicConfig(hostFacts.units.controller?.args ?? []);
-    const previous = wasDynamic ? edit.previous : [...edit.previous, undefined];
-    const object = editClusterConfig(current, withoutConflictingBalancer({ ...edit, previous }, current));
+    const attempted = wasDynamic ? edit.attempted : [...edit.attempted, undefined];
+    const object = editClusterConfig(current, withoutConflictingBalancer({ ...edit, attempted }, current));
     return {
         current,
         object: isDeepStrictEqual(object, current) ? undefined : object,

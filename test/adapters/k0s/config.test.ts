@@ -259,7 +259,11 @@ spec:
         const joiner = { helperConfig: { spec: { api: { extraArgs: { v: "2" } } } }, address: "10.0.0.2" };
         const previous = [args({ v: "2", profiling: "false" })];
         const keptWith = (desired?: Record<string, unknown>) =>
-            applyConfigChange(OWN, { ...joiner, workerServers: [] }, { previous, desired, declarer: "cp" }).kept;
+            applyConfigChange(
+                OWN,
+                { ...joiner, workerServers: [] },
+                { lastGood: previous[0], attempted: previous.slice(1), desired, declarer: "cp" },
+            ).kept;
         assert.deepEqual(keptWith(), [["spec", "api", "extraArgs", "v"]]);
         assert.deepEqual(keptWith(args({ v: "4" })), []);
     });

@@ -8,5 +8,9 @@ export function editConfig(
     previous: readonly (RawObject | undefined)[],
     desired: RawObject | undefined,
 ): string {
-    return applyConfigChange(text, { ...cluster, workerServers: [] }, { previous, desired, declarer: "cp" }).content;
+    return applyConfigChange(
+        text,
+        { ...cluster, workerServers: [] },
+        { lastGood: previous[0], attempted: previous.slice(1), desired, declarer: "cp" },
+    ).content;
 }
