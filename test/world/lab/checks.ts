@@ -20,6 +20,8 @@ export interface ExpectedCluster {
     readonly workers?: readonly Machine[];
     /** The controllers that run no kubelet. */
     readonly withoutKubelet?: readonly Machine[];
+    /** Machines that are gone, and whose Nodes may remain. */
+    readonly terminated?: readonly Machine[];
     /** Machines that must have no files or processes of k0s or pulumi-mke. */
     readonly blank?: readonly Machine[];
 }
@@ -59,7 +61,7 @@ export async function assertCluster(expected: ExpectedCluster): Promise<void> {
 
 /** Checks etcd's members, k0s's EtcdMember and ControlNode objects, the Nodes and the blank machines. */
 export async function assertClusterQuietly(expected: ExpectedCluster): Promise<void> {
-    const { controllers, workers = [], withoutKubelet = [], blank = [] } = expected;
+    const { controllers, workers = [], withoutKubelet = [], terminated = [], blank = [] } = expected;
     const [controller] = controllers;
     const members = await listEtcdMembers(controller);
     assert.deepEqual(
@@ -72,7 +74,11 @@ export async function assertClusterQuietly(expected: ExpectedCluster): Promise<v
     );
     assert.deepEqual(await listNames(controller, "controlnodes"), sortedNames(controllers));
     const nodes = sortedNames([...controllers.filter((machine) => !withoutKubelet.includes(machine)), ...workers]);
-    assert.deepEqual(await listNames(controller, "nodes"), nodes);
+    const leftovers = sortedNames(terminated).filter((name) => !nodes.includes(name));
+    assert.deepEqual(
+        (await listNames(controller, "nodes")).filter((name) => !leftovers.includes(name)),
+        nodes,
+    );
     await eventually(NODE_FLAP_SECONDS, async () => assert.deepEqual(await readyNodes(controller), nodes));
     await assertBlank(blank);
 }

@@ -22,13 +22,14 @@ import {
 import { configureZones, describeExample } from "./aws/suite";
 import { eventually } from "./checks";
 import { WITHOUT_PODS } from "./default-cluster";
-import { isReady, listObjects, readyStatus } from "./inspect";
-import { runOn, WORKER_FLAGS } from "./machines";
+import { isReady, listObjects } from "./inspect";
+import { WORKER_FLAGS } from "./machines";
 
 const JOIN_SECONDS = 240;
 
 describeExample({ name: "ec2-autoscaling" }, (lab) => {
     let nodes: Nodes;
+    const terminated: Instance[] = [];
     let replacement: EngineEvent[];
 
     /** Waits until the group has this many instances, and each is a Ready Node with the token's label. */
@@ -46,11 +47,24 @@ describeExample({ name: "ec2-autoscaling" }, (lab) => {
         });
     }
 
-    /** Runs a Pulumi command that must fail, and then the command in its error, which must delete exactly these Nodes. */
-    async function followAdviceOf(command: string, gone: readonly Instance[]): Promise<void> {
-        const advice = `kubectl delete node ${gone.map(({ name }) => name).join(" ")}`;
-        await assert.rejects(lab().stack.pulumi(command), new RegExp(`${advice}\``));
-        await runOn(nodes.controllers[0], `k0s ${advice}`);
+    async function terminateGroup(): Promise<void> {
+        const workers = (await lab().account.instances()).filter(isInGroup);
+        terminated.push(...workers);
+        for (const worker of workers) await terminate(lab(), worker);
+    }
+
+    /** Terminates the group's instances once a fourth controller has joined. */
+    async function terminateDuringRun(): Promise<void> {
+        await eventually(600, async () =>
+            assert.ok((await listObjects(nodes.controllers[0], "etcdmembers")).length > 3),
+        );
+        await terminateGroup();
+    }
+
+    /** The example has no cloud controller manager, so the Nodes of terminated instances remain. */
+    async function assertCluster(workerCount: number): Promise<void> {
+        await waitForWorkers(workerCount);
+        nodes = await assertInstancesFormCluster(lab(), workerCount, WITHOUT_PODS.role, terminated);
     }
 
     before("configures the stack, with kube-router and controllers without pods", async () => {
@@ -68,54 +82,44 @@ describeExample({ name: "ec2-autoscaling" }, (lab) => {
 
     it("creates a cluster that the group's instance joins", async () => {
         await lab().stack.pulumi("up");
-        await waitForWorkers(1);
-        nodes = await assertInstancesFormCluster(lab(), 1, WITHOUT_PODS.role);
+        await assertCluster(1);
     });
 
     it("previews no change after a refresh", () => refreshAndExpectNoChanges(lab()));
 
     it("joins the successor of a terminated instance", async () => {
-        for (const worker of nodes.workers) await terminate(lab(), worker);
+        await terminateGroup();
         await waitForWorkers(1);
     });
 
-    it("refuses a new AMI with the command that deletes the terminated instance's Node", async () => {
-        await lab().stack.engine.configure({ ami: (await lab().account.images()).next });
-        for (const worker of nodes.workers)
-            await eventually(120, async () => assert.equal(await readyStatus(nodes.controllers[0], worker), "Unknown"));
-        await followAdviceOf("up", nodes.workers);
-    });
-
-    it("then replaces all controllers without a failed request, and keeps the worker and the token", async () => {
+    it("replaces all controllers in one up, during which another instance is terminated, and keeps the token", async () => {
         const { account, stack } = lab();
         const old = nodes.controllers;
-        const workers = (await account.instances()).filter(isInGroup);
+        await stack.engine.configure({ ami: (await account.images()).next });
         const expiry = async (): Promise<unknown> =>
             (await stack.engine.outputs())["tokenExpiresAt"] ?? assert.fail("no expiry");
         const expiryBefore = await expiry();
         await withoutFailedRequest(lab(), old[0], async () => {
-            replacement = await stack.pulumi("up");
-            nodes = await assertInstancesFormCluster(lab(), 1, WITHOUT_PODS.role);
+            [replacement] = await Promise.all([stack.pulumi("up"), terminateDuringRun()]);
         });
+        await assertCluster(1);
         await assertErasedAndTerminated(lab(), old);
         await assertTargets(lab(), nodes);
-        assert.deepEqual([nodes.workers, await expiry()], [workers, expiryBefore]);
+        assert.deepEqual(await expiry(), expiryBefore);
     });
 
     it("waits for the balancer once for all three old controllers", () => assertDelayPaidOnce(replacement));
 
     it("joins another instance through the new controllers", async () => {
         await lab().account.scale(nodes.workers[0]?.autoScalingGroup ?? assert.fail("there is no group"), 2);
-        await waitForWorkers(2);
-        nodes = await assertInstancesFormCluster(lab(), 2, WITHOUT_PODS.role);
+        await assertCluster(2);
     });
 
     it("keeps encrypted backups outside the instances", () => assertEncryptedBackups(lab()));
 
-    it("destroys the cluster once the Nodes of the group's instances are deleted, with a shortened delay", async () => {
+    it("destroys the cluster in one run, with a shortened delay", async () => {
         await shortenDelay(lab());
         await allowDestroy(lab());
-        await followAdviceOf("destroy --skip-preview", nodes.workers);
         await destroy(lab());
         await assertErasedAndTerminated(lab(), nodes.controllers);
     });

@@ -20,6 +20,7 @@ export async function assertInstancesFormCluster(
     { account }: AwsLab,
     workerCount: number,
     role: "controller" | "controller+worker" = "controller+worker",
+    terminated: readonly Instance[] = [],
 ): Promise<Nodes> {
     const controllers: Instance[] = [];
     const workers: Instance[] = [];
@@ -29,7 +30,7 @@ export async function assertInstancesFormCluster(
     }
     assert.deepEqual([controllers.length, workers.length], [3, workerCount]);
     const nodes = { controllers: controllers as [Instance, Instance, Instance], workers };
-    await assertCluster({ ...nodes, withoutKubelet: role === "controller" ? controllers : [] });
+    await assertCluster({ ...nodes, terminated, withoutKubelet: role === "controller" ? controllers : [] });
     return nodes;
 }
 
