@@ -131,8 +131,10 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 requireInstallableSuccessor(olds, news, result);
                 run.program.recordDiff(kind, migratedOlds, news, result);
                 // A refresh calls `diff` too, without a `check`.
-                if (run.program.intentOf(parseResourceId(news)) !== undefined)
+                if (run.program.intentOf(parseResourceId(news)) !== undefined) {
                     run.controllerStates.recordDiff(news["owner"], migratedOlds, result);
+                    if (!result.changes) run.rolloutOf(migratedOlds.clusterId).obstacles.recordUnchanged(migratedOlds);
+                }
                 await review.afterDiff(kind, migratedOlds, news, result);
                 // Assume that the controllers in the new inputs belong to the node's current cluster. The exception is
                 // a replaced worker, which may be moving to another cluster.

@@ -38,6 +38,7 @@ import type { NodeOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
 import { recordUpgradeStart, warnOfUpgradeAfterAdoption } from "./live-order";
 import type { LivePreviewContext } from "./live-report";
+import { reportJoinObstacles } from "./live-obstacles";
 
 export const JOIN_SUBJECT = "the join";
 const BOOTSTRAP_SUBJECT = "the bootstrap";
@@ -137,6 +138,10 @@ async function reportCreate(
         return false;
     }
     const findings = await runChecks(create, unknownInputs);
+    // The resource is among its own earlier steps if it replaces a dead node, and then tolerates other broken nodes.
+    const isCertain = !isClusterAssumed && !forecastContext.earlierSteps.includes(report.name);
+    if (isCertain && findings.failed.some(({ refusal }) => refusal.topic === "unhealthy-bystander"))
+        reportJoinObstacles(check, facts);
     return reportJoinOrAdoption(check, { facts, plan: create }, findings, forecastContext);
 }
 

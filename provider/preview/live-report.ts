@@ -161,7 +161,7 @@ export class LiveReport {
     }
 }
 
-const OTHER_RESOURCES_ADVICE =
+export const OTHER_RESOURCES_ADVICE =
     "If other resources of this run remove the cause first, skip this check with `PULUMI_MKE_PREVIEW=offline`.";
 
 const BUDGET_ADVICE =

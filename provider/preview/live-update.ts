@@ -4,20 +4,26 @@
  */
 import { shortList } from "../basics/text";
 import { predictCluster } from "../decide/plans/live-preview";
+import { findTurnObstacles } from "../decide/plans/obstacles";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { causesDisruption } from "../decide/plans/change-sequence";
 import type { Facts } from "../decide/tasks/facts";
+import { expandControllers } from "../inputs/controllers";
 import { summarizeDrift } from "../model/drift";
 import type { NodeInputs } from "../model/inputs";
 import { type DryRun, withDryRun } from "../operations/dry-run";
 import { replacementContextOf } from "../operations/reconcile/remove-dead";
 import { inputChangesOf, canUpdateWithoutHost } from "../operations/update/repair";
+import { POSTPONE_ALL_BUT_REPAIR } from "../operations/update/rolling-update";
 import { requireSameCluster } from "../operations/update/update";
 import type { NodeOutputs } from "../state/outputs";
+import { needsMaintenance, withoutNewMaintenance } from "../state/pending-maintenance";
+import { needsUpgrade } from "../state/pending-upgrade";
 import { describeAdd, reportDeadNodeRemovals } from "./live-create";
 import { withPreviewTimeouts } from "./live-inputs";
 import { forecastTiming } from "./live-order";
-import type { LivePreviewContext } from "./live-report";
+import { reportObstacles, reportSkippedHost } from "./live-obstacles";
+import { type LivePreviewContext, OTHER_RESOURCES_ADVICE } from "./live-report";
 import { describeWork } from "./live-work";
 
 /** How the preview's messages refer to the operation. */
@@ -53,8 +59,11 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
             const { nodeName, host } = facts;
             if (existingNodePlans === undefined) return false;
             const plan = existingNodePlans.update;
-            if (canUpdateWithoutHost(facts, inputChangesOf(old, inputs))) {
-                report.info("the host is unreachable, so the new settings are only stored");
+            // As in `pulumi up`, an unreachable host gets an ordinary update in place of its upgrade or maintenance.
+            const needsTurn = needsUpgrade(old, inputs) || needsMaintenance(old, inputs);
+            const changes = inputChangesOf(old, expandControllers(withoutNewMaintenance(inputs, old)));
+            if (canUpdateWithoutHost(facts, { ...changes, postponed: needsTurn ? POSTPONE_ALL_BUT_REPAIR : [] })) {
+                reportSkippedHost(check, inputs, old, needsTurn);
                 return true;
             }
             if (inputs.role !== "worker" && !isRefusal(plan) && plan.blockingDeadNodes !== undefined)
@@ -65,9 +74,14 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
                 isHostUnreachable: host === undefined,
             };
             if (isRefusal(plan)) {
-                report.addRefusal(UPDATE_SUBJECT, inputs.host, plan, forecastContext);
+                if (lacksHostForGood(facts, unknownInputs)) {
+                    const advice = `${plan.advice ?? ""} ${OTHER_RESOURCES_ADVICE}`;
+                    report.addRefusal(UPDATE_SUBJECT, inputs.host, { ...plan, advice }, { earlierSteps: [] });
+                } else report.addRefusal(UPDATE_SUBJECT, inputs.host, plan, forecastContext);
                 return false;
             }
+            if (plan.kind === "update-in-place") reportObstacles(check, facts, findTurnObstacles(facts, plan));
+            if (report.failure !== undefined) return false;
             const planSummary = {
                 subject: UPDATE_SUBJECT,
                 host: inputs.host,
@@ -91,6 +105,15 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
             return keepsHealthAndVersion(plan);
         },
     });
+}
+
+/** "v1" does not count on a silent host to return, unless an unknown input suggests that its machine changes. */
+function lacksHostForGood(
+    { inputs, host, loginRejected, hasHostKeyMismatch }: Facts,
+    unknownInputs: readonly string[],
+): boolean {
+    const isSilent = host === undefined && loginRejected !== true && hasHostKeyMismatch !== true;
+    return inputs.defaults === "v1" && isSilent && unknownInputs.length === 0;
 }
 
 function drainsNode(plan: AcceptedUpdatePlan): boolean {

@@ -9,6 +9,7 @@ import type { Log } from "../basics/log";
 import { NamedQueues } from "../basics/queue";
 import type { NodeKind } from "../model/inputs";
 import { waitForOtherOperations } from "./in-flight";
+import { Obstacles } from "./obstacles";
 
 /** A node that takes part in a rolling update. */
 export interface Participant {
@@ -51,6 +52,9 @@ const ACTIVE_PHASES: readonly Phase[] = ["queued", "preparing", ...TURN_PHASES];
 export class Rollout {
     /** Counts completed upgrades and repairs, each of which may unblock another node. */
     completedCount = 0;
+    /** A worker has completed its upgrade or maintenance. */
+    hasChangedWorker = false;
+    readonly obstacles = new Obstacles();
     private readonly phases = new Map<Participant, Phase>();
     private readonly queues = new NamedQueues();
     /** The groups in which a node has passed its health checks after the change. */

@@ -7,6 +7,7 @@ import {
     collectAdvice,
     clusterProblems,
     type HealthExemptions,
+    type Problem,
     firstRunbookTopic,
     withNodeTolerance,
 } from "../state/cluster-health";
@@ -37,22 +38,27 @@ export function refuseVersionConflicts(facts: InitialCheckFacts): Refusal | unde
  * Refuses if the cluster has a health problem that is not expected to resolve by itself. `baseExemptions` names the
  * Nodes and etcd members to ignore, such as the node that the operation changes.
  */
-export function refuseUnhealthyCluster(
-    { cluster, inputs, departures }: Pick<InitialCheckFacts, "cluster" | "inputs" | "departures">,
-    baseExemptions: HealthExemptions,
-): Refusal | undefined {
-    const exemptions = departures
-        ? exemptDeparting(baseExemptions, { ...inputs, kind: nodeKindOf(inputs.role) }, departures, cluster)
-        : baseExemptions;
-    // `withNodeTolerance` allows the NotReady Nodes that the user accepts, as with `preflight.maxNotReadyWorkers`.
-    const problems = clusterProblems(cluster, withNodeTolerance(exemptions, inputs));
-    const persistentProblems = problems.filter(({ transient }) => !transient);
+export function refuseUnhealthyCluster(facts: HealthFacts, baseExemptions: HealthExemptions): Refusal | undefined {
+    const persistentProblems = findPersistentProblems(facts, baseExemptions);
     if (persistentProblems.length === 0) return undefined;
     const advice = collectAdvice(persistentProblems).join(" ") || undefined;
     return {
         ...refuse(persistentProblems.map(({ what }) => what).join("; "), [], firstRunbookTopic(persistentProblems)),
         ...omitUndefined({ advice }),
     };
+}
+
+type HealthFacts = Pick<InitialCheckFacts, "cluster" | "inputs" | "departures">;
+
+export function findPersistentProblems(
+    { cluster, inputs, departures }: HealthFacts,
+    baseExemptions: HealthExemptions,
+): Problem[] {
+    const exemptions = departures
+        ? exemptDeparting(baseExemptions, { ...inputs, kind: nodeKindOf(inputs.role) }, departures, cluster)
+        : baseExemptions;
+    // `withNodeTolerance` allows the NotReady Nodes that the user accepts, as with `preflight.maxNotReadyWorkers`.
+    return clusterProblems(cluster, withNodeTolerance(exemptions, inputs)).filter(({ transient }) => !transient);
 }
 
 /** Refuses over the NotReady workers that no stack manages, such as terminated instances. No step of a run repairs those. */

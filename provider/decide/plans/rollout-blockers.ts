@@ -5,8 +5,9 @@
  * - run: one `pulumi up`.
  * - unfinished update: a turn that began but has not completed. An annotation on the Node or EtcdMember records it.
  *
- * A blocker never fails the update. Suppose that w1 cannot be upgraded because w2 is down. If w1's update failed,
- * Pulumi would skip the remaining steps, including the repair or delete of w2 that would unblock w1.
+ * A blocker does not fail the update. Suppose that w1 cannot be upgraded because w2 is down. If w1's update failed,
+ * Pulumi would skip the remaining steps, including the repair or delete of w2 that would unblock w1. The run fails
+ * only once it is clear that it has no such step (run/obstacles.ts).
  */
 import { findMemberByAddress } from "../../model/addresses";
 import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
@@ -15,8 +16,14 @@ import { isOlder, minorsBehind } from "../../model/k0s-version";
 import { isControllerNode } from "../../model/node-identity";
 import { parseOwner } from "../../model/owner";
 import { TURN_ANNOTATIONS, type TurnKind, listUnfinishedUpdates } from "../../model/rollout-turn";
-import { clusterProblems, type HealthExemptions, type Problem, withNodeTolerance } from "../state/cluster-health";
-import { controllerVersions } from "../state/controller-versions";
+import {
+    clusterProblems,
+    type HealthExemptions,
+    listDeadWorkers,
+    type Problem,
+    withNodeTolerance,
+} from "../state/cluster-health";
+import { controllerVersions, versionOfMember } from "../state/controller-versions";
 import { unavailablePoolNodes, unavailableLimitFor } from "../state/pool";
 import { type NodeInCluster, unfinishedUpdatesOnNode } from "../state/unfinished-update";
 
@@ -30,7 +37,7 @@ export interface RolloutSituation extends NodeInCluster {
     readonly stoppedAt: string | undefined;
     /**
      * The nodes that this run removes. They do not block a turn, except as noted in `healthBlockers` (etcd quorum) and
-     * `describeOlderControllers` (version skew).
+     * `olderControllerBlockers` (version skew).
      */
     readonly departing: Pick<HealthExemptions, "nodeNames" | "memberIds">;
 }
@@ -51,11 +58,7 @@ export function failureBlockers(situation: RolloutSituation): Problem[] {
     const hasOtherNodeFailed = stoppedAt !== undefined && stoppedAt !== nodeName;
     if (hasOtherNodeFailed) return [{ what: describeRolloutStop(stoppedAt), transient: false }];
     if (unfinishedUpdatesOnNode(situation).length > 0) return [];
-    return describeUnfinishedUpdates(situation).map((what) => ({
-        what,
-        transient: false,
-        advice: [INTERRUPTED_RUN_ADVICE],
-    }));
+    return unfinishedUpdateBlockers(situation);
 }
 
 export function describeRolloutStop(nodeName: string): string {
@@ -72,7 +75,7 @@ export function healthBlockers(situation: RolloutSituation): Problem[] {
     const ownMember = isWorker ? undefined : findMemberByAddress(cluster.members, peerAddress);
     const hasUnfinishedWork = unfinishedUpdatesOnNode(situation).length > 0;
     // NotReady workers do not block a controller, or a node that resumes its interrupted turn. In a pool, the limit is
-    // `maxUnavailable` instead, which `describeExhaustedPool` checks.
+    // `maxUnavailable` instead, which `exhaustedPoolBlockers` checks.
     const ignoresNotReadyWorkers = !isWorker || inputs.pool !== undefined || hasUnfinishedWork;
     const exempt: HealthExemptions = {
         purpose: "update",
@@ -81,9 +84,9 @@ export function healthBlockers(situation: RolloutSituation): Problem[] {
         memberIds: ownMember === undefined ? departing.memberIds : [ownMember.id],
         ...(ignoresNotReadyWorkers && { maxNotReadyWorkers: Infinity }),
     };
-    const waitReasons = [...(isWorker ? describeOlderControllers(situation) : []), ...describeExhaustedPool(situation)];
     return [
-        ...waitReasons.map((what) => ({ what, transient: false })),
+        ...(isWorker ? olderControllerBlockers(situation) : []),
+        ...exhaustedPoolBlockers(situation),
         // `withNodeTolerance` adds the user's tolerance for NotReady Nodes. A limit in `exempt` takes precedence.
         ...clusterProblems(cluster, withNodeTolerance(exempt, inputs)),
     ];
@@ -93,26 +96,34 @@ export function healthBlockers(situation: RolloutSituation): Problem[] {
  * Blocks a worker's upgrade while a controller is older than the target. A controller that this run removes counts only
  * if it is a minor version behind, because Kubernetes allows any skew between patch releases.
  */
-function describeOlderControllers({ cluster, target, departing }: RolloutSituation): string[] {
+function olderControllerBlockers({ cluster, target, departing }: RolloutSituation): Problem[] {
     if (target === undefined) return [];
     const remainingMembers = cluster.members.filter(({ id }) => !departing.memberIds.includes(id));
     const blockingVersion =
         controllerVersions(cluster).find((version) => minorsBehind(version, target) > 0) ??
         controllerVersions({ ...cluster, members: remainingMembers }).find((version) => isOlder(version, target));
-    return blockingVersion === undefined
-        ? []
-        : [`controllers are upgraded first, and one still runs ${blockingVersion}`];
+    if (blockingVersion === undefined) return [];
+    const older = remainingMembers.filter((member) => isOlder(versionOfMember(member, cluster) ?? target, target));
+    const obstacle = { nodes: older.map(({ name }) => name.toLowerCase()), tolerated: 0 };
+    return [
+        { what: `controllers are upgraded first, and one still runs ${blockingVersion}`, transient: false, obstacle },
+    ];
 }
 
 /**
  * Describes the unfinished restarts, upgrades and maintenance of other nodes. A controller ignores those of workers.
  */
-function describeUnfinishedUpdates({ cluster, inputs, nodeName, inProgress, departing }: RolloutSituation): string[] {
+function unfinishedUpdateBlockers({ cluster, inputs, nodeName, inProgress, departing }: RolloutSituation): Problem[] {
     const exemptNames = [nodeName, ...inProgress, ...departing.nodeNames];
-    const describe = (kind: string, object: NodeObject | EtcdMemberObject): string[] => {
+    const describe = (kind: string, object: NodeObject | EtcdMemberObject): Problem[] => {
         if (exemptNames.includes(object.name)) return [];
         const updates = listBlockingUpdates(object, inputs.owner);
-        return updates.map((update) => `the ${update} of ${kind} ${object.name} has not completed`);
+        return updates.map((update) => ({
+            what: `the ${update} of ${kind} ${object.name} has not completed`,
+            transient: false,
+            advice: [INTERRUPTED_RUN_ADVICE],
+            obstacle: { nodes: [object.name], tolerated: 0 },
+        }));
     };
     const nodes = cluster.nodes.filter((node) => inputs.role === "worker" || isControllerNode(node, cluster));
     const remainingMembers = cluster.members.filter(({ id }) => !departing.memberIds.includes(id));
@@ -138,18 +149,27 @@ function listBlockingUpdates(object: NodeObject | EtcdMemberObject, owner: strin
     );
 }
 
-function describeExhaustedPool({
+function exhaustedPoolBlockers({
     inputs: { pool },
-    cluster: { nodes },
+    cluster,
     nodeName,
     inProgress,
     departing,
-}: RolloutSituation): string[] {
+}: RolloutSituation): Problem[] {
     if (pool === undefined) return [];
+    const { nodes } = cluster;
     const unavailable = unavailablePoolNodes(pool.name, nodes).filter(
         (name) => ![...inProgress, ...departing.nodeNames].includes(name),
     );
-    return unavailable.length < unavailableLimitFor(pool, nodeName, nodes)
-        ? []
-        : [`maxUnavailable is used up by ${unavailable.join(", ")}`];
+    const limit = unavailableLimitFor(pool, nodeName, nodes);
+    if (unavailable.length < limit) return [];
+    const unavailableNodes = nodes.filter(({ name }) => unavailable.includes(name));
+    return [
+        {
+            what: `maxUnavailable is used up by ${unavailable.join(", ")}`,
+            transient: false,
+            advice: ["Repair or remove those nodes, or raise `maxUnavailable`."],
+            obstacle: { nodes: listDeadWorkers(unavailableNodes, cluster), tolerated: limit - 1 },
+        },
+    ];
 }

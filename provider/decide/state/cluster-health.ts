@@ -10,6 +10,8 @@ import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/intent";
 import { isControllerNode, isNodeOfMember } from "../../model/node-identity";
+import { DEAD_AFTER_MS, heartbeatAge } from "../../model/heartbeats";
+import type { Obstacle } from "../../model/obstacle";
 import { MISSED_RESTORE_ANNOTATION } from "../../model/restore";
 import { assessLiveness } from "./liveness";
 import { type CheckPurpose, nodesThatCount } from "./other-nodes";
@@ -65,6 +67,8 @@ export interface Problem {
     /** The problem concerns a Node, not etcd. */
     readonly isNodeProblem?: true;
     readonly advice?: readonly string[];
+    /** Set if only a change to certain nodes can end the problem. */
+    readonly obstacle?: Obstacle;
 }
 
 /** The runbook section of the first problem that has one. */
@@ -111,6 +115,9 @@ function memberProblems(member: Member, cluster: ClusterFacts): Problem[] {
         {
             ...persistentProblem(`${memberLabel} ${healthText}`, "unhealthy-bystander"),
             advice: [deadControllerAdvice(cluster)],
+            ...(heartbeatAge(member, cluster) >= DEAD_AFTER_MS && {
+                obstacle: { nodes: [member.name.toLowerCase()], tolerated: 0 },
+            }),
         },
     ];
 }
@@ -176,6 +183,7 @@ function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Prob
     // Waiting helps if the limit would be met once the workers with a transient problem have recovered.
     const mayFallWithinLimit = notReadyWorkers.filter((node) => !isTransient(node)).length <= limit;
     const reportedNodes = notReadyWorkers.length > limit ? notReady : notReady.filter((node) => !isWorker(node));
+    const obstacle = { nodes: listDeadWorkers(notReadyWorkers, cluster), tolerated: limit };
     return reportedNodes.map((node) => {
         const what = describeNotReady(node);
         const transient = isTransient(node) || (isWorker(node) && mayFallWithinLimit);
@@ -183,8 +191,23 @@ function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Prob
         if (awaitsNetwork(node)) advice.push(CNI_ADVICE);
         if (isWorker(node)) advice.push(toleranceAdvice(notReadyWorkers.length));
         if (isDeletableDeadNode(node, cluster)) advice.push(staleNodeAdvice(node));
-        return { what, transient, topic: "unhealthy-bystander", isNodeProblem: true, advice };
+        return {
+            what,
+            transient,
+            topic: "unhealthy-bystander",
+            isNodeProblem: true,
+            advice,
+            ...(isWorker(node) && { obstacle }),
+        };
     });
+}
+
+/** Empty while a controller is unhealthy, because its repair may bring the workers back. */
+export function listDeadWorkers(workers: readonly NodeObject[], cluster: ClusterFacts): string[] {
+    if (cluster.members.some(({ health }) => health !== "healthy")) return [];
+    return workers
+        .filter((node) => isDeletableDeadNode(node, cluster) && !isBrieflyNotReady(node, cluster.now))
+        .map(({ name }) => name);
 }
 
 /**

@@ -230,10 +230,15 @@ function unreachableDrift({
     unreachableReason = "the host is unreachable",
     loginRejected,
 }: Facts): FailedRepair {
-    const advice =
-        "If the machine is gone for good, give this resource the address of a new machine, or delete it from the program; then " +
-        `run \`${removeUnreachableCommand([inputs.host])}\`.`;
+    const advice = unreachableHostAdvice(inputs.host);
     return { drift: [otherDrift(unreachableReason)], shouldRecheck: false, ...(loginRejected !== true && { advice }) };
+}
+
+export function unreachableHostAdvice(host: string): string {
+    return (
+        "Run again once SSH works. If the machine is gone for good, give this resource the address of a new machine, or delete it from the program; then " +
+        `run \`${removeUnreachableCommand([host])}\`.`
+    );
 }
 
 function refuseRepair(

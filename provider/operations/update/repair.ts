@@ -13,10 +13,13 @@
  * A change that cannot proceed is "deferred": the update succeeds with a warning, and a later `pulumi up` retries.
  */
 import { MkeError, RefusedError } from "../../basics/errors";
+import { CORDON_ANNOTATION } from "../../decide/host/names";
+import { findTurnObstacles } from "../../decide/plans/obstacles";
 import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
 import type { RebuildRemoval } from "../../decide/plans/rebuild";
 import type { Refusal } from "../../decide/plans/refusal";
-import { livenessOf } from "../../decide/state/dead-nodes";
+import { listPendingSettings } from "../../decide/settings/workers";
+import { findNodeAndMember, livenessOf } from "../../decide/state/dead-nodes";
 import { isOtherMachine } from "../../decide/state/identity";
 import type { InputChanges } from "../../decide/tasks/changes";
 import type { Facts, Plan } from "../../decide/tasks/facts";
@@ -25,7 +28,7 @@ import { decideUpdate, nameAfterRebuild, type UpdatePlan } from "../../decide/ta
 import { summarizeDrift } from "../../model/drift";
 import type { NodeInputs } from "../../model/inputs";
 import type { ObservedOutputs, KnownNode } from "../../model/outputs";
-import type { TurnKind } from "../../model/rollout-turn";
+import { listUnfinishedUpdates, type TurnKind } from "../../model/rollout-turn";
 import { rehearseJoin } from "../../pipelines/join-checks";
 import { mayRemoveDead } from "../../run/permissions";
 import { recordResourceOptions } from "../../stages/membership/record-resource";
@@ -151,18 +154,21 @@ export function repairTask(
 }
 
 function planAttempt(
-    { run, state }: StoredNode,
+    { run, state, progress }: StoredNode,
     facts: Facts,
     { postponed, hasTurn }: UpdateAttempt,
 ): RepairPlan | Refusal {
     const inputChanges = { ...inputChangesOf(state, facts.inputs), postponed };
     const runsPreparedWork = postponed.length === 0;
-    if (!runsPreparedWork && canUpdateWithoutHost(facts, inputChanges)) return { kind: "store", shouldRecheck: false };
+    if (!runsPreparedWork && canUpdateWithoutHost(facts, inputChanges, progress.hasStartedChanges))
+        return { kind: "store", shouldRecheck: false };
     const replacementContext = facts.inputs.role === "worker" ? undefined : replacementContextOf(run, facts);
     const plan = decideUpdate(facts, inputChanges, replacementContext);
     if (plan.kind === "refuse" || !hasTurn) return plan;
-    if (plan.kind === "update-in-place" && (!runsPreparedWork || hasUpgradeOrMaintenance(plan)))
-        return blockedTurnOf(plan) ?? plan;
+    if (plan.kind === "update-in-place" && (!runsPreparedWork || hasUpgradeOrMaintenance(plan))) {
+        const blocked = blockedTurnOf(plan);
+        return blocked ? { ...blocked, obstacles: findTurnObstacles(facts, plan) } : plan;
+    }
     // The plan may no longer include the prepared upgrade or maintenance, for example because the node broke while it
     // was queued. The caller would take a successful attempt to mean that the work is done, so defer instead.
     const reason = summarizeDrift(plan.drift) || "the node changed while it was queued";
@@ -180,13 +186,33 @@ export function inputChangesOf(olds: NodeOutputs, inputs: NodeInputs): InputChan
 }
 
 /** True if the host is unreachable, but the update can succeed anyway because no changed input needs the host. */
-export function canUpdateWithoutHost(facts: Facts, { changed }: InputChanges): boolean {
+export function canUpdateWithoutHost(
+    facts: Facts,
+    { changed, postponed = [] }: InputChanges,
+    hasStartedChanges = false,
+): boolean {
     // A host that shows an unexpected SSH host key or rejects the login does not count as unreachable.
     if (facts.host !== undefined || facts.hasHostKeyMismatch === true || facts.loginRejected === true) return false;
     if (changed.length > 0) return isStateOnlyChange(changed.filter((input) => !CLUSTER_ONLY_INPUTS.includes(input)));
+    if (!hasStartedChanges && defersOnlyItself(facts, postponed.includes("maintenance"))) return true;
     // No input changed, so the update was meant to repair drift. Let it succeed only for a dead node that the user
     // permits removing. Failing that node's update would stop Pulumi before it repairs the other nodes.
     return mayRemoveDead(facts.inputs) && livenessOf(facts.state, facts.cluster).livenessState === "dead";
+}
+
+/**
+ * With "v1", an unreachable worker does not fail the run if its Node is Ready, or if the other workers await the same
+ * upgrade or maintenance. It does fail if a change to it is half done.
+ */
+function defersOnlyItself({ inputs, state, cluster }: Facts, isInRollout: boolean): boolean {
+    if (inputs.defaults !== "v1" || inputs.role !== "worker") return false;
+    const { node } = findNodeAndMember(state, cluster);
+    if (node === undefined) return isInRollout;
+    const isHalfDone =
+        listUnfinishedUpdates(node).length > 0 ||
+        listPendingSettings(node).length > 0 ||
+        CORDON_ANNOTATION in node.annotations;
+    return !isHalfDone && (node.ready || isInRollout);
 }
 
 /**

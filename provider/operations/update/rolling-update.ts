@@ -11,6 +11,7 @@
  * update that stays blocked is "deferred": it succeeds with a warning, and leaves its changes for a later run.
  */
 import { documentPath } from "../../basics/docs-path";
+import { toRefusedError } from "../../decide/plans/refusal";
 import { describeRolloutStop } from "../../decide/plans/rollout-blockers";
 import { expandControllers } from "../../inputs/controllers";
 import { type DriftKind, driftOf, hasDrift } from "../../model/drift";
@@ -32,6 +33,7 @@ import { prepareForRollout } from "../upgrade/prepare";
 import { storeInputs, type UpdateResult, updateOnHost, type UpdateRequest } from "./update-attempt";
 import { inputChangesOf } from "./repair";
 import type { BlockedTurn, QueuedTurn } from "./rollout-turn";
+import { requireOtherWorkerChanges } from "./skipped-worker";
 
 /**
  * An attempt to update a node has one of three results, by `kind`:
@@ -40,7 +42,7 @@ import type { BlockedTurn, QueuedTurn } from "./rollout-turn";
  * - "queued": the update needs a turn, and must wait in `queue`.
  */
 type AttemptResult = UpdateResult | BlockedUpdate | QueuedTurn;
-type BlockedUpdate = Pick<BlockedTurn, "kind" | "what">;
+type BlockedUpdate = Pick<BlockedTurn, "kind" | "what" | "obstacles">;
 
 /** The drift of a failed or interrupted update. Such a node is updated before the other nodes of its kind. */
 const FAILURE_DRIFT: readonly DriftKind[] = [
@@ -91,7 +93,10 @@ export async function updateOrDefer(
     const result = await runInRolloutTurn(rolloutEntry, firstResult, () =>
         updateOnHost(request, { postponed, hasTurn: true }),
     );
-    if (result.kind === "finished") return result;
+    if (result.kind === "finished") {
+        if (result.outs.status === "unreachable") rolloutEntry.rollout.obstacles.recordUnchanged(request.olds);
+        return result;
+    }
     rolloutEntry.participant.log.warn(
         `update deferred: ${result.what.replace(/\.$/, "")}; run \`pulumi up\` again afterwards`,
     );
@@ -115,6 +120,7 @@ export async function runUpgradeOrMaintenance(
     const { outs, origin } = prepared;
     // The ordinary update was all that could be done. Record a maintenance that is still due.
     if (turn === undefined) {
+        if (outs.status === "unreachable") requireOtherWorkerChanges(request.run, olds, expandControllers(newInputs));
         const mayNeedMaintenance = outs.status !== "ready" || requestsMaintenance(outs, newInputs);
         return mayNeedMaintenance ? markMaintenancePending(prepared) : prepared;
     }
@@ -127,11 +133,22 @@ export async function runUpgradeOrMaintenance(
             updateOnHost({ ...request, olds: outs }, { postponed: [], hasTurn: true }, driftOnFailure),
         ),
     );
-    if (result.kind === "finished") return { ...result, origin };
+    if (result.kind === "finished") {
+        rollout.hasChangedWorker ||= participant.kind === "worker";
+        return { ...result, origin };
+    }
 
     participant.log.warn(`${isUpgrade ? "upgrade" : "maintenance"} deferred: ${result.what}`);
     const remainingRequest = { ...request, olds: outs, newInputs: inputsWhileDeferred(newInputs, outs, isUpgrade) };
-    return markMaintenancePending({ origin, ...(await applyWhileDeferred(rolloutEntry, remainingRequest)) });
+    const deferred = await applyWhileDeferred(rolloutEntry, remainingRequest);
+    // A run that gets no worker done, and whose successor would not either, is not a success.
+    if (!rollout.hasChangedWorker)
+        for (const obstacle of result.obstacles ?? [])
+            rollout.obstacles.add(
+                obstacle,
+                toRefusedError({ ...obstacle.refusal, adviceStatesEffect: true }, newInputs.host),
+            );
+    return markMaintenancePending({ origin, ...deferred });
 }
 
 /**

@@ -14,6 +14,7 @@ import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
 import { type Refusal, refuse } from "../../decide/plans/refusal";
 import { causesDisruption, withoutRepairs } from "../../decide/plans/change-sequence";
 import { isNodeWorking } from "../../decide/plans/repair-plan";
+import type { RefusedObstacle } from "../../decide/plans/obstacles";
 import { describeRolloutStop } from "../../decide/plans/rollout-blockers";
 import { describeAbandonedUpgrade } from "../../decide/state/abandoned-upgrade";
 import { collectAdvice, NOT_READY_GRACE_MS } from "../../decide/state/cluster-health";
@@ -49,6 +50,7 @@ export interface BlockedTurn extends Plan {
     readonly what: string;
     /** True if the join of another controller would unblock the change. */
     readonly awaitsControllerJoin?: true | undefined;
+    readonly obstacles?: readonly RefusedObstacle[];
 }
 
 /** The update would disrupt a healthy node, so it must wait for its turn in this queue. */

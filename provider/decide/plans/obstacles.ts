@@ -1,0 +1,47 @@
+/** Selects the problems that, with `defaults: "v1"`, fail a run and its preview unless one of its steps lifts them. */
+import { haveCommonAddress } from "../../model/addresses";
+import { findNodeByName } from "../../model/node-lookup";
+import type { Obstacle } from "../../model/obstacle";
+import { stackOfOwner } from "../../model/owner";
+import { listUnfinishedUpdates } from "../../model/rollout-turn";
+import { OWNER_ANNOTATION } from "../host/names";
+import type { Problem } from "../state/cluster-health";
+import { isWorker } from "../state/other-nodes";
+import type { Facts } from "../tasks/facts";
+import type { NodeUpdate } from "../tasks/update";
+import { hasUpgradeOrMaintenance } from "./plan-node-update";
+import { type Refusal, refuse } from "./refusal";
+
+export interface RefusedObstacle extends Obstacle {
+    readonly refusal: Refusal;
+}
+
+/** `subject` names the operation that the problems block. */
+export function findObstacles(facts: Facts, subject: string, problems: readonly Problem[]): RefusedObstacle[] {
+    if (facts.inputs.defaults !== "v1") return [];
+    return problems.flatMap(({ what, transient, obstacle, topic, advice = [] }) => {
+        if (transient || obstacle === undefined) return [];
+        const nodes = obstacle.nodes.filter((name) => !isOutOfReach(name, facts));
+        const refusal = refuse(`${subject} is blocked, and no step of this run changes that: ${what}`, [], topic);
+        return {
+            nodes,
+            tolerated: obstacle.tolerated - (obstacle.nodes.length - nodes.length),
+            refusal: { ...refusal, advice: advice.join(" ") },
+        };
+    });
+}
+
+/** The obstacles to a worker's upgrade or maintenance. */
+export function findTurnObstacles(facts: Facts, plan: NodeUpdate): RefusedObstacle[] {
+    const isWorkerTurn = facts.inputs.role === "worker" && hasUpgradeOrMaintenance(plan);
+    return isWorkerTurn ? findObstacles(facts, `the update of ${facts.nodeName}`, plan.blockers) : [];
+}
+
+/** A worker that this stack neither owns nor adopts, and that no other stack is updating. */
+function isOutOfReach(name: string, { cluster, inputs, run }: Facts): boolean {
+    const node = findNodeByName(cluster.nodes, name);
+    if (node === undefined || !isWorker(node, cluster) || listUnfinishedUpdates(node).length > 0) return false;
+    const declaredHosts = run.departures.declaredNodes.flatMap(({ host }) => host ?? []);
+    const isOwn = stackOfOwner(node.annotations[OWNER_ANNOTATION] ?? "") === stackOfOwner(inputs.owner);
+    return !isOwn && !haveCommonAddress(node.addresses, declaredHosts);
+}

@@ -1,0 +1,32 @@
+import { RefusedError } from "../../basics/errors";
+import { unreachableHostAdvice } from "../../decide/tasks/update";
+import { hasDrift } from "../../model/drift";
+import type { NodeInputs } from "../../model/inputs";
+import { requestsMaintenance } from "../../model/maintenance";
+import { mayRemoveDead } from "../../run/permissions";
+import type { Run } from "../../run/run";
+import type { NodeOutputs } from "../../state/outputs";
+import { findNewTargetVersion } from "../../state/pending-upgrade";
+import { inputChangesOf } from "./repair";
+
+/** Call if an unreachable node misses its upgrade or maintenance. With "v1", the run fails unless it changes another worker. */
+export function requireOtherWorkerChanges(run: Run, olds: NodeOutputs, inputs: NodeInputs): void {
+    if (inputs.defaults !== "v1" || inputs.role !== "worker") return;
+    const isNewRequest =
+        findNewTargetVersion(olds, { ...inputs }) !== undefined ||
+        (requestsMaintenance(olds, inputs) && !hasDrift(olds.drift, "maintenance-pending"));
+    const storesInputs = inputChangesOf(olds, inputs).changed.some((name) => name !== "maintenance");
+    // What an earlier run has left must not block the steps that lead to the node's removal.
+    if (!isNewRequest && (storesInputs || mayRemoveDead(inputs))) return;
+    const workers = run.program
+        .nodes()
+        .filter(({ kind, clusterId = olds.clusterId }) => kind === "worker" && clusterId === olds.clusterId)
+        .map(({ owner, formerOwner = owner }) => formerOwner);
+    const error = new RefusedError({
+        stage: "planning the operation",
+        host: inputs.host,
+        what: `this run cannot upgrade or maintain any worker: the host of ${olds.nodeName} is unreachable`,
+        advice: unreachableHostAdvice(inputs.host),
+    });
+    run.rolloutOf(olds.clusterId).obstacles.add({ nodes: workers, tolerated: workers.length - 1 }, error);
+}
