@@ -87,7 +87,7 @@ describe("an operation", () => {
         );
     });
 
-    it("names the ways out if a vanished worker of no resource defers its upgrade @long", async () => {
+    it("names the ways out if a vanished worker of another stack defers its upgrade @long", async () => {
         world = await TestCluster.start(["w1"], { speed: 100 });
         const { sim } = world;
         sim.addHost("w2", { address: sim.getHost("w1").address.replace(/31$/, "32") });
@@ -95,6 +95,8 @@ describe("an operation", () => {
         const upgrade = upgradeTo(sim, NEXT_PATCH);
         await world.update("c1", c1.id, c1.outs, upgrade);
         sim.addJoinedNode("w2", "worker");
+        const annotations = { "pulumi-mke/owner": "org/other/stack/w2" };
+        sim.cluster.store.update(RESOURCES.nodes, "w2", ({ metadata }) => (metadata.annotations = annotations));
         sim.getHost("w2").powerOff();
         await sim.runFor(200);
         const log = await captureLog(() => world.update("w1", w1.id, w1.outs, upgrade));
