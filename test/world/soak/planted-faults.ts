@@ -395,4 +395,10 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         focus: { protection: "strict" },
         seed: 11,
     },
+    {
+        title: "a live preview checks nothing",
+        patches: [stub("preview/live", "previewLive", "return;")],
+        focus: { protection: "strict" },
+        seed: 44,
+    },
 ];

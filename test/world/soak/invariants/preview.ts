@@ -7,11 +7,16 @@ import type { SimEvent } from "../../sim";
 import type { Invariant } from "../checker";
 import { SCANNED_OUTPUT, type Trial } from "../driver";
 
+/**
+ * The defects of a program that a preview need not refuse. `hidden`: it may show only once k0s runs with it, as a
+ * missing chart does. `external`: another provider may fix it in the same run, so the preview must only warn of it.
+ */
+type Defect = "hidden" | "external";
+
 interface Forecast {
-    /** The preview's errors, or "". */
+    /** The refusal that the preview has foreseen, or "". */
     readonly refusal: string;
-    /** The program has a defect that may show only once k0s runs with it, such as a chart that does not exist. */
-    readonly hasHiddenDefect: boolean;
+    readonly defect: Defect | undefined;
 }
 
 export class PreviewAgreement implements Invariant {
@@ -23,11 +28,12 @@ export class PreviewAgreement implements Invariant {
     ) {}
 
     /** Returns the preview's errors, or "". The trial's next command must be the update to the same program. */
-    async preview(changes: Partial<SceneProgram>, { hasHiddenDefect = false } = {}): Promise<string> {
+    async preview(changes: Partial<SceneProgram>, defect?: Defect): Promise<string> {
         const refusal = (await this.trial.withinLimit(this.scene.preview(changes, SCANNED_OUTPUT))) ?? "unfinished";
         this.trial.recordTestedCase(refusal === "" ? "a preview passes" : "a preview refuses", `\n${refusal}`);
         for (const line of this.scene.log) this.trial.note(`  ${line}`);
-        this.forecast = { refusal, hasHiddenDefect };
+        const warning = defect === "external" ? /would be refused: .*/.exec(this.scene.warnings)?.[0] : undefined;
+        this.forecast = { refusal: warning ?? refusal, defect };
         return refusal;
     }
 
@@ -37,7 +43,7 @@ export class PreviewAgreement implements Invariant {
     }
 
     onEvent(event: SimEvent): void {
-        if (this.forecast?.hasHiddenDefect === true && serviceActionOf(event).includes("start")) this.invalidate();
+        if (this.forecast?.defect === "hidden" && serviceActionOf(event).includes("start")) this.invalidate();
     }
 
     afterCommand(outcomes: readonly Outcome[], isUndisturbed: boolean): void {

@@ -5,13 +5,14 @@ import { isControllerName, isCordoned, isWorkerName } from "../../engine/queries
 import { BALANCER_HOOKS, Scene, type SceneStart } from "../../engine/scene";
 import { hostsOf, namesIn, type SceneProgram, workersOf } from "../../engine/scene-program";
 import { launchUnmanaged, terminateUnmanaged, ZONE } from "../../sim";
-import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, type Trial } from "../driver";
+import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, SCANNED_OUTPUT, type Trial } from "../driver";
 import { type ChangeRequest, type Layout, REQUESTS, zoneOf } from "../edits/requests";
 import type { Repair } from "../faults/temporary";
 import { WORKLOAD_TRIGGERS } from "../faults/triggers";
 import { WORKLOAD_FAULTS } from "../faults/workloads";
 import { claimDeletions } from "../invariants/claim-deletions";
 import { LossInvariants } from "../invariants/losses";
+import { PreviewAgreement } from "../invariants/preview";
 import { volumeContents } from "../invariants/volume-contents";
 import { WorkloadInvariants } from "../invariants/workloads";
 import { claimsOn, deployApplications, describeApplication, GPU, MANAGED } from "../workloads/applications";
@@ -42,9 +43,13 @@ async function scenario(trial: Trial): Promise<void> {
     const protection = trial.options.drainProtection ?? random.pick<Protection>(["strict", "standard"]);
     trial.recordTestedCase(request.title, `: ${hostsOf(start).join(" ")}, balancer ${start.balancer}`);
     trial.recordTestedCase(`protection ${protection}`);
-    const scene = await Scene.adopt(trial.sim, trial.stack, start);
+    // The seed decides, so that the other seeds draw the same cases with and without this part.
+    const usesV1 = protection === "strict" && [2, 3, 4].includes(trial.options.seed % 6);
+    if (usesV1) trial.recordTestedCase('defaults: "v1"');
+    const plane = { ...start.plane, ...(usesV1 && { defaults: "v1" as const }) };
+    const scene = await Scene.adopt(trial.sim, trial.stack, { ...start, plane });
     const intent = new UserIntent(scene, protection, request.kind, start);
-    await new SimulatedUser(trial, scene, intent).carryOut(start, request);
+    await new SimulatedUser(trial, scene, intent).carryOut(start, request, usesV1);
 }
 
 /** The person who runs Pulumi. */
@@ -77,7 +82,7 @@ class SimulatedUser {
     }
 
     /** Deploys applications, runs the request under random faults and interruptions, and reacts until it succeeds. */
-    async carryOut(start: SceneProgram & Layout, request: ChangeRequest): Promise<void> {
+    async carryOut(start: SceneProgram & Layout, request: ChangeRequest, usesV1: boolean): Promise<void> {
         const { scene, intent, workloads } = this;
         const { random, checker } = this.trial;
         const goal = { ...start, ...request.change(start) };
@@ -104,6 +109,11 @@ class SimulatedUser {
         this.losses.takeBaseline();
         const isFaultPending = injectFault !== undefined && !workloads.active;
         const isInterrupted = random.step(isFaultPending ? 0.8 : 0.6) && isDisturbed;
+        if (usesV1 && injectFault === undefined) {
+            const agreement = new PreviewAgreement(scene, this.trial);
+            checker.add(agreement);
+            await agreement.preview(this.program);
+        }
         let hasSucceeded = await this.up({ isInterrupted });
         injectFault?.();
         const isHarmless = injectFault === undefined && checker.faults.interruptions === 0 && !isRisky;
@@ -298,16 +308,19 @@ class SimulatedUser {
         });
     }
 
+    private get program(): SceneProgram {
+        const { program, drain } = this.intent;
+        return { ...program, all: { ...program.all, drain } };
+    }
+
     /** Returns whether the run exited 0. */
     private async up({ isInterrupted = false } = {}): Promise<boolean> {
-        const { trial, scene, intent, env } = this;
+        const { trial, scene, intent, env, program } = this;
         intent.accepted = Object.values(env).flatMap((names) => names.split(","));
-        const program = { ...intent.program, all: { ...intent.program.all, drain: intent.drain } };
         const { interruptions } = trial.checker.faults;
         await trial.runCommand(`up ${JSON.stringify(env)}`, async () => {
             const cancel = isInterrupted ? this.planInterruption() : undefined;
-            // The soak searches its standard output for secrets.
-            this.errors = await scene.tryUp(program, { env, onOutput: (text) => void process.stdout.write(text) });
+            this.errors = await scene.tryUp(program, { env, ...SCANNED_OUTPUT });
             cancel?.();
             return scene.outcomes;
         });

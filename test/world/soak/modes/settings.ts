@@ -21,12 +21,15 @@ import {
 import { Manifests } from "../../sim/k0s/manifests";
 import { helmChart, patchCoreDns, withCharts } from "../../support/k0s-config";
 import { LOCK_EXPIRY_SECONDS, type Mode, runTrial } from "../driver";
+import { PreviewAgreement } from "../invariants/preview";
 
 interface SettingsEdit {
     readonly title: string;
     readonly program: Partial<SceneProgram>;
     /** Absent for a bad edit, with which no run may succeed. */
     readonly isInEffect?: (scene: Scene, manifests: Manifests) => boolean;
+    /** The bad edit would be good if the same run created a cloud resource. */
+    readonly defect?: "external";
 }
 
 const WORKERS = ["w1", "w2"];
@@ -66,7 +69,11 @@ const EDITS: readonly SettingsEdit[] = [
         program: withSpec({ api: { externalAddress: SECOND_BALANCER } }),
         isInEffect: (scene) => WORKERS.every((name) => kubeletServerOf(scene, name) === SECOND_BALANCER),
     },
-    { title: "workers: a dead address", program: withSpec({ api: { externalAddress: "192.0.2.202" } }) },
+    {
+        title: "workers: a dead address",
+        program: withSpec({ api: { externalAddress: "192.0.2.202" } }),
+        defect: "external",
+    },
     {
         title: "workers: node-local balancing",
         program: withSpec({ api: { externalAddress: null }, network: { nodeLocalLoadBalancing: { enabled: true } } }),
@@ -88,7 +95,7 @@ const EDITS: readonly SettingsEdit[] = [
 export const settingsMode: Mode = (options) =>
     runTrial(options, async (trial) => {
         const { sim, stack, random, checker } = trial;
-        const { title, program, isInEffect } = EDITS[options.seed % EDITS.length] ?? assert.fail();
+        const { title, program, isInEffect, defect = "hidden" } = EDITS[options.seed % EDITS.length] ?? assert.fail();
         const cp = random.pick(["c1", "c1 c2 c3", "c1 c2 c3"]);
         const role = random.pick(["controller", "controller+worker"] as const);
         const start = {
@@ -105,10 +112,13 @@ export const settingsMode: Mode = (options) =>
         sim.cluster.leader.holder = random.pick(controllersOf(scene));
         trial.recordTestedCase(`settings, ${title}`, ` on ${cp} (${role})`);
         const before = snapshotOf(scene);
+        const agreement = new PreviewAgreement(scene, trial);
+        checker.add(agreement);
 
         /** Returns the errors. A killed run is repeated. */
         const up = async (name: string, changes: Partial<SceneProgram>, mayBeKilled: boolean): Promise<string> => {
             const { kills } = checker.faults;
+            if (kills === 0) await agreement.preview(changes, changes === program && !isInEffect ? defect : undefined);
             const disarm = scene.on(
                 atNth(
                     mayBeKilled && random.chance(0.6) ? 1 + random.below(7 * cp.length) : Infinity,
