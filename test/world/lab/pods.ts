@@ -66,24 +66,25 @@ export async function replicasDuring(controller: Machine, action: () => Promise<
     return lines.filter((line) => line.startsWith("Deployment")).map((line) => Number(line.split(" ")[1] ?? 0));
 }
 
-/** Blocks a drain of the node with the pod `hold`, which has a finalizer. */
+/** Blocks a drain of the node with the pod `hold`, which takes ten minutes to exit. */
 export async function blockDrain(controller: Machine, node: string): Promise<void> {
     const pod = `
 apiVersion: v1
 kind: Pod
-metadata: { name: hold, namespace: default, labels: { app: hold }, finalizers: [lab/hold] }
+metadata: { name: hold, namespace: default, labels: { app: hold } }
 spec:
   nodeName: ${node}
   automountServiceAccountToken: false
-  terminationGracePeriodSeconds: 1
+  terminationGracePeriodSeconds: 600
   tolerations: [{ operator: Exists }]
-  containers: [{ name: app, image: lab-app:1, imagePullPolicy: Never }]`;
+  containers: [{ name: app, image: lab-app:1, imagePullPolicy: Never, env: [{ name: GRACE, value: 10m }] }]`;
     await apply(controller, pod);
+    await kubectl(controller, "wait --for=condition=Ready pod/hold --timeout=120s");
 }
 
 /** Undoes `blockDrain`. */
 export async function unblockDrain(controller: Machine): Promise<void> {
-    await kubectl(controller, `patch pod hold --type merge -p '{"metadata":{"finalizers":null}}'`);
+    await kubectl(controller, "delete pod hold --force --grace-period=0");
 }
 
 export async function apply(controller: Machine, manifest: string): Promise<void> {
