@@ -3,7 +3,7 @@ import { inspect, type InspectionTarget } from "../provider/inspect/inspection";
 import { findRunbookTargets } from "../provider/inspect/runbook-targets";
 import { type Topic, TOPICS } from "../provider/basics/topics";
 import type { Command } from "./command";
-import { fillInSection, standaloneSection } from "./runbook";
+import { fillInSection, readTopicsBySymptom, standaloneSection } from "./runbook";
 import { FILE_ARGUMENT, FILE_OPTIONS, type FileFlags, loadNodes } from "./load-nodes";
 import { EXIT, type ExitCode, createProgressReporter, type Terminal } from "./terminal";
 import { formatColumns } from "./text";
@@ -41,8 +41,11 @@ export const explain: Command = (program, terminal, recordExit) =>
     );
 
 function formatTopicList(): string {
-    const rows = TOPICS.map((name) => [name, TOPIC_TITLES[name]]);
-    return `${formatColumns(rows).join("\n")}\n`;
+    const groups = readTopicsBySymptom().map(({ symptom, topics }) => {
+        const rows = formatColumns(topics.map((name) => [name, TOPIC_TITLES[name]]));
+        return `${symptom}:\n${rows.map((row) => `  ${row}\n`).join("")}`;
+    });
+    return groups.join("\n");
 }
 
 interface ExplainRequest extends FileFlags {

@@ -10,6 +10,7 @@ import { omitUndefined } from "../provider/basics/omit-undefined";
 import { InputError } from "../provider/basics/errors";
 import { singleLine } from "../provider/basics/single-line";
 import { firstLine } from "../provider/basics/text";
+import { type Topic, TOPICS } from "../provider/basics/topics";
 import type { RunbookTargets, TargetNode } from "../provider/inspect/runbook-targets";
 
 const RUNBOOK_PATH = join(__dirname, "..", "..", "docs", "runbook.md");
@@ -20,6 +21,17 @@ export function readSection(topic: string): string {
     const section = sections.find((candidate) => candidate.startsWith(`## ${topic}\n`));
     if (section === undefined) throw new InputError({ stage: "explain", what: `the runbook has no topic ${topic}` });
     return section;
+}
+
+/** The tables of the runbook's index. A topic with several symptoms is in several groups. */
+export function readTopicsBySymptom(): { readonly symptom: string; readonly topics: readonly Topic[] }[] {
+    return readSection("Index by symptom")
+        .split("\n\n")
+        .flatMap((paragraph) => {
+            const symptom = /^\| (.+?) +\|/.exec(paragraph)?.[1];
+            const topics = TOPICS.filter((topic) => paragraph.includes(`(#${topic})`));
+            return symptom === undefined ? [] : { symptom, topics };
+        });
 }
 
 /** A subsection of the runbook's first steps, without its title. Each one explains and defines shell functions. */

@@ -66,8 +66,8 @@ describe("pulumi-mke", function () {
             assert.equal(stdout.match(/^## /gm)?.length, 1);
         }
         const list = (await pulumiMke(["explain"])).stdout;
-        assert.deepEqual(list.match(/^\S+(?= +\S)/gm), [...TOPICS]);
-        assert.match(list, /^ghost-member +An etcd member has no controller$/m);
+        assert.deepEqual(new Set(list.match(/(?<=^ {2})\S+/gm)), new Set(TOPICS));
+        assert.match(list, /^etcd's members are wrong:\n( .*\n)* {2}ghost-member +An etcd member has no controller$/m);
     });
 
     it("converts files of k0sctl and mkectl into programs that the compiler accepts", async () => {
