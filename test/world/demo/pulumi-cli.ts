@@ -35,12 +35,30 @@ export async function obtainPulumi(signal: AbortSignal): Promise<string | undefi
 
     if (!(await succeeds("go", ["version"], signal))) return undefined;
     const folder = join(installFolder(BUILT_VERSION), "bin");
-    console.log(
-        `Not installed. Building Pulumi ${BUILT_VERSION} with Go into ${folder}: this takes a few minutes the first time`,
-    );
-    const isBuilt = await succeeds("bash", [BUILD_SCRIPT, folder], signal, { showOutput: true });
+    console.log(`Not installed. Building it with Go into ${folder}, which takes about 10 minutes on 2 cores`);
+    let errors = "";
+    const build = succeeds("bash", [BUILD_SCRIPT, folder], signal, (text) => (errors += text));
+    const isBuilt = await withElapsedTime(`Building Pulumi ${BUILT_VERSION}`, build);
     signal.throwIfAborted();
+    if (!isBuilt) console.log(errors.replace(/^go: downloading .*\n/gm, ""));
     return isBuilt ? findPulumi() : undefined;
+}
+
+/** Shows one line until `work` ends. A terminal's line is rewritten each second, and a log's is extended each minute. */
+async function withElapsedTime<T>(title: string, work: Promise<T>): Promise<T> {
+    const { stdout } = process;
+    const start = performance.now();
+    const show = (): void => {
+        const seconds = Math.round((performance.now() - start) / 1000);
+        stdout.write(`${stdout.isTTY ? `\r${title}:` : ""} ${seconds} s`);
+    };
+    stdout.write(`${title}:`);
+    const timer = setInterval(show, stdout.isTTY ? 1000 : 60_000);
+    return work.finally(() => {
+        clearInterval(timer);
+        show();
+        stdout.write("\n");
+    });
 }
 
 /** The folder in which the Automation API installs a release. `findPulumi` searches it too. */
@@ -49,16 +67,21 @@ function installFolder(release: string): string {
 }
 
 /** Runs a command in its own process group, which is terminated when the signal aborts. */
-async function succeeds(command: string, args: string[], signal: AbortSignal, { showOutput = false } = {}) {
-    const output = showOutput ? "inherit" : "ignore";
+async function succeeds(
+    command: string,
+    args: string[],
+    signal: AbortSignal,
+    onStderr: (text: string) => void = () => undefined,
+) {
     const env = { ...process.env, PULUMI_VERSION: BUILT_VERSION };
-    const child = spawn(command, args, { stdio: ["ignore", output, output], detached: true, env });
+    const child = spawn(command, args, { stdio: ["ignore", "ignore", "pipe"], detached: true, env });
+    child.stderr.setEncoding("utf8").on("data", onStderr);
     const terminate = (): void => {
         if (child.pid !== undefined) process.kill(-child.pid, "SIGTERM");
     };
     signal.addEventListener("abort", terminate, { once: true });
     // A command that cannot be started emits an error, and gets a negative exit code.
-    await once(child, "exit").catch(() => undefined);
+    await once(child, "close").catch(() => undefined);
     signal.removeEventListener("abort", terminate);
     return child.exitCode === 0;
 }

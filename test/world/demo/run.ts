@@ -22,9 +22,24 @@ async function refuseDataLoss(cluster: DemoCluster, engine: Engine): Promise<voi
     printResults(["refused as expected; no file, service, etcd member, Node, pod or claim has changed"]);
 }
 
+async function repairDrift(cluster: DemoCluster, engine: Engine): Promise<void> {
+    printStep("3. pulumi refresh, after c3 was wiped outside Pulumi: the drift is reported");
+    const { memberId } = await engine.outputsOf("controller-3");
+    cluster.sim.getHost("c3").replaceWithBlankMachine();
+    await engine.refresh();
+    const drift = (await engine.outputsOf("controller-3"))["drift"] as string[];
+    assert.notDeepEqual(drift, []);
+    printResults(drift.map((line) => `drift of c3: ${line}`));
+
+    printStep("4. pulumi up with the same program: c3's old etcd member is removed, and c3 joins again");
+    await engine.up(cluster.program(OLD_NODES));
+    assert.notEqual((await engine.outputsOf("controller-3"))["memberId"], memberId);
+    printResults(await cluster.verify(OLD_NODES));
+}
+
 async function replaceAllNodes(cluster: DemoCluster, engine: Engine): Promise<void> {
     printStep(
-        "3. pulumi up with six new hosts and drain.rules: recreate the database's replicas, and move the wiki's volume",
+        "5. pulumi up with six new hosts and drain.rules: recreate the database's replicas, and move the wiki's volume",
     );
     const rules = [{ selector: "app=db", volumes: "recreate", synced: "ready" }, { volumes: "move" }] as const;
     const program = cluster.program(NEW_NODES, { rules });
@@ -61,7 +76,7 @@ async function runSteps(signal: AbortSignal): Promise<void> {
     try {
         engine = await Engine.start(pulumi, { name: "demo", signal, show: (text) => process.stdout.write(text) });
         console.log(`Pulumi ${engine.version} (${pulumi}), and a simulated k0s cluster that runs a database`);
-        for (const step of [adopt, refuseDataLoss, replaceAllNodes]) await step(cluster, engine);
+        for (const step of [adopt, refuseDataLoss, repairDrift, replaceAllNodes]) await step(cluster, engine);
     } finally {
         await engine?.close();
         await cluster.sim.close();
