@@ -7,7 +7,7 @@ import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { root } from "../../world/support/root";
 import { installPlugin } from "../e2e/remote-cluster";
-import { isRecorded, recordingOf, writeRecording } from "./recording";
+import { compactRecordings, isRecorded, recordingOf, writeRecording } from "./recording";
 import {
     declareComponents,
     pendingDeletesOf,
@@ -93,6 +93,7 @@ async function main(): Promise<void> {
     for (const name of Object.keys(SCENES) as SceneName[]) {
         if (!isRecorded(release, name)) process.stdout.write(`${await record(pulumi, release, name)}\n`);
     }
+    compactRecordings();
 }
 
 main().catch((error: unknown) => {

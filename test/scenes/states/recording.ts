@@ -7,8 +7,10 @@ import { versionOfBinary } from "../../world/sim/model/k0s-binary";
 import type { KubeObject } from "../../world/sim/model/store";
 import { root } from "../../world/support/root";
 import { CUSTOM, type SceneName, SCENES, startCluster } from "./scenes";
+import { parseWithShared, type SharedValues, shareRepeats } from "./shared-values";
 
 const FOLDER = join(root, "test", "scenes", "states");
+const SHARED_FILE = join(FOLDER, "shared.json");
 /** What a removal looks at or takes away outside k0s's data directory. */
 const MARKER = "/etc/pulumi-mke/node.json";
 const KEPT_FILES = [
@@ -179,7 +181,16 @@ export function isRecorded(release: string, scene: SceneName): boolean {
 }
 
 export function readRecording(release: string, scene: SceneName): Recording {
-    return JSON.parse(readFileSync(fileOf(release, scene), "utf8")) as Recording;
+    const shared = JSON.parse(readFileSync(SHARED_FILE, "utf8")) as SharedValues;
+    return parseWithShared(readFileSync(fileOf(release, scene), "utf8"), shared) as Recording;
+}
+
+/** Moves the values that the recordings repeat to the shared file. */
+export function compactRecordings(): void {
+    const all = allRecorded();
+    const { texts, shared } = shareRepeats(all.map(({ release, name }) => readRecording(release, name)));
+    writeFileSync(SHARED_FILE, `${JSON.stringify(shared, null, 1)}\n`);
+    all.forEach(({ release, name }, index) => writeFileSync(fileOf(release, name), `${texts[index] ?? ""}\n`));
 }
 
 /** Answers the path of the file. */
