@@ -59,12 +59,14 @@ async function runChange(trial: Trial, day: Day, cell: Cell): Promise<void> {
     const isRefreshed = !cell.change.refreshes || (await succeeds("refresh", () => scene.refresh(SCANNED_OUTPUT)));
     if (!isRefreshed || (await agreement.preview(intent.program)) !== "") {
         checker.require(cell.mayBeRefused, "the change was refused needlessly");
-        return checker.report(...scene.outcomes.flatMap(({ error }) => (error ? errorViolations(error.message) : [])));
+        checker.report(...scene.outcomes.flatMap(({ error }) => (error ? errorViolations(error.message) : [])));
+        return;
     }
     const hasPassed = await succeeds("up", () => scene.tryUp(intent.program, SCANNED_OUTPUT));
     trial.note(scene.warnings);
     checker.require(cell.mayPass, "the preview must refuse the change");
-    if (!hasPassed) return checker.report("the update failed");
+    checker.require(hasPassed, "the update failed");
+    if (!hasPassed) return;
     const unfinished = unfinishedHosts(day, cell);
     checker.require(unfinished.length === 0, `up succeeded, but is not done on ${unfinished.join(", ")}`);
     await trial.settle(0);
