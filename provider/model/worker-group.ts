@@ -2,6 +2,8 @@
 export const JOIN_TOKEN_ANNOTATION_PREFIX = "pulumi-mke/join-token-";
 /** Outlasts the token, because `destroy` deletes the token before the controllers. */
 export const REVOKED_TOKEN_ANNOTATION = "pulumi-mke/revoked-join-token";
+/** The last heartbeat of a Node whose whole group went silent during a run. A later heartbeat voids it. */
+export const SILENCED_ANNOTATION = "pulumi-mke/silenced";
 
 /** What is known about the workers that no stack manages. */
 export interface WorkerGroup {

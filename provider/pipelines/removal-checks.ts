@@ -79,7 +79,10 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
         steps: ({ kind, heldLock, inputs, clusterFacts, nodeName }, { member, ...removal }) =>
             kind === "controller" &&
             findAlreadyRemovedMember(heldLock.unfinishedOperation, inputs, { ...removal, member }) === undefined &&
-            step(requireStableCluster, healthCheckExemptions(clusterFacts, nodeName, member)),
+            step(requireStableCluster, {
+                ...healthCheckExemptions(clusterFacts, nodeName, member),
+                purpose: "removal",
+            }),
     },
     {
         name: "settings that name the controller",

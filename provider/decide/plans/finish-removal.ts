@@ -48,7 +48,6 @@ export function healthCheckExemptions(
     const unhealthyPeerHosts = unhealthyMembers.flatMap(({ peerHosts }) => peerHosts);
     const unhealthyMemberNodes = nodes.filter(({ addresses }) => haveCommonAddress(addresses, unhealthyPeerHosts));
     return {
-        purpose: "removal",
         nodeNames: [nodeName, ...unhealthyMemberNodes.map(({ name }) => name)],
         memberIds: [...(member === undefined ? [] : [member.id]), ...unhealthyMembers.map(({ id }) => id)],
         ...(isMemberUnhealthy && { maxNotReadyWorkers: "100%" }),

@@ -4,6 +4,7 @@
  */
 import { isControllerNode } from "../../model/node-identity";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
+import { SILENCED_ANNOTATION } from "../../model/worker-group";
 import { isScalingInOrOut, isUnmanaged } from "./autoscaled";
 import { assessLiveness, hasHeartbeat } from "./liveness";
 
@@ -26,9 +27,13 @@ export function nodesThatCount(
     const group = new Set(unmanagedWorkers(cluster));
     // Without a token, nothing suggests that a silent group was scaled to zero.
     const since = purpose === "removal" && joinToken !== "active" ? 0 : runStartedAt;
+    // An update may be what brings the group back.
+    const hasStoppedEarlierRun = ({ name, annotations }: NodeObject): boolean =>
+        purpose !== "update" && annotations[SILENCED_ANNOTATION] === String(heartbeats[name]);
     const silenced = findSilencedGroup(
         cluster,
-        ({ name }) => (heartbeats[name] ?? 0) >= since || aliveBefore.includes(name),
+        (node) =>
+            (heartbeats[node.name] ?? 0) >= since || aliveBefore.includes(node.name) || hasStoppedEarlierRun(node),
     );
     const counts = (node: NodeObject): boolean => {
         if (purpose === "cut-off")
@@ -48,6 +53,15 @@ function findSilencedGroup(cluster: ClusterFacts, wasAlive: (node: NodeObject) =
     if (alive.some(isUnmanaged)) return [];
     const silenced = unmanagedWorkers(cluster).filter((node) => wasAlive(node) && !isScalingInOrOut(node, cluster.now));
     return silenced.length === 1 && alive.length > 0 ? [] : silenced;
+}
+
+/** The silenced workers that a later run would take for scaled in, unless they get `SILENCED_ANNOTATION`. */
+export function findNewlySilenced(cluster: ClusterFacts): NodeObject[] {
+    const { workerGroup, heartbeats } = cluster;
+    if (workerGroup?.joinToken !== "active") return [];
+    return findSilencedGroup(cluster, ({ name }) => (heartbeats[name] ?? 0) >= workerGroup.runStartedAt).filter(
+        ({ name, annotations }) => annotations[SILENCED_ANNOTATION] !== String(heartbeats[name]),
+    );
 }
 
 export function unmanagedWorkers(cluster: ClusterFacts): NodeObject[] {

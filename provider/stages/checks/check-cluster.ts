@@ -29,6 +29,9 @@ import { stage, withWarning } from "../stage";
 import { exemptDeparting } from "../../decide/state/departing-nodes";
 import { exemptForRepair } from "../../decide/state/dead-nodes";
 import { givesUpCluster } from "../../decide/state/external-address";
+import { findNewlySilenced } from "../../decide/state/other-nodes";
+import { SILENCED_ANNOTATION } from "../../model/worker-group";
+import { bestEffort } from "../../basics/best-effort";
 
 /**
  * Refuses to start on an unhealthy cluster (MKE 4 "Add nodes", "Cluster state check", "Etcd cluster state check").
@@ -119,6 +122,7 @@ export const verifyMembership = stage(
             interval: 1000,
             poll: async () => {
                 const { facts, exemptions } = await readWithExemptions(operation, baseExemptions, watcher, deadline);
+                await recordSilencedGroup(operation, facts);
                 const actualIds = facts.members.map((member) => member.id);
                 const difference = describeDifference(expected, actualIds);
                 if (difference !== undefined) return { pendingReason: difference };
@@ -178,8 +182,15 @@ async function findProblems(
     deadline: Deadline,
 ): Promise<readonly Problem[]> {
     const { facts, exemptions } = await readWithExemptions(operation, baseExemptions, watcher, deadline);
+    await recordSilencedGroup(operation, facts);
     // A repair removes or replaces a dead node. Other broken nodes must not block the repair.
     return clusterProblems(facts, operation.isForDeadNode === true ? exemptForRepair(exemptions, facts) : exemptions);
+}
+
+/** Keeps a retry from accepting the loss of the group. A cloud controller may delete these Nodes at any time. */
+async function recordSilencedGroup({ cluster }: Operation, facts: ClusterFacts): Promise<void> {
+    for (const { name } of findNewlySilenced(facts))
+        await bestEffort(cluster.kube.annotateNode(name, { [SILENCED_ANNOTATION]: String(facts.heartbeats[name]) }));
 }
 
 /**

@@ -104,6 +104,17 @@ describeScenes("the Nodes of terminated instances", __filename, [
         },
     },
     {
+        title: "keep the old controller, also in a retry, if the whole group went silent after its successor joined",
+        start: { ...start, all: { hooks: { afterAdd: ["sleep 15", "sleep 120"] } } },
+        async play(scene) {
+            await launch(scene, "a", "b");
+            scene.once(ran("sleep 120", "c2"), () => powerOff(scene, "a", "b"));
+            assert.match(await scene.tryUp({ cp: "c2" }), /Node a is NotReady/);
+            assert.match(await scene.tryUp({ cp: "c2" }), /Node a is NotReady/);
+            assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
         title: "fail a setting after which the whole group is silent",
         start,
         async play(scene) {
