@@ -51,7 +51,8 @@ export interface DrainArgs {
     enabled?: Input<boolean>;
     /**
      * Seconds for each of a drain's waits: for the evictions, for volumes to detach, and for the evicted workloads to be Ready again.
-     * Excludes the wait for other drains. Default 300, and a terminating pod also gets its own grace period, up to two hours.
+     * Excludes the wait for other drains. Default 300. If unset, a terminating pod also gets its own grace period, up to two hours,
+     * and a pod that is starting without a fault gets up to 15 minutes.
      */
     timeout?: Input<number>;
     /** Termination grace period of evicted pods in seconds; -1 uses each pod's own value. Default -1. */

@@ -41,6 +41,8 @@ export interface OwnerObject {
     readonly minReadySeconds: number;
     /** Empty for a custom resource. */
     readonly selector: readonly SelectorRequirement[];
+    /** The labels of its pod template. Absent for a custom resource. */
+    readonly podLabels?: Readonly<Record<string, string>>;
     readonly owner: WorkloadOwner | undefined;
     /** A StatefulSet that creates a pod only while all lower ordinals are Ready. */
     readonly isOrdered: boolean;
@@ -245,6 +247,9 @@ export interface DisruptionBudget {
     readonly selector: readonly SelectorRequirement[] | undefined;
     /** undefined until the disruption controller has processed the current spec. */
     readonly status: BudgetStatus | undefined;
+    /** `unhealthyPodEvictionPolicy: AlwaysAllow`. */
+    readonly releasesUnhealthyPods?: true;
+    readonly hasOwner?: true;
 }
 
 export interface BudgetStatus {

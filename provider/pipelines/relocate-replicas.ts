@@ -12,7 +12,7 @@ import { treatmentOf } from "../decide/workloads/rules";
 import type { PodObject } from "../adapters/kube";
 import type { MoveRecord, PlannedMove } from "../model/volume-moves";
 import type { DrainRecord, ReplicaClaim } from "../model/workloads";
-import { findBlockingBudgets } from "../stages/node/drain-forecast";
+import { findBlockingBudgets } from "../decide/workloads/budgets";
 import { type DrainConditions, drainNode } from "../stages/node/drain-node";
 import type { Operation } from "../stages/operation";
 import { copyVolumes, verifyCopies } from "../stages/volumes/copy-volumes";

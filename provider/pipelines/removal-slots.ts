@@ -2,12 +2,11 @@
  * Pulumi removes nodes in parallel, so two semaphores limit the disruption. A permit is called a "slot". A drain slot
  * counts against `drain.concurrency`, and a pool slot against `pool.maxUnavailable`.
  */
-import { bestEffort } from "../basics/best-effort";
 import { hasVolumeRule } from "../decide/workloads/rules";
-import { matchesVolumeAffinity } from "../decide/workloads/volumes";
 import type { HeldLock } from "../lock";
 import { findNodeByName } from "../model/node-lookup";
 import type { Operation } from "../stages/operation";
+import { mayMoveVolumes } from "../stages/workloads/may-move";
 
 type Failure = { readonly error: unknown } | undefined;
 type Release = (failure: Failure) => Promise<void>;
@@ -49,13 +48,9 @@ export class RemovalSlots {
     }
 }
 
-/** A volume that has been moved before moves again without a rule. */
 async function mayRelocateVolumes({ cluster, clusterFacts, inputs, nodeName }: Operation): Promise<boolean> {
-    if (hasVolumeRule(inputs.drain, "move", "recreate", "abandon")) return true;
     const node = findNodeByName(clusterFacts.nodes, nodeName);
-    const volumes = await bestEffort(cluster.kube.storage.volumes());
-    if (volumes === undefined) return true;
-    return volumes.some((volume) => volume.movedFrom !== undefined && node && matchesVolumeAffinity(node, volume));
+    return hasVolumeRule(inputs.drain, "recreate", "abandon") || mayMoveVolumes(cluster.kube, inputs.drain, node);
 }
 
 /** Enters `withSlot`, and stays inside it until `release` is called. */

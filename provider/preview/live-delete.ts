@@ -27,6 +27,7 @@ import type { Component } from "../run/program";
 import type { NodeOutputs, ObservedOutputs } from "../state/outputs";
 import { checkRemoval, type PlannedRemoval, removalSubject } from "./live-removal";
 import type { LivePreviewContext } from "./live-report";
+import { readStoredPermission } from "./stored-nodes";
 import { describeVolume } from "../decide/workloads/losses";
 import { willBeReplaced } from "../decide/workloads/successors";
 import type { Departure } from "./departures";
@@ -81,16 +82,21 @@ export async function checkDelete(
             drain: deleted.storedDrain,
         });
         const outputs = { ...approximateInputs, ...node, clusterId } as unknown as NodeOutputs;
-        const inputs = { ...approximateInputs, drain: run.removalDrain(outputs, storedDrain) };
+        const isDead = livenessOf(node, cluster).livenessState === "dead";
+        const permission = isDead ? await readStoredPermission(deleted.kind, node.owner) : undefined;
+        const { onUnreachable } = permission
+            ? run.removalInputs({ ...outputs, onUnreachable: permission })
+            : approximateInputs;
+        const inputs = { ...approximateInputs, onUnreachable, drain: run.removalDrain(outputs, storedDrain) };
         const isDrainKnown = deleted.storedDrain !== undefined;
         const isReplaced = willBeReplaced(deleted.kind, node.nodeName, cluster, run.departures(clusterId));
-        const isDead = livenessOf(node, cluster).livenessState === "dead";
         const skipReason = await checkOnHost(check, {
             inputs,
             clusterId,
             component,
             drain: isDrainKnown ? inputs.drain : undefined,
             hasCertainLosses: isDrainKnown,
+            isPermissionKnown: permission !== undefined,
             handover: { kind: isReplaced ? "replacement" : "shrink", isStillDeclared: component !== undefined },
             // Pulumi runs this delete after all creates and updates.
             runsLast: true,

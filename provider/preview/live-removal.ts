@@ -33,6 +33,8 @@ export interface PlannedRemoval {
     readonly isTentative: boolean;
     /** Tentative only because inputs other than `drain` are approximate. What the removal would lose is certain. */
     readonly hasCertainLosses?: boolean;
+    /** The node is dead, and its `onUnreachable` is exact although the removal is tentative. */
+    readonly isPermissionKnown?: boolean;
     readonly handover: Omit<Handover, "isServing" | "successors">;
 }
 
@@ -80,9 +82,10 @@ export function checkRemoval(
                 isHostUnreachable: host === undefined,
             };
             const { facts } = existingNodePlans;
-            const blocker = inputs.defaults === "v1" && !isTentative && refuseOverDeadMachine(facts, plan, removal);
-            if (blocker)
-                report.addRefusal(`the replacement of ${inputs.host}`, inputs.host, blocker, { earlierSteps: [] });
+            const isExact = !isTentative || (removal.isPermissionKnown === true && facts.loginRejected !== true);
+            const blocker = inputs.defaults === "v1" && isExact && refuseOverAbsentMachine(facts, plan, removal);
+            const blocked = isTentative ? subject : `the replacement of ${inputs.host}`;
+            if (blocker) report.addRefusal(blocked, inputs.host, blocker, { earlierSteps: [] });
             // This is the only controller now, so the dry run plans to destroy the cluster. In the real run, other
             // controllers join first.
             if (isOnlyController && hostsJoiningFirst.length > 0)
@@ -111,14 +114,18 @@ export function checkRemoval(
                 ? { ...forecastContext, runsLast: false, isTentative: false }
                 : forecastContext;
             if (willDrain)
-                await report.checkDrain(kube, { nodeName, settings: removal.drain, isRemoval: true }, drainContext);
+                await report.checkDrain(
+                    kube,
+                    { nodeName, settings: removal.drain, isRemoval: true, inputs },
+                    drainContext,
+                );
             return true;
         },
     });
 }
 
-/** A dead machine that stops a replacement only after its new machines have been created: the old one, or an unmanaged worker. */
-function refuseOverDeadMachine(
+/** A dead or unreachable machine that stops a replacement only after its new machines have been created: the old one, or an unmanaged worker. */
+function refuseOverAbsentMachine(
     facts: Facts,
     plan: RemovalDecision | DestroyClusterPlan,
     { runsLast }: PlannedRemoval,
@@ -126,9 +133,7 @@ function refuseOverDeadMachine(
     if (plan.kind === "remove") return isStillInService(facts, plan) ? refuseUnmanagedNodes(facts) : undefined;
     const liveness = livenessOf(facts.state, facts.cluster);
     // A new machine at the same address would prove that the old one is gone, which needs no permission.
-    return isRefusal(plan) && runsLast && liveness.livenessState === "dead"
-        ? refuseUnreachable(toMatrixSituation(facts), liveness)
-        : undefined;
+    return isRefusal(plan) && runsLast ? refuseUnreachable(toMatrixSituation(facts), liveness) : undefined;
 }
 
 /** The listed controllers that are not etcd members yet. They join before Pulumi starts its final deletes. */

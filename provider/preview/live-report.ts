@@ -17,6 +17,11 @@ import { findLossesOfUpdate } from "../stages/workloads/check-losses";
 import { describeLosses } from "../stages/workloads/refuse-losses";
 import { findStrandedVolumes } from "../stages/workloads/volume-evidence";
 import { qualifiedName } from "../model/workloads";
+import { isCertain } from "../decide/workloads/losses";
+import { acceptedDegradedFromEnv } from "../run/permissions";
+import { isHealthWaived } from "../stages/node/node-host";
+import { adviceFor } from "../stages/workloads/loss-advice";
+import { type PolicyContext, policyOf } from "../stages/workloads/overrides";
 
 /** The context for checking one planned change against the real hosts and cluster (`PULUMI_MKE_PREVIEW=live`). */
 export interface LivePreviewContext {
@@ -40,8 +45,8 @@ export interface PlannedDrain {
     readonly settings: DrainInputs | undefined;
     /** True if the node is removed after the drain; false if it returns to service, as in an upgrade. */
     readonly isRemoval: boolean;
-    /** The inputs whose secrets must be redacted from the messages of pods. */
-    readonly inputs?: Partial<NodeInputs>;
+    /** Absent if the node's host could not be checked. */
+    readonly inputs?: NodeInputs;
 }
 
 /** Prints the findings for one resource, and keeps the first error that must fail the preview. */
@@ -126,10 +131,12 @@ export class LiveReport {
     /** Reports the PodDisruptionBudgets that would block the drain, and the pods that local volumes tie to the Node. */
     async checkDrain(
         kube: Kube,
-        { nodeName, settings, isRemoval, inputs = {} }: PlannedDrain,
+        { nodeName, settings, isRemoval, inputs }: PlannedDrain,
         forecastContext: ForecastContext,
     ): Promise<void> {
-        const blockingBudgets = await forecastBlockingBudgets(kube, nodeName, settings);
+        const node = inputs && { inputs, nodeName, acceptedDegradedNodes: acceptedDegradedFromEnv() };
+        const isThorough = inputs?.defaults === "v1";
+        const blockingBudgets = await forecastBlockingBudgets(kube, nodeName, settings, { isThorough });
         const { stranded } = isRemoval ? { stranded: [] } : await findStrandedVolumes(kube, nodeName);
         const pods = stranded.flatMap(({ pod, name }) => (pod ? `${qualifiedName(pod)} (${name})` : []));
         if (pods.length > 0)
@@ -138,43 +145,63 @@ export class LiveReport {
             );
         if (settings?.enabled === false) return;
         // A removal's rules and losses are among its checks.
-        if (!isRemoval && settings)
-            for (const warning of await describeUnmatchedRules(kube, settings)) this.warn(warning);
-        for (const loss of isRemoval || settings === undefined
-            ? []
-            : await findLossesOfUpdate(kube, nodeName, settings))
-            this.warn(`the drain of Node ${nodeName} would be refused now: ${describeLosses({ inputs }, [loss])}`);
+        if (!isRemoval && node) await this.checkLossesOfUpdate(kube, node, forecastContext);
+        const isFatal = failsOnTimeout(settings, node);
         for (const budget of blockingBudgets) {
             const what = `the drain of Node ${nodeName} would be held: ${budget.what}`;
             const deleteAfterSeconds = settings?.deleteBlockedPodsAfter;
             if (deleteAfterSeconds !== undefined)
                 this.warn(`${what}; after ${deleteAfterSeconds} s the pods that a budget holds are deleted`);
-            else if (!isDrainFatal(budget, failsOnTimeout(settings) ? "fail" : "continue", forecastContext))
-                this.warn(what + describeDrainTimeout(settings));
+            else if (!isDrainFatal(budget, isFatal ? "fail" : "continue", forecastContext))
+                this.warn(what + describeDrainTimeout(settings, isFatal));
             else
                 this.failure ??= new RefusedError({
-                    stage: "previewing the drain",
+                    stage: DRAIN_STAGE,
                     what,
-                    advice: [BUDGET_ADVICE, OTHER_RESOURCES_ADVICE],
+                    advice: [FUTILE_WAIT, budget.advice ?? BUDGET_ADVICE, OTHER_RESOURCES_ADVICE],
                 });
+        }
+    }
+
+    /** "v1" does not count on another resource of the run to repair an application. */
+    private async checkLossesOfUpdate(
+        kube: Kube,
+        node: PolicyContext,
+        { isTentative }: ForecastContext,
+    ): Promise<void> {
+        const { inputs, nodeName } = node;
+        for (const warning of await describeUnmatchedRules(kube, inputs.drain)) this.warn(warning);
+        const policy = policyOf(node);
+        for (const loss of await findLossesOfUpdate(kube, nodeName, inputs.drain)) {
+            const reason = describeLosses(node, [loss]);
+            const what = `the drain of Node ${nodeName} would be refused now: ${reason}`;
+            if (!stops(policy, loss)) this.warn(reason);
+            else if (inputs.defaults !== "v1" || isTentative === true || !isCertain(policy, loss)) this.warn(what);
+            else {
+                const advice = [adviceFor(node, [loss]), OTHER_RESOURCES_ADVICE];
+                this.failure ??= new RefusedError({ stage: DRAIN_STAGE, what, topic: "workloads", advice });
+            }
         }
     }
 }
 
+const DRAIN_STAGE = "previewing the drain";
+
 export const OTHER_RESOURCES_ADVICE =
     "If other resources of this run remove the cause first, skip this check with `PULUMI_MKE_PREVIEW=offline`.";
 
-const BUDGET_ADVICE =
-    "Waiting cannot help, and the operation fails with its drain. Relax the budget or add replicas first.";
+const FUTILE_WAIT = "Waiting cannot help, and the operation fails with its drain.";
+const BUDGET_ADVICE = "Relax the budget or add replicas first.";
 
-function failsOnTimeout(settings: DrainInputs | undefined): boolean {
+function failsOnTimeout(settings: DrainInputs | undefined, node: PolicyContext | undefined): boolean {
     const { onFailure, protection = "standard" } = settings ?? {};
-    return onFailure === "fail" || stops({ protection, kind: undefined }, { kind: "pod" });
+    const isWaived = node !== undefined && isHealthWaived(node);
+    return onFailure === "fail" || (!isWaived && stops({ protection, kind: undefined }, { kind: "pod" }));
 }
 
-function describeDrainTimeout(settings: DrainInputs | undefined): string {
+function describeDrainTimeout(settings: DrainInputs | undefined, isFatal: boolean): string {
     if (settings === undefined) return "";
-    const outcome = failsOnTimeout(settings)
+    const outcome = isFatal
         ? "the operation fails"
         : "the pods are stopped anyway, by default unless they have local data";
     return `; after ${settings.timeout} s ${outcome}`;

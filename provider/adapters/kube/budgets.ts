@@ -11,6 +11,8 @@ export function parseBudget(json: unknown): DisruptionBudget {
         name: metadata.requiredString("name"),
         selector: spec.has("selector") ? parseSelectorRequirements(spec.object("selector")) : undefined,
         status: isProcessed ? parseBudgetStatus(status) : undefined,
+        ...(spec.string("unhealthyPodEvictionPolicy") === "AlwaysAllow" && { releasesUnhealthyPods: true }),
+        ...(metadata.list("ownerReferences").length > 0 && { hasOwner: true }),
     };
 }
 

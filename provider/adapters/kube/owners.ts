@@ -38,6 +38,7 @@ export class OwnerClient {
             replicas: spec.integer("replicas") ?? 1,
             minReadySeconds: spec.integer("minReadySeconds") ?? 0,
             selector: parseSelectorRequirements(spec.object("selector")),
+            podLabels: spec.object("template").object("metadata").stringMap("labels"),
             owner: parseControllingOwner(object.object("metadata")),
             isOrdered: owner.kind === "StatefulSet" && spec.string("podManagementPolicy") !== "Parallel",
         };

@@ -18,11 +18,17 @@ import { byOrdinal, describePod, type DrainContext, findShortfall, readyPods } f
 import type { PeerStatus } from "./replicas";
 import { type RuleSettings, type RuleSubject, treatmentOf } from "./rules";
 import type { StrandedVolume, MovedVolume } from "./volumes";
+import { staysDown } from "./pod-outlook";
+import { type RoomEvidence, roomLoss } from "./room";
 
 /** Each part is optional, because it can be known only at some points of a removal. */
 export interface Evidence {
     readonly nodeName: string;
     readonly drain: RuleSettings;
+    /** The API server's clock. Without it, a pod that is down may still recover. */
+    readonly now?: number;
+    /** Before the drain of a shrink. */
+    readonly room?: RoomEvidence | undefined;
     /** No drain follows that could move or recreate a volume. */
     readonly isFinal?: boolean;
     /** The node is broken. Of the rules for volumes, only "move" is carried out. */
@@ -87,8 +93,9 @@ export function losses(evidence: Evidence): Loss[] {
         ...volumes.map((volume) => volumeLoss(volume, evidence)),
         ...(evidence.unreachableVolumes ?? []).map(lastCopyLoss),
         ...evictablePods.filter((pod) => isBare(pod) && treatmentOf(drain, pod).pods === "evict").map(bareLoss),
-        ...workloads.flatMap((workload) => orderedSetLoss(workload, nodeName) ?? []),
+        ...workloads.flatMap((workload) => orderedSetLoss(workload, nodeName, evidence.now ?? 0) ?? []),
         ...workloads.flatMap((workload) => lastReplicaLoss(workload, nodeName, evidence.remainingNames ?? []) ?? []),
+        ...(evidence.room ? roomLoss(evidence.room) : []),
         ...unrecovered.flatMap((workload) => nextPodLoss(workload, nodeName) ?? []),
         ...deletedClaims.flatMap(({ claim, pod }) => deletedClaimLoss(claim, pod, drain) ?? []),
         ...stayingPods.flatMap((pod) => stayingPodLoss(pod, drain) ?? []),
@@ -189,7 +196,7 @@ function bareLoss(pod: WorkloadPod): Loss {
 }
 
 /** For example, db-1 is Ready on this Node. If db-0 is not Ready, Kubernetes would not recreate db-1. */
-function orderedSetLoss(workload: ObservedWorkload, nodeName: string): Loss | undefined {
+function orderedSetLoss(workload: ObservedWorkload, nodeName: string, now: number): Loss | undefined {
     if (workload.isOrdered !== true) return undefined;
     const pods = workload.pods.toSorted(byOrdinal);
     const firstUnready = pods.findIndex(({ state }) => state !== "ready");
@@ -200,7 +207,8 @@ function orderedSetLoss(workload: ObservedWorkload, nodeName: string): Loss | un
     return {
         kind: "cannot-return",
         what: `${workloadName(workload)} would not recreate ${evicted.name} while ${blocker.name} is not Ready${problem}`,
-        isTransient: !blocker.isFailing,
+        // A terminating pod often exits with an error.
+        isTransient: blocker.state === "ended" ? !staysDown(blocker, now) : !blocker.isFailing,
         awaitedPods: [blocker],
     };
 }

@@ -85,8 +85,11 @@ function keysThatSeparate(pod: WorkloadPod, other: WorkloadPod): string[] {
         .map(({ topologyKey }) => topologyKey);
 }
 
-function requested(pods: readonly WorkloadPod[], resource: string): number {
-    return pods.reduce((sum, { placement }) => sum + (placement.requests[resource] ?? 0), 0);
+export function requested(pods: readonly WorkloadPod[], resource: string): number {
+    return pods.reduce(
+        (sum, { placement }) => sum + (resource === "pods" ? 1 : (placement.requests[resource] ?? 0)),
+        0,
+    );
 }
 
 /** True if the pod's specification names the only Node on which it may run. */

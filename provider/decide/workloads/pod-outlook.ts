@@ -6,6 +6,10 @@ const MAX_START_MS = 15 * MINUTE_MS;
 /** After a run of this length, the kubelet forgets a container's earlier crashes. */
 const STABLE_RUN_MS = 10 * MINUTE_MS;
 const BRIEF_RUN_MS = 10_000;
+/** Longer than the kubelet's longest back-off, so that the pod has had another attempt. */
+const RETRIED_MS = 6 * MINUTE_MS;
+/** A new pod may crash a few times until its dependencies are up. */
+const SETTLED_MS = 2 * MINUTE_MS;
 
 interface DeletedPod {
     readonly deleting: boolean;
@@ -29,6 +33,17 @@ export function startTimeLeft(pod: WorkloadPod, now: number): number {
     const hasFault = isFailing || crashes.some(({ isRepeated }) => isRepeated);
     if (state !== "starting" || nodeName === undefined || hasFault) return 0;
     return Math.max(0, acceptedAt + MAX_START_MS - now);
+}
+
+/** True if waiting is not expected to make the pod Ready, not even between two crashes. */
+export function staysDown(pod: WorkloadPod, now: number): boolean {
+    const { state, isFailing, crashes, hasReadinessCheck, readySince, createdAt, acceptedAt = createdAt } = pod;
+    if (pod.awaitsFinalizers) return now - readySince >= RETRIED_MS;
+    if (state !== "starting" || !isFailing || now - acceptedAt < SETTLED_MS) return false;
+    // Without a readiness check, even the briefest run can make the pod Ready.
+    const crashesAtOnce =
+        hasReadinessCheck && crashes.some(({ isRepeated, uptimeMs }) => isRepeated && uptimeMs < BRIEF_RUN_MS);
+    return crashesAtOnce || now - readySince >= RETRIED_MS;
 }
 
 /**

@@ -42,6 +42,10 @@ const TABLE = {
     starting: [STOP, STOP, WARN],
     /** The scheduler finds no Node for evicted pods. */
     unschedulable: [STOP, STOP, WARN],
+    /** Before a shrink: the other Nodes cannot hold the pods. */
+    "no-room": [STOP, STOP, WARN],
+    /** The same, but an autoscaler may add a Node once the pods are Pending. */
+    "needs-autoscaler": [WARN, WARN, WARN],
     /** A topology spread constraint counts the cordoned Node, until that Node is deleted. */
     spread: [STOP, STOP, WARN],
     /** The workload's pods still run on the Node, and are recreated only after its deletion. */

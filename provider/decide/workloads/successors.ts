@@ -33,6 +33,7 @@ import { recordedControllers, type RecordedNode, recordedWorkers } from "../stat
 import { findNodeByName } from "../../model/node-lookup";
 import { listUnfinishedUpdates } from "../../model/rollout-turn";
 import { isControllerNode } from "../../model/node-identity";
+import { haveCommonAddress } from "../../model/addresses";
 
 /**
  * Returns the successors of `context.node`, and the kind of its delete:
@@ -202,6 +203,23 @@ export function findNodesReplacedBy(
     if (droppedFromSamePool.length > 0) return droppedFromSamePool;
     const isNewPool = !isExistingPool && isReplacement !== true;
     return isNewPool ? dropped : [];
+}
+
+/** True if the program declares a node that may run pods, and whose host is not known to be in the cluster already. */
+export function expectsNewNode(cluster: ClusterFacts, { declaredNodes }: RemovalContext): boolean {
+    const joined = [...recordedWorkers(cluster), ...recordedControllers(cluster, [])];
+    const hasJoined = (declared: DeclaredNode): boolean =>
+        declared.isReplacement !== true &&
+        joined.some(
+            ({ owner, host, nodeName }) =>
+                matchesOwner(declared, owner) &&
+                declared.host !== undefined &&
+                haveCommonAddress(
+                    [declared.host],
+                    [host, nodeName, ...(findNodeByName(cluster.nodes, nodeName)?.addresses ?? [])],
+                ),
+        );
+    return declaredNodes.some((declared) => declared.hasKubelet !== false && !hasJoined(declared));
 }
 
 /** Predicts whether the delete of a dropped node will be a replacement, once the run's new nodes have joined. */

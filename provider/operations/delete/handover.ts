@@ -18,7 +18,7 @@ import type { ReconcileRound } from "../reconcile/task";
 import { deleteContextOf } from "./delete-context";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { k0sUnitOf } from "../../decide/state/scenario";
-import { hasVolumeRule } from "../../decide/workloads/rules";
+import { mayMoveVolumes } from "../../stages/workloads/may-move";
 import { Deadline, waitFor } from "../../basics/deadline";
 import { readPartialDestroy } from "./partial-destroy";
 
@@ -96,9 +96,9 @@ export async function waitForResumedRemovals({ session: { run, cluster, log }, f
     // A drain leaves a record in the cluster until the evicted workloads have recovered.
     const drainedNodeNames = (await readDrainRecords(cluster.kube)).map(({ nodeName }) => nodeName);
     if (drainedNodeNames.includes(facts.nodeName)) return;
-    const mayRescue = facts.inputs.role === "worker" && hasVolumeRule(facts.inputs.drain, "move");
-    const brokenNames = facts.cluster.nodes.filter(({ ready }) => mayRescue && !ready).map(({ name }) => name);
-    const earlierNames = [...drainedNodeNames, ...brokenNames];
+    const earlierNames = [...drainedNodeNames];
+    for (const node of facts.cluster.nodes.filter(({ ready }) => facts.inputs.role === "worker" && !ready))
+        if (await mayMoveVolumes(cluster.kube, facts.inputs.drain, node)) earlierNames.push(node.name);
     await waitForOtherOperations(() => runningRemovals().filter((name) => earlierNames.includes(name)), log);
 }
 
@@ -108,7 +108,8 @@ export async function waitForResumedRemovals({ session: { run, cluster, log }, f
  */
 export async function waitUntilNotReady({ session, facts, plan }: ReconcileRound<RemovePlan>): Promise<void> {
     const { inputs, nodeName } = facts;
-    if (plan.steps.drain || !hasVolumeRule(inputs.drain, "move") || !isStillInService(facts, plan)) return;
+    if (plan.steps.drain || !isStillInService(facts, plan)) return;
+    if (!(await mayMoveVolumes(session.cluster.kube, inputs.drain, plan.node))) return;
     const deadline = Deadline.afterSeconds(NODE_MONITOR_SECONDS);
     await waitFor({
         stage: "waiting until the Node is NotReady",

@@ -60,7 +60,7 @@ export class Drain {
         const stuckPods = await this.findStuckPods(pods);
         this.remainingPods = pods.filter((pod) => !stuckPods.includes(pod));
         if (pods.length === stuckPods.length) return { done: this.summarize(stuckPods, recreatedPods) };
-        const attempts = await this.evictEach(pods.filter((pod) => !pod.deleting && !this.isLeftToFinish(pod)));
+        const attempts = await this.evictEach(pods.filter((pod) => needsEviction(pod, this.settings)));
         const unfinished = pods
             .filter((pod) => this.isLeftToFinish(pod))
             .map((pod) => ({ pod, what: "left to finish" }));
@@ -77,7 +77,7 @@ export class Drain {
     }
 
     private isLeftToFinish(pod: PodObject): boolean {
-        return !pod.deleting && !hasFinished(pod) && treatmentOf(this.settings, pod).pods === "wait";
+        return !pod.deleting && !needsEviction(pod, this.settings);
     }
 
     /**
@@ -164,6 +164,11 @@ type EvictionCandidate = Pick<PodObject, "mirror" | "ownerKind" | "phase" | "nam
 
 export function podsToEvict<Pod extends EvictionCandidate>(pods: readonly Pod[], settings: RuleSettings): Pod[] {
     return pods.filter((pod) => isEvictable(pod) && !staysOnNode(settings, pod));
+}
+
+/** False for one of `podsToEvict` that is already terminating, or that a rule leaves to finish. */
+export function needsEviction(pod: PodObject, settings: RuleSettings): boolean {
+    return !pod.deleting && (hasFinished(pod) || treatmentOf(settings, pod).pods !== "wait");
 }
 
 /**

@@ -11,6 +11,7 @@ import {
     protectsWorkloads,
     type LossKind,
     type Policy,
+    stops,
 } from "../../decide/workloads/protection";
 import { applyMinReadyTime } from "../../decide/workloads/recovery";
 import { treatmentOf } from "../../decide/workloads/rules";
@@ -37,6 +38,7 @@ import { describeWarning, isUndecided, lossCheck, requireNoStoppingLoss, type Su
 import { describeUnmatchedRules } from "./unmatched-rules";
 import { findStrandedVolumes, readPeers } from "./volume-evidence";
 import { moveAdvice } from "./loss-advice";
+import { readRoom } from "./room-evidence";
 
 /** What a dry run reports for the volumes that a rule takes care of. */
 const FATES: Partial<Record<LossKind, string>> = {
@@ -119,7 +121,11 @@ export async function planVolumes(operation: Subject, node: NodeObject): Promise
             // In a replacement, the successors must pass all health checks, and those include the DaemonSets.
             systemPods: isProtected && policy.kind === "shrink" ? await readSystemPods(operation, node) : undefined,
         };
-        return { losses: losses(evidence), otherAffectedNodes, moving, deletions: deleting.claims };
+        // If a shortage only warns, the wait after the drain reports it.
+        const checksRoom =
+            checksEvictions && policy.kind === "shrink" && (isDryRun || stops(policy, { kind: "no-room" }));
+        const room = checksRoom ? await readRoom(operation, evidence) : undefined;
+        return { losses: losses({ ...evidence, room }), otherAffectedNodes, moving, deletions: deleting.claims };
     });
     if (drainMemory && !isDryRun) (drainMemory.plannedMoves ??= new Map()).set(nodeName, plan.moving.moves);
     return plan;

@@ -97,7 +97,7 @@ export async function readEvictionEvidence(
     nodeName: string,
     settings: DrainInputs,
     { isRemoval }: { readonly isRemoval: boolean },
-): Promise<Pick<Evidence, "evictablePods" | "workloads" | "unrecovered" | "stayingPods" | "deletedClaims">> {
+): Promise<Pick<Evidence, "now" | "evictablePods" | "workloads" | "unrecovered" | "stayingPods" | "deletedClaims">> {
     const [pods, records] = await Promise.all([listEvictablePods(kube, nodeName, {}), readDrainRecords(kube)]);
     const evictablePods = podsToEvict(pods, settings);
     // If an earlier attempt has begun this drain, the pods that it evicted may be waiting for this Node.
@@ -107,6 +107,7 @@ export async function readEvictionEvidence(
         isResumed === true ? [] : evictablePods.filter(({ ownerKind }) => isRemoval || ownerKind === "StatefulSet");
     const unrecovered = (await Promise.all(records.map((record) => readUnrecovered(kube, record)))).flat();
     return {
+        now: kube.now(),
         evictablePods,
         stayingPods: isRemoval ? selectStayingPods(pods, settings) : [],
         deletedClaims: await readDeletedClaims(kube, isRemoval ? pods : evictablePods),

@@ -5,13 +5,13 @@ import type { Loss, LossKind } from "../../decide/workloads/protection";
 import { formatRule, hasVolumeRule, treatmentOf } from "../../decide/workloads/rules";
 import { LOCK_NAMESPACE } from "../../lock";
 import { parseQualifiedName } from "../../model/workloads";
-import type { Operation } from "../operation";
 import { UNRECOVERED_SELECTOR } from "./drain-records";
-import { overrideCommand, timeoutAdvice } from "./overrides";
+import { overrideCommand, type PolicyContext, timeoutAdvice } from "./overrides";
 
 const FIXES: Partial<Record<LossKind, string>> = {
     "bare-pod": "Delete the pod, or run it from a Deployment.",
     "cannot-return": "Fix the pod that is not Ready first.",
+    "no-room": "Add a node for these pods, lower their replicas or requests, or revert the change.",
     "daemon-set": "Fix the DaemonSet on the remaining nodes, or revert the change.",
     "deleted-claim":
         "A claim's deletion cannot be revoked: back up the data from the running pod, and then delete the pod.",
@@ -40,7 +40,7 @@ const POD_RULES: Partial<Record<LossKind, readonly (readonly [condition: string,
     ],
 };
 
-export function podRuleAdvice(operation: Operation, found: readonly Loss[]): string[] {
+export function podRuleAdvice(operation: PolicyContext, found: readonly Loss[]): string[] {
     const sentences = found.flatMap(({ kind, subject }) =>
         subject
             ? (POD_RULES[kind] ?? []).map(([condition, fields]) =>
@@ -51,7 +51,7 @@ export function podRuleAdvice(operation: Operation, found: readonly Loss[]): str
     return [...new Set(sentences)];
 }
 
-function ruleAdvice({ handover, inputs }: Operation, condition: string, rules: readonly string[]): string {
+function ruleAdvice({ handover, inputs }: PolicyContext, condition: string, rules: readonly string[]): string {
     const edit = `put ${[...new Set(rules)].join(", ")} first in \`drain.rules\`${inputs.drain.enabled ? "" : ", with the drain enabled"}`;
     // A node that is no longer in the program has only its stored settings.
     return handover?.isStillDeclared === false
@@ -60,7 +60,7 @@ function ruleAdvice({ handover, inputs }: Operation, condition: string, rules: r
 }
 
 export function adviceFor(
-    operation: Operation,
+    operation: PolicyContext,
     stopping: readonly Loss[],
     otherAffectedNodes: readonly string[] = [],
 ): string[] {
@@ -99,11 +99,11 @@ export function adviceFor(
     ];
 }
 
-function isWorthMoving({ inputs }: Operation, { isLocal, isMovable, subject }: VolumeEvidence): boolean {
+function isWorthMoving({ inputs }: PolicyContext, { isLocal, isMovable, subject }: VolumeEvidence): boolean {
     return isLocal && isMovable === true && treatmentOf(inputs.drain, subject).volumes !== "move";
 }
 
-export function moveAdvice(operation: Operation, volumes: readonly VolumeEvidence[]): string[] {
+export function moveAdvice(operation: PolicyContext, volumes: readonly VolumeEvidence[]): string[] {
     const rules = volumes
         .filter((volume) => isWorthMoving(operation, volume))
         .map(({ subject }) => formatRule(subject, 'volumes: "move"'));
@@ -114,7 +114,7 @@ export function moveAdvice(operation: Operation, volumes: readonly VolumeEvidenc
 }
 
 /** Suggests "recreate" only for a volume that cannot be copied, because it is wrong for many applications. */
-function volumeAdvice(operation: Operation, volumes: readonly VolumeEvidence[]): string[] {
+function volumeAdvice(operation: PolicyContext, volumes: readonly VolumeEvidence[]): string[] {
     const advice = moveAdvice(operation, volumes);
     const immovable = volumes.filter(
         (volume) => volume.isLocal && !isWorthMoving(operation, volume) && volume.obstacle?.advice === undefined,

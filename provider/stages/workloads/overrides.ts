@@ -4,11 +4,14 @@ import { acceptDegradedCommand } from "../../model/health";
 import { isHealthWaived } from "../node/node-host";
 import type { Operation } from "../operation";
 
+/** The part of an operation that a preview can supply too. */
+export type PolicyContext = Pick<Operation, "inputs" | "nodeName" | "handover" | "acceptedDegradedNodes">;
+
 /**
  * The policy for the operation's waits. `PULUMI_MKE_ACCEPT_DEGRADED` waives it for the nodes that it lists.
  * `drain.protection: "none"` waives it only for a delete, which is the only operation with a `handover`.
  */
-export function policyOf(operation: Operation): Policy {
+export function policyOf(operation: PolicyContext): Policy {
     const { handover, inputs } = operation;
     const { protection = "standard" } = inputs.drain;
     if (isHealthWaived(operation)) return { protection: "none", kind: handover?.kind };
@@ -17,7 +20,7 @@ export function policyOf(operation: Operation): Policy {
 }
 
 /** The policy for erasing the node. It keeps no broken node, and no node of a cluster that is destroyed. */
-export function erasurePolicyOf(operation: Operation): Policy {
+export function erasurePolicyOf(operation: PolicyContext): Policy {
     const policy = policyOf(operation);
     // Without a drain, only "strict" still protects the volumes.
     const isChecked = operation.inputs.drain.enabled || policy.protection === "strict";
@@ -25,7 +28,7 @@ export function erasurePolicyOf(operation: Operation): Policy {
 }
 
 /** The policy for a broken node whose volumes can still be read. Undefined for any other node. */
-export function rescuePolicyOf(operation: Operation): Policy | undefined {
+export function rescuePolicyOf(operation: PolicyContext): Policy | undefined {
     const { handover, inputs } = operation;
     const canRescue = handover?.isServing === false && handover.hasHostAccess === true && handover.kind !== "destroy";
     return canRescue && inputs.drain.enabled ? { ...policyOf(operation), isRescue: true } : undefined;
@@ -36,7 +39,7 @@ export function rescuePolicyOf(operation: Operation): Policy | undefined {
  * that `PULUMI_MKE_ACCEPT_DEGRADED` already lists, so that their checks stay waived.
  */
 export function overrideCommand(
-    { acceptedDegradedNodes = [], nodeName, handover }: Operation,
+    { acceptedDegradedNodes = [], nodeName, handover }: PolicyContext,
     names: readonly string[] = [nodeName],
 ): string {
     // A printed `pulumi destroy` without the user's `--target` would remove every node.
@@ -47,7 +50,7 @@ export function overrideCommand(
 }
 
 /** How to get more time, for example "raise `drain.timeout`". */
-export function timeoutAdvice({ handover }: Operation): string {
+export function timeoutAdvice({ handover }: PolicyContext): string {
     if (handover?.partialDestroy) return "store a higher `drain.timeout` with `pulumi up` first";
     if (handover?.isStillDeclared !== false) return "raise `drain.timeout`";
     return handover.kind === "delete-first"
@@ -58,6 +61,6 @@ export function timeoutAdvice({ handover }: Operation): string {
 export const BLOCKED_MOVE_ADVICE =
     "A volume moves only once its pod has stopped. If a disruption budget holds the pod, relax it or set `drain.deleteBlockedPodsAfter`.";
 
-export function recoveryAdvice(operation: Operation): string {
+export function recoveryAdvice(operation: PolicyContext): string {
     return `Fix these pods, or ${timeoutAdvice(operation)} if they only need longer. To continue without them, run ${overrideCommand(operation)}.`;
 }

@@ -96,6 +96,19 @@ describeScenes("the volumes of a broken node", __filename, [
         },
     })),
     {
+        title: "move without a rule if they have moved before, even right after k0s has stopped",
+        start,
+        async play(scene) {
+            const db = scene.apps.add(DB);
+            const all = { drain: { timeout: 60 } };
+            await scene.up(REPLACED);
+            await scene.up({ ...REPLACED, all });
+            await stopK0s(scene, ["w4"], 1);
+            await scene.up({ pools: { pool: "- w2" }, all });
+            await assertServesFrom(scene, db, "w2");
+        },
+    },
+    {
         title: "move off a controller, after it has left etcd",
         start: { cp: "c1 c2 c3 c4", all: { drain } },
         async play(scene) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { BudgetStatus, DisruptionBudget, PodObject } from "../../../provider/adapters/kube";
 import type { SelectorRequirement } from "../../../provider/model/selector";
-import { findBlockingBudgets } from "../../../provider/stages/node/drain-forecast";
+import { findBlockingBudgets } from "../../../provider/decide/workloads/budgets";
 import { isLocalTo } from "../../../provider/decide/workloads/volumes";
 
 const STARTING: PodObject = {
@@ -49,7 +49,7 @@ describe("the budgets that would hold a drain", () => {
         });
     }
 
-    it("ignore a pod that is not Ready", () => {
+    it("ignore a pod that is not Ready while the budget is met", () => {
         assert.deepEqual(findBlockingBudgets([STARTING], [budget()]), []);
     });
 

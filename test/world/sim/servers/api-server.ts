@@ -17,7 +17,7 @@ import { memoized } from "../model/memoized";
 
 /** These fields are stored in simulated time. Responses convert them, because clients compare them with real clocks. */
 const TIME_FIELDS =
-    /("(?:creationTimestamp|deletionTimestamp|lastTransitionTime|lastHeartbeatTime|startTime|startedAt)":")([^"]*)/g;
+    /("(?:creationTimestamp|deletionTimestamp|lastTransitionTime|lastHeartbeatTime|startTime|startedAt|finishedAt)":")([^"]*)/g;
 
 /** The HTTPS servers of all simulated controllers. No port is opened: callers pass connections to `accept`. */
 export class ApiServers {
