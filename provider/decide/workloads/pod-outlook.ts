@@ -1,4 +1,5 @@
 /** What a pod's status shows about its near future: whether to wait for it, and whether to count on it. */
+import type { NodeObject } from "../../model/cluster";
 import { type GracePeriod, hasFinished, type ObservedWorkload, type WorkloadPod } from "../../model/workloads";
 
 const MINUTE_MS = 60_000;
@@ -10,6 +11,8 @@ const BRIEF_RUN_MS = 10_000;
 const RETRIED_MS = 6 * MINUTE_MS;
 /** A new pod may crash a few times until its dependencies are up. */
 const SETTLED_MS = 2 * MINUTE_MS;
+/** By default, a pod tolerates a NotReady Node for 5 minutes. */
+const REPLACED_MS = 6 * MINUTE_MS;
 
 interface DeletedPod {
     readonly deleting: boolean;
@@ -70,4 +73,10 @@ export function discountCrashLoops(workload: ObservedWorkload, now: number): Obs
         ready: workload.ready - discounted.length,
         pods: workload.pods.map((pod) => (discounted.includes(pod) ? { ...pod, state: "starting" } : pod)),
     };
+}
+
+/** How many more milliseconds Kubernetes may take to replace a pod on a NotReady Node of `group`. 0 for any other pod. */
+export function replacementTimeLeft({ nodeName }: WorkloadPod, group: readonly NodeObject[], now: number): number {
+    const node = group.find(({ name, ready }) => name === nodeName && !ready);
+    return node === undefined ? 0 : Math.max(0, node.readySince + REPLACED_MS - now);
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { isScript } from "../../world/engine/events";
+import { isEviction, isScript } from "../../world/engine/events";
 import { ran, type Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
 import { holdersOf, withSpec } from "../../world/engine/settings";
@@ -87,6 +87,17 @@ describeScenes("the Nodes of terminated instances", __filename, [
             await launch(scene, "a", "b");
             scene.sim.world.clock.after(15, () => powerOff(scene, "a", "b"));
             assert.deepEqual([await scene.destroy(), scene.stack.state.size], ["", 0]);
+        },
+    },
+    {
+        title: "do not time a drain out before Kubernetes has replaced their pods",
+        start: { ...start, role: "controller", pools: { pool: "w1" } },
+        async play(scene) {
+            await launch(scene, "a", "b");
+            scene.apps.add({ name: "api", on: ["w1", "a"], startSeconds: 70, readiness: "probe" });
+            await scene.wait(900);
+            scene.once(isEviction, () => powerOff(scene, "a"));
+            await scene.up({ pools: { pool: "w2" } });
         },
     },
     {
