@@ -3,6 +3,44 @@ import type { PoolInputs } from "./inputs";
 import { resolveMaxUnavailable } from "./pool";
 import { isMissing, isObject, objectOrEmpty, type RawObject, UNKNOWN } from "./raw-object";
 
+/** The behaviour that the input `defaults` selects. */
+export interface SelectedOptions {
+    /** Workers restart for every setting that they read, not only for those that would cut them off. */
+    readonly restartsWorkersForSettings: boolean;
+    /** A setting that would strand unmanaged workers, or take effect without a trial, is refused. */
+    readonly refusesRiskySettings: boolean;
+    /** `drain.protection` defaults to "strict". */
+    readonly protectsStrictly: boolean;
+    /** Workers have a pool, and drain side by side up to its limit unless they share a workload. */
+    readonly followsPoolLimit: boolean;
+    /** An update's drain steers pods away from the Nodes that are drained later. */
+    readonly taintsPendingNodes: boolean;
+    /** A cordoned worker is excluded from the load balancers of Services. */
+    readonly leavesCloudBalancers: boolean;
+    /** `preview` defaults to "live". */
+    readonly previewsLive: boolean;
+    /** A lasting obstacle fails the preview, and a run that changes none of its workers. */
+    readonly failsOnObstacles: boolean;
+    /** An unreachable worker defers only its own change. */
+    readonly skipsUnreachableWorkers: boolean;
+}
+
+export function optionsOf({ defaults }: { readonly defaults?: unknown }): SelectedOptions {
+    const isV1 = defaults === "v1";
+    return {
+        // A preview that does not know the value announces the restarts.
+        restartsWorkersForSettings: defaults !== undefined,
+        refusesRiskySettings: isV1,
+        protectsStrictly: isV1,
+        followsPoolLimit: isV1,
+        taintsPendingNodes: isV1,
+        leavesCloudBalancers: isV1,
+        previewsLive: isV1,
+        failsOnObstacles: isV1,
+        skipsUnreachableWorkers: isV1,
+    };
+}
+
 /** Workers without `maxUnavailable` are upgraded, or restarted by `restartTriggers`, one at a time. */
 export const DEFAULT_POOL: PoolInputs = { name: "upgrade", maxUnavailable: 1 };
 
@@ -17,12 +55,12 @@ export function poolOf<Pool>({
     readonly pool?: Pool;
     readonly defaults?: unknown;
 }): Pool | PoolInputs | undefined {
-    return pool ?? (defaults === "v1" ? DEFAULT_POOL : undefined);
+    return pool ?? (optionsOf({ defaults }).followsPoolLimit ? DEFAULT_POOL : undefined);
 }
 
 /** The `drain.protection` that a program asks for, if any. An explicit `onFailure: "continue"` waives that of "v1". */
 export function requestedProtection(defaults: unknown, { protection, onFailure }: RawObject): unknown {
-    return protection ?? (defaults === "v1" && onFailure !== "continue" ? "strict" : undefined);
+    return protection ?? (optionsOf({ defaults }).protectsStrictly && onFailure !== "continue" ? "strict" : undefined);
 }
 
 /**
@@ -36,7 +74,7 @@ export function withSelectedDefaults(news: RawObject): RawObject {
     const poolSize = typeof hostCount === "number" ? hostCount : 0;
     return {
         ...withDrainDefaults(news, poolSize),
-        ...(news["defaults"] === "v1" && isMissing(news["preview"]) && { preview: "live" }),
+        ...(optionsOf(news).previewsLive && isMissing(news["preview"]) && { preview: "live" }),
         ...(isObject(settings) && { intent: { ...intent, settings: withDrainDefaults(settings, poolSize) } }),
     };
 }
@@ -44,7 +82,7 @@ export function withSelectedDefaults(news: RawObject): RawObject {
 function withDrainDefaults(inputs: RawObject, poolSize: number): RawObject {
     const { defaults, pool } = inputs;
     const drain = inputs["drain"] ?? {};
-    if (defaults !== "v1" || !isObject(drain)) return inputs;
+    if (!optionsOf(inputs).followsPoolLimit || !isObject(drain)) return inputs;
     const protection = requestedProtection(defaults, drain);
     const concurrency = drain["concurrency"] ?? concurrencyFor(objectOrEmpty(pool)["maxUnavailable"], poolSize);
     return { ...inputs, drain: { ...drain, concurrency, ...(protection !== undefined && { protection }) } };

@@ -23,6 +23,7 @@ import { moveReplicas } from "../stages/workloads/move-replicas";
 import { recordWorkloads, waitForStartingPods, forgetSucceeded } from "../stages/workloads/record-workloads";
 import { copyVolumesAhead, relocateReplicas } from "./relocate-replicas";
 import { returnToServiceOnError } from "./return-to-service";
+import { optionsOf } from "../model/defaults";
 
 /** Waits for a pool slot, and holds the slot until `run` has finished (safety.md 21). */
 export function holdPoolSlot(operation: Operation, run: () => Promise<void>): Promise<void> {
@@ -44,7 +45,7 @@ export const evictPods = action(
         await awaitSynced(operation, recorded, { isBeforeDrain: true });
         const taintsOthers = handover
             ? recorded && handover.kind !== "delete-first"
-            : awaitsWorkloads && inputs.defaults === "v1";
+            : awaitsWorkloads && optionsOf(inputs).taintsPendingNodes;
         if (taintsOthers) await taintDepartingNodes(operation);
         await cordonNode(operation);
         const drainRecord = await evictInOrder(operation, conditions, recorded);

@@ -9,6 +9,7 @@ import type { ControllerAddress, NodeInputs, NodeKind } from "../model/inputs";
 import { parseControllers } from "../run/known-controllers";
 import { readField } from "../model/config-fields";
 import { EXTERNAL_ADDRESS } from "../model/settings/table";
+import { optionsOf } from "../model/defaults";
 
 /** A short connection timeout, because Pulumi waits for each `check` before it shows the next resource. */
 const CONNECT_SECONDS = 10;
@@ -47,7 +48,7 @@ const REMOVAL_INPUTS = ["drain", "onUnreachable", "allowStrandedWorkers", "prefl
  * a new cloud instance is always unknown, and `pulumi up` would create every instance before the refusal.
  */
 export function isRemovalTentative(previewInputs: RawObject): boolean {
-    return previewInputs["defaults"] === "v1"
+    return optionsOf(previewInputs).failsOnObstacles
         ? REMOVAL_INPUTS.some((name) => containsUnknown(previewInputs[name]))
         : skipIfInputsUnknown(previewInputs) !== undefined;
 }

@@ -17,6 +17,7 @@ import type { Component } from "../run/program";
 import type { ObservedOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
 import type { LivePreviewContext } from "./live-report";
+import { optionsOf } from "../model/defaults";
 
 export interface PlannedRemoval {
     readonly inputs: NodeInputs;
@@ -83,7 +84,8 @@ export function checkRemoval(
             };
             const { facts } = existingNodePlans;
             const isExact = !isTentative || (removal.isPermissionKnown === true && facts.loginRejected !== true);
-            const blocker = inputs.defaults === "v1" && isExact && refuseOverAbsentMachine(facts, plan, removal);
+            const blocker =
+                optionsOf(inputs).failsOnObstacles && isExact && refuseOverAbsentMachine(facts, plan, removal);
             const blocked = isTentative ? subject : `the replacement of ${inputs.host}`;
             if (blocker) report.addRefusal(blocked, inputs.host, blocker, { earlierSteps: [] });
             // This is the only controller now, so the dry run plans to destroy the cluster. In the real run, other
@@ -106,7 +108,7 @@ export function checkRemoval(
             const willDrain = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;
             // "v1" does not count on another resource of the run to relax a budget. No budget keeps a broken node.
             const isFinal =
-                inputs.defaults === "v1" &&
+                optionsOf(inputs).failsOnObstacles &&
                 plan.kind === "remove" &&
                 isStillInService(facts, plan) &&
                 (!isTentative || removal.hasCertainLosses === true);

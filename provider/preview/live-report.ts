@@ -22,6 +22,7 @@ import { acceptedDegradedFromEnv } from "../run/permissions";
 import { isHealthWaived } from "../stages/node/node-host";
 import { adviceFor } from "../stages/workloads/loss-advice";
 import { type PolicyContext, policyOf } from "../stages/workloads/overrides";
+import { optionsOf } from "../model/defaults";
 
 /** The context for checking one planned change against the real hosts and cluster (`PULUMI_MKE_PREVIEW=live`). */
 export interface LivePreviewContext {
@@ -135,7 +136,7 @@ export class LiveReport {
         forecastContext: ForecastContext,
     ): Promise<void> {
         const node = inputs && { inputs, nodeName, acceptedDegradedNodes: acceptedDegradedFromEnv() };
-        const isThorough = inputs?.defaults === "v1";
+        const isThorough = optionsOf(inputs ?? {}).failsOnObstacles;
         const blockingBudgets = await forecastBlockingBudgets(kube, nodeName, settings, { isThorough });
         const { stranded } = isRemoval ? { stranded: [] } : await findStrandedVolumes(kube, nodeName);
         const pods = stranded.flatMap(({ pod, name }) => (pod ? `${qualifiedName(pod)} (${name})` : []));
@@ -176,7 +177,8 @@ export class LiveReport {
             const reason = describeLosses(node, [loss]);
             const what = `the drain of Node ${nodeName} would be refused now: ${reason}`;
             if (!stops(policy, loss)) this.warn(reason);
-            else if (inputs.defaults !== "v1" || isTentative === true || !isCertain(policy, loss)) this.warn(what);
+            else if (!optionsOf(inputs).failsOnObstacles || isTentative === true || !isCertain(policy, loss))
+                this.warn(what);
             else {
                 const advice = [adviceFor(node, [loss]), OTHER_RESOURCES_ADVICE];
                 this.failure ??= new RefusedError({ stage: DRAIN_STAGE, what, topic: "workloads", advice });

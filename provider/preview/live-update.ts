@@ -25,6 +25,7 @@ import { forecastTiming } from "./live-order";
 import { reportObstacles, reportSkippedHost } from "./live-obstacles";
 import { type LivePreviewContext, OTHER_RESOURCES_ADVICE } from "./live-report";
 import { describeWork } from "./live-work";
+import { optionsOf } from "../model/defaults";
 
 /** How the preview's messages refer to the operation. */
 export const UPDATE_SUBJECT = "the update";
@@ -113,7 +114,7 @@ function lacksHostForGood(
     unknownInputs: readonly string[],
 ): boolean {
     const isSilent = host === undefined && loginRejected !== true && hasHostKeyMismatch !== true;
-    return inputs.defaults === "v1" && isSilent && unknownInputs.length === 0;
+    return optionsOf(inputs).skipsUnreachableWorkers && isSilent && unknownInputs.length === 0;
 }
 
 function drainsNode(plan: AcceptedUpdatePlan): boolean {

@@ -51,6 +51,7 @@ import {
 import { listedControllerHosts, HostListReview } from "./review-host-lists";
 import { precedesThirdController, THIRD_CONTROLLER_WARNING } from "./second-run";
 import { directoryWarnings, reviewSettings } from "./settings";
+import { optionsOf } from "../model/defaults";
 
 const PREVIEW_MODE_ENV_VAR = "PULUMI_MKE_PREVIEW";
 
@@ -342,7 +343,7 @@ interface ReplacementOrder {
 function describeWaiver({ drain, defaults }: RawObject): string | undefined {
     const { protection } = objectOrEmpty(drain);
     if (protection === "strict") return 'has no effect on a healthy node under `drain.protection: "strict"`';
-    return protection === undefined && defaults === "v1"
+    return protection === undefined && optionsOf({ defaults }).protectsStrictly
         ? 'switches off the protection of `defaults: "v1"`, so a removal may erase data. Delete it, or set `drain.protection`'
         : undefined;
 }

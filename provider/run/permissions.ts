@@ -8,6 +8,7 @@ import { type RawObject, objectOrEmpty, containsUnknown, isMissing } from "../mo
 import { nodeKey } from "../model/owner";
 import { parseControllers } from "./known-controllers";
 import type { NodeOutputs } from "../state/outputs";
+import { optionsOf } from "../model/defaults";
 
 /**
  * Makes the current program's removal settings and SSH credentials available to `delete`.
@@ -94,7 +95,7 @@ export function withCurrentSettings(stored: NodeInputs, programInputs: RawObject
     );
     const lock = pickIfKnown(programInputs["lock"], "adoptStale");
     // Without "v1", a delete keeps its stored concurrency. drain-settings.ts merges the other fields of `drain`.
-    const drain = programInputs["defaults"] === "v1" && pickIfKnown(programInputs["drain"], "concurrency");
+    const drain = optionsOf(programInputs).followsPoolLimit && pickIfKnown(programInputs["drain"], "concurrency");
     const preflight = pickIfKnown(programInputs["preflight"], "maxNotReadyWorkers");
     return {
         ...withCredentials(stored, connections.get(stored.host)),

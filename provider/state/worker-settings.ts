@@ -6,6 +6,7 @@
  * run, whose retry must not delete the old load balancer before every worker has left it.
  */
 import type { NodeOutputs, WorkerSettingsRevision } from "./outputs";
+import { optionsOf } from "../model/defaults";
 
 export function latestRevision(
     nodes: readonly Pick<NodeOutputs, "workerSettings">[],
@@ -34,7 +35,7 @@ export function isBehind(
     revision: WorkerSettingsRevision | undefined,
     defaults?: unknown,
 ): boolean {
-    const kind = defaults === undefined ? "urgent" : "any";
+    const kind = optionsOf({ defaults }).restartsWorkersForSettings ? "any" : "urgent";
     return role === "worker" && (workerSettings?.[kind] ?? 0) < (revision?.[kind] ?? 0);
 }
 

@@ -11,6 +11,7 @@ import type { Facts } from "../tasks/facts";
 import type { NodeUpdate } from "../tasks/update";
 import { hasUpgradeOrMaintenance } from "./plan-node-update";
 import { type Refusal, refuse } from "./refusal";
+import { optionsOf } from "../../model/defaults";
 
 export interface RefusedObstacle extends Obstacle {
     readonly refusal: Refusal;
@@ -18,7 +19,7 @@ export interface RefusedObstacle extends Obstacle {
 
 /** `subject` names the operation that the problems block. */
 export function findObstacles(facts: Facts, subject: string, problems: readonly Problem[]): RefusedObstacle[] {
-    if (facts.inputs.defaults !== "v1") return [];
+    if (!optionsOf(facts.inputs).failsOnObstacles) return [];
     return problems.flatMap(({ what, transient, obstacle, topic, advice = [] }) => {
         if (transient || obstacle === undefined) return [];
         const nodes = obstacle.nodes.filter((name) => !isOutOfReach(name, facts));

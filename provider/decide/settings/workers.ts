@@ -9,6 +9,7 @@ import { findNodeByName } from "../../model/node-lookup";
 import { workerProfileOf } from "../host/worker-config";
 import { type ApiAccess, isLoopback } from "../plans/stranded-workers";
 import { EXTERNAL_ADDRESS, LOCAL_BALANCER_ENABLED, WORKER_PROFILES, findSettingRow } from "../../model/settings/table";
+import { optionsOf } from "../../model/defaults";
 
 export const PENDING_SETTINGS_ANNOTATION = "pulumi-mke/pending-settings";
 
@@ -32,7 +33,7 @@ export function listSettingsToLoad(
             // A controller's kubelet uses the API server on its own host.
             .filter((name) => name !== EXTERNAL_ADDRESS || role === "worker")
             .filter((name) => !name.startsWith(`${WORKER_PROFILES}[`) || name === ownProfile)
-            .filter((name) => defaults !== undefined || cutsOffWorkers(name))
+            .filter((name) => optionsOf({ defaults }).restartsWorkersForSettings || cutsOffWorkers(name))
     );
 }
 

@@ -2,6 +2,7 @@ import { findConflictingDrains } from "../../decide/workloads/concurrent-drains"
 import { waitForOtherOperations } from "../../run/in-flight";
 import type { Operation } from "../../stages/operation";
 import { readDrainShares } from "../../stages/workloads/drain-shares";
+import { optionsOf } from "../../model/defaults";
 
 /**
  * `defaults: "v1"` lets several Nodes drain at once without being asked to, so it also keeps apart the drains of this
@@ -13,7 +14,7 @@ export async function withoutConflictingDrains<T>(
     drain: () => Promise<T>,
 ): Promise<T> {
     const { inputs, drainMemory, nodeName, log } = operation;
-    if (inputs.defaults !== "v1" || drainMemory === undefined) return drain();
+    if (!optionsOf(inputs).followsPoolLimit || drainMemory === undefined) return drain();
     const { runningDrains } = drainMemory;
     // The Node's pods are read again after a wait, because the other drains may have moved pods onto it.
     let shares = await readDrainShares(operation);

@@ -44,6 +44,7 @@ import type { StoredNode } from "../reconcile/session";
 import type { ReconcileRound, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
 import { applyTurn, blockedTurnOf, type BlockedTurn, type QueuedTurn, rolloutQueueOf } from "./rollout-turn";
+import { optionsOf } from "../../model/defaults";
 
 /** Changes of these inputs need the cluster, but not the host. */
 const CLUSTER_ONLY_INPUTS = ["cluster", "lifecycle"];
@@ -205,7 +206,7 @@ export function canUpdateWithoutHost(
  * upgrade or maintenance. It does fail if a change to it is half done.
  */
 function defersOnlyItself({ inputs, state, cluster }: Facts, isInRollout: boolean): boolean {
-    if (inputs.defaults !== "v1" || inputs.role !== "worker") return false;
+    if (!optionsOf(inputs).skipsUnreachableWorkers || inputs.role !== "worker") return false;
     const { node } = findNodeAndMember(state, cluster);
     if (node === undefined) return isInRollout;
     const isHalfDone =

@@ -8,10 +8,11 @@ import type { Run } from "../../run/run";
 import type { NodeOutputs } from "../../state/outputs";
 import { findNewTargetVersion } from "../../state/pending-upgrade";
 import { inputChangesOf } from "./repair";
+import { optionsOf } from "../../model/defaults";
 
 /** Call if an unreachable node misses its upgrade or maintenance. With "v1", the run fails unless it changes another worker. */
 export function requireOtherWorkerChanges(run: Run, olds: NodeOutputs, inputs: NodeInputs): void {
-    if (inputs.defaults !== "v1" || inputs.role !== "worker") return;
+    if (!optionsOf(inputs).failsOnObstacles || inputs.role !== "worker") return;
     const isNewRequest =
         findNewTargetVersion(olds, { ...inputs }) !== undefined ||
         (requestsMaintenance(olds, inputs) && !hasDrift(olds.drift, "maintenance-pending"));

@@ -41,6 +41,7 @@ import type { ReconfigurePlan } from "../service/plan-reconfigure";
 import { settingsRefusal } from "../service/settings-refusal";
 import { loggedStage, onlyIf } from "../stage";
 import { ADDRESS_CHANGE_ADVICE, describeWorkersLeftBehind } from "../../decide/settings/address-change";
+import { optionsOf } from "../../model/defaults";
 
 const ADDRESS_STAGE = "checking the new external address";
 
@@ -88,7 +89,11 @@ export function checkWorkersLeftBehind(operation: HostOperation, config: unknown
         virtualAddresses: virtualAddressesOf(config ?? cluster.config),
     });
     if (what === undefined) return;
-    if (inputs.defaults === undefined || inputs.allowStrandedWorkers || isBelowAny(EXTERNAL_ADDRESS, permittedSettings))
+    if (
+        !optionsOf(inputs).refusesRiskySettings ||
+        inputs.allowStrandedWorkers ||
+        isBelowAny(EXTERNAL_ADDRESS, permittedSettings)
+    )
         return log.warn(`${what}: keep it until you have replaced them`);
     throw settingsRefusal(operation, what, {
         advice: [ADDRESS_CHANGE_ADVICE, nothingChangedNote(operation.wasAlreadyChanged)],
@@ -112,7 +117,7 @@ function checkLateEffects(operation: HostOperation, changes: readonly SettingCha
     }
     if (names.length === 0) return;
     const risk = `${shortList(names)} may change only when k0s's current leader stops, without a check or a rollback`;
-    if (inputs.defaults === undefined || !mayRemoveLeader(operation)) return log.warn(`${risk}. ${advice}`);
+    if (!optionsOf(inputs).refusesRiskySettings || !mayRemoveLeader(operation)) return log.warn(`${risk}. ${advice}`);
     throw settingsRefusal(operation, risk, {
         advice: [`${advice}: keep the cluster's values in this one.`, nothingChangedNote(operation.wasAlreadyChanged)],
     });

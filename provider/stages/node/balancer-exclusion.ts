@@ -2,13 +2,14 @@
 import { BALANCER_EXCLUSION_ANNOTATION, BALANCER_EXCLUSION_LABEL } from "../../decide/host/names";
 import type { NodeObject } from "../../model/cluster";
 import type { Operation } from "../operation";
+import { optionsOf } from "../../model/defaults";
 
 /** Leaves another client's label alone. The annotation comes first, so that a killed run leaves no untracked label. */
 export async function excludeFromBalancers(
     { cluster: { kube }, inputs, kind }: Operation,
     node: NodeObject,
 ): Promise<void> {
-    if (inputs.defaults !== "v1" || kind !== "worker" || BALANCER_EXCLUSION_LABEL in node.labels) return;
+    if (!optionsOf(inputs).leavesCloudBalancers || kind !== "worker" || BALANCER_EXCLUSION_LABEL in node.labels) return;
     await kube.annotateNode(node.name, { [BALANCER_EXCLUSION_ANNOTATION]: "true" });
     await kube.labelNode(node.name, { [BALANCER_EXCLUSION_LABEL]: "true" });
 }

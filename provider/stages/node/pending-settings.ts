@@ -9,6 +9,7 @@ import { findNodeByName } from "../../model/node-lookup";
 import { parseOwner } from "../../model/owner";
 import type { HostOperation } from "../operation";
 import { stage } from "../stage";
+import { optionsOf } from "../../model/defaults";
 
 /** Annotates the managed Nodes, and warns of the nodes that this run does not restart. */
 export const markPendingSettings = stage(
@@ -38,7 +39,7 @@ export const markPendingSettings = stage(
                 "Services stop following their pods until then, so if this run stops early, run `pulumi up` again",
             );
         if (names.some(cutsOffWorkers)) warn(ofOtherStacks, "run `pulumi up --refresh` in the stacks of these workers");
-        else if (inputs.defaults === undefined)
+        else if (!optionsOf(inputs).restartsWorkersForSettings)
             warn(managed, 'change their `restartTriggers`. With `defaults: "v1"`, workers restart in the same run');
     },
     { retriesApi: true },
