@@ -25,6 +25,7 @@ import { failFastIfHostLost } from "./lost-hosts";
 import { type SkippedCandidate, toSkippedCandidate } from "./no-helper";
 import { requireSameCluster, describePinMismatch, type ExpectedClusterPins } from "./same-cluster";
 import { AwayError, type ControllerRequest, findController, type HostOpener } from "./shared-controller";
+import { DATA_DIR } from "../model/flags";
 
 /** Milliseconds per candidate, so that an unresponsive candidate cannot use up the whole deadline. */
 const CANDIDATE_TIMEOUT = 20_000;
@@ -37,7 +38,6 @@ const OTHER_CANDIDATES_TIMEOUT = 8_000;
 const UNRESPONSIVE_TIMEOUT = 250;
 export const TARGET_REASON = "it is the target of this operation";
 const TARGET_ALIAS_REASON = `${TARGET_REASON}, under another address`;
-const DEFAULT_DATA_DIR = "/var/lib/k0s";
 const DEFAULT_K0S_PATH = "/usr/local/bin/k0s";
 
 /** How to inspect candidates, and what a helper must satisfy. */
@@ -234,7 +234,7 @@ export async function connectAndCheckPins(
     controllerRequest: Omit<ControllerRequest, "paths">,
     checkFacts: (facts: HostFacts) => void,
 ): Promise<ClusterConnection> {
-    const { dataDir = DEFAULT_DATA_DIR, k0sPath = DEFAULT_K0S_PATH, openHost, clients } = request;
+    const { dataDir = DATA_DIR, k0sPath = DEFAULT_K0S_PATH, openHost, clients } = request;
     const { host } = controllerRequest.controller;
     const probedController = await failFastIfHostLost(
         // Passing undefined gives the target the full timeout, even if it was declared lost.

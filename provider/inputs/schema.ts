@@ -47,6 +47,7 @@ import {
     validateVariableName,
     validateVariableValue,
 } from "./string-validators";
+import { DATA_DIR } from "../model/flags";
 
 const positiveSeconds = number({ min: 1, expected: "1 second or more" });
 const optionalThreshold = orFalse(number({ min: 0, expected: "0 or more, or false to turn the check off" }));
@@ -234,7 +235,7 @@ const commonInputs: InputDefinitions = {
     k0s: { effect: "store", shape: k0s, fallback: {} },
     upgrade: { effect: "store", shape: oneOf("never", "in-place") },
     registry: { effect: "store", shape: registry, fallback: {} },
-    dataDir: { effect: "replace", shape: text(validateDirectory), fallback: "/var/lib/k0s" },
+    dataDir: { effect: "replace", shape: text(validateDirectory), fallback: DATA_DIR },
     kubeletRootDir: { effect: "replace", shape: text(validateDirectory) },
     installFlags: { effect: "update", shape: list(text(validateInstallFlag)), fallback: [] },
     environment: { effect: "update", shape: map(text(validateVariableValue), validateVariableName), fallback: {} },

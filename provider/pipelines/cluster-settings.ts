@@ -13,7 +13,7 @@ import { namesWithEffect, refuseFixedSettings } from "../model/settings/changes"
 import { inputsBeforeEdit, inputsWithSettings } from "../decide/settings/revert";
 import { listPendingSettings, listSettingsToLoad } from "../decide/settings/workers";
 import { ownershipMarkerOf } from "../decide/state/identity";
-import { lastGoodSettingsOf, settingsOf, settingsWithVariables } from "../decide/tasks/changes";
+import { lastGoodSettingsOf, settingsWithVariables } from "../decide/tasks/changes";
 import { acceptDegradedCommand } from "../model/health";
 import { type OperationRecord, RECONFIGURE } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
@@ -47,6 +47,8 @@ import { ENCRYPTION_STAYS, mayBeCausedBySettings, writeSettings } from "./reconf
 import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
 import { prepareToStop } from "./switch-version";
 import type { UpdateContext } from "./update-checks";
+import { reprobe } from "../stages/reprobe";
+import { settingsOf } from "../decide/host/applied-inputs";
 
 /** Whether the update changes a controller's settings, or finishes such a change. */
 export function changesControllerSettings(
@@ -105,11 +107,7 @@ async function restartController(controller: HostOperation, verify?: Steps<HostO
 }
 
 async function withFreshHostFacts(operation: HostOperation): Promise<HostOperation> {
-    const { target, inputs } = operation;
-    return {
-        ...operation,
-        hostFacts: await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, commandDeadline()),
-    };
+    return { ...operation, hostFacts: await reprobe(operation) };
 }
 
 /**

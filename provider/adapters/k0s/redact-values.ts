@@ -1,5 +1,7 @@
 import type { NodeSettings } from "../../model/host";
 import { splitFlag } from "../../model/flags";
+import type { NodeInputs } from "../../model/inputs";
+import { redactToSingleLine } from "../../model/secrets";
 
 /**
  * Redacts all user-supplied values from a k0s validation error, because Pulumi does not reveal which are secrets. k0s
@@ -12,6 +14,11 @@ export function redactUserValues(
     const userValues = [...installFlags.map((flag) => splitFlag(flag).value), ...collectStrings(k0sConfig)];
     const quotedValues = new Set(userValues.flatMap(valueAndElements).map((text) => JSON.stringify(text)));
     return message.replace(/"(?:[^"\\\n]|\\.)*"/g, (text) => (quotedValues.has(text) ? '"…"' : text));
+}
+
+/** Makes a line of a component's log or status safe to print. */
+export function redactComponentMessage(message: string, inputs: NodeInputs): string {
+    return redactToSingleLine(redactUserValues(message, inputs), inputs);
 }
 
 /** k0s may quote a single element of a list-valued flag. */

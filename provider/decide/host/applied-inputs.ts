@@ -37,17 +37,9 @@ function differingNames(applied: AppliedInputs, settings: NodeSettings): string[
 }
 
 /** The names of the settings that were last applied to the host with other values. */
-export function findUnappliedSettings(
-    host: HostFacts,
-    { owner, installFlags, taints, environment, k0sConfig }: ComparedInputs,
-): string[] {
-    const applied = findAppliedInputs(host, owner);
-    const desired = {
-        installFlags,
-        taints,
-        ...omitUndefined({ k0sConfig, environment: environmentHash(environment) }),
-    };
-    return applied === undefined ? [] : differingNames(applied, desired);
+export function findUnappliedSettings(host: HostFacts, inputs: ComparedInputs): string[] {
+    const applied = findAppliedInputs(host, inputs.owner);
+    return applied === undefined ? [] : differingNames(applied, settingsOf(inputs));
 }
 
 export function unappliedInputDrift(name: string): Drift {
@@ -82,4 +74,8 @@ export function findUnappliedInputs(host: HostFacts, inputs: NodeInputs): Unappl
         ...(hasNewRestartTriggers(inputs, applied.restartTriggers) ? ["restartTriggers"] : []),
     ];
     return names.length === 0 ? undefined : { names, addedPaths };
+}
+
+export function settingsOf({ installFlags, taints, k0sConfig, environment }: ComparedInputs): NodeSettings {
+    return { installFlags, taints, ...omitUndefined({ k0sConfig, environment: environmentHash(environment) }) };
 }

@@ -9,18 +9,11 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { environmentHash } from "../../model/environment";
-import {
-    type HostFacts,
-    type StoredNodeSettings,
-    type NodeSettings,
-    type OperationRecord,
-    RECONFIGURE,
-} from "../../model/host";
+import { type HostFacts, type StoredNodeSettings, type OperationRecord, RECONFIGURE } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import type { TurnKind } from "../../model/rollout-turn";
 import { isContainerdDropIn } from "../../model/upgrade";
-import { findUnappliedSettings, withAppliedSettings } from "../host/applied-inputs";
+import { settingsOf, findUnappliedSettings, withAppliedSettings } from "../host/applied-inputs";
 import { pathsWithChangedContent, findDriftedFiles } from "../host/file-drift";
 import { findDriftedFlags, hasEnvironmentDrift, missingFlags, withoutMissingFlags } from "../host/flag-drift";
 import { findFailingProcesses } from "../host/processes";
@@ -176,8 +169,4 @@ export function joinRecordOf(host: HostFacts): OperationRecord | undefined {
 /** Adds the environment's variables, which a rollback needs. `settingsOf` includes only their hash. */
 export function settingsWithVariables(inputs: NodeInputs): StoredNodeSettings {
     return { ...settingsOf(inputs), variables: inputs.environment };
-}
-
-export function settingsOf({ installFlags, taints, k0sConfig, environment }: NodeInputs): NodeSettings {
-    return { installFlags, taints, ...omitUndefined({ k0sConfig, environment: environmentHash(environment) }) };
 }

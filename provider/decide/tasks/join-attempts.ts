@@ -7,7 +7,8 @@ import type { HostFacts, NodeSettings, OperationRecord, StoredNodeSettings } fro
 import type { NodeInputs } from "../../model/inputs";
 import { hasNewRestartTriggers, restartTriggersHash } from "../../model/restart-triggers";
 import { ownershipMarkerOf } from "../state/identity";
-import { joinRecordOf, settingsOf } from "./changes";
+import { joinRecordOf } from "./changes";
+import { settingsOf } from "../host/applied-inputs";
 
 /** A join also records the inputs that an update compares with the state, because a killed create has no state. */
 export function joinSettingsOf(inputs: NodeInputs): NodeSettings {

@@ -1,4 +1,4 @@
-import { redactUserValues } from "../../adapters/k0s/redact-values";
+import { redactComponentMessage } from "../../adapters/k0s/redact-values";
 import { bestEffort } from "../../basics/best-effort";
 import { clusterHealthOf, findHarm } from "../../decide/settings/cluster-checks";
 import { collectReasons, failingChecks } from "../../decide/state/health";
@@ -6,7 +6,6 @@ import { type Facts, ownHostOf } from "../../decide/tasks/facts";
 import { listDisabledComponents } from "../../model/flags";
 import type { NodeHealth } from "../../model/health";
 import { findNodeByName } from "../../model/node-lookup";
-import { redactToSingleLine } from "../../model/secrets";
 import { lookUpService, observeCluster } from "../../stages/health/observe-cluster";
 import { checkExternalApiAddress } from "./api-servers";
 import type { Session } from "./session";
@@ -45,5 +44,5 @@ async function checkClusterComponents({ run, cluster, target }: Session, facts: 
     ]);
     return results
         .flatMap((health = {}) => collectReasons(health))
-        .map((reason) => redactToSingleLine(redactUserValues(reason, inputs), inputs));
+        .map((reason) => redactComponentMessage(reason, inputs));
 }

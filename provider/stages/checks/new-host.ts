@@ -2,11 +2,10 @@
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { HostChangedError } from "../../basics/errors";
 import { withExistingNodeName } from "../../decide/host/names";
-import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { HostOperation, InstallContext, HostContext } from "../operation";
 import { stageValue, loggedStage, withWarning } from "../stage";
-import { commandDeadline } from "../timing";
+import { reprobe } from "../reprobe";
 
 const CLOUD_INIT_STAGE = "waiting for cloud-init";
 
@@ -16,7 +15,7 @@ export const waitForCloudInit = loggedStage(
     ({ timeouts }) => timeouts.connect,
     async (context: HostContext, deadline: Deadline) => {
         const poll = async (): Promise<PollResult<boolean>> => {
-            const isRunning = (await probeHost(context)).runsCloudInit === true;
+            const isRunning = (await reprobe(context)).runsCloudInit === true;
             return isRunning && !deadline.expired ? { pendingReason: "it is still running" } : { done: !isRunning };
         };
         const hasFinished = await waitFor({
@@ -42,7 +41,7 @@ export async function replanIfHostRenamed(
 ): Promise<void> {
     const { allowsHostRename = false, inputs, hostFacts } = context;
     if (!allowsHostRename || inputs.hooks.beforeAdd.length === 0) return;
-    const { hostName } = await probeHost(context);
+    const { hostName } = await reprobe(context);
     if (hostName === hostFacts.hostName) return;
     throw new HostChangedError({
         stage: "running beforeAdd",
@@ -58,15 +57,11 @@ export async function replanIfHostRenamed(
  */
 export async function pinCheckedNodeName(operation: InstallContext): Promise<NodeInputs> {
     const { inputs, hostFacts, nodeName, log } = operation;
-    const currentFacts = await probeHost(operation);
+    const currentFacts = await reprobe(operation);
     const pinnedInputs = withExistingNodeName(inputs, currentFacts, nodeName);
     if (pinnedInputs !== inputs && currentFacts.hostName !== hostFacts.hostName) {
         const what = `the host was renamed to ${currentFacts.hostName} during the join, but its Node is called ${nodeName}`;
         log.warn(`${what}; set \`nodeName\` if a cloud provider needs the other name`);
     }
     return pinnedInputs;
-}
-
-function probeHost({ target, inputs }: HostContext): Promise<HostFacts> {
-    return target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, commandDeadline());
 }

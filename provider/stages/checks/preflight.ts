@@ -6,6 +6,7 @@ import type { HostFacts } from "../../model/host";
 import type { InstallContext, HostContext } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
+import { reprobe } from "../reprobe";
 
 /**
  * The input of the preflight checks. `cluster.kube` is optional, so that a host can be checked before its cluster
@@ -67,6 +68,6 @@ export async function measureHostClock(
 ): Promise<{ readonly host: HostFacts; readonly clockReading?: ClockReading }> {
     if (inputs.preflight.maxClockSkew === false) return { host: hostFacts };
     const beforeProbe = kube.now();
-    const { clock } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
+    const { clock } = await reprobe({ target, inputs }, deadline);
     return { host: { ...hostFacts, clock }, clockReading: { beforeProbe, afterProbe: kube.now() } };
 }

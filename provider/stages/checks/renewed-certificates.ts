@@ -1,7 +1,7 @@
 import { bestEffort } from "../../basics/best-effort";
 import { unrenewedWarning } from "../../decide/state/certificates";
 import type { HostOperation } from "../operation";
-import { commandDeadline } from "../timing";
+import { reprobe } from "../reprobe";
 
 /**
  * Warns if a controller's restart did not renew its certificates. This is not an error, because the user may have
@@ -9,8 +9,7 @@ import { commandDeadline } from "../timing";
  */
 export async function warnUnlessCertsRenewed({ kind, target, inputs, hostFacts, log }: HostOperation): Promise<void> {
     if (kind !== "controller" || hostFacts.certificates === undefined) return;
-    const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
-    const factsAfterRestart = await bestEffort(target.probe(paths, commandDeadline()));
+    const factsAfterRestart = await bestEffort(reprobe({ target, inputs }));
     const warning = factsAfterRestart
         ? unrenewedWarning(hostFacts, factsAfterRestart)
         : "could not check that the certificates were renewed";

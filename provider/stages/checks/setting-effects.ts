@@ -6,7 +6,7 @@ import { virtualAddressesOf } from "../../adapters/k0s/network";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import { bestEffort } from "../../basics/best-effort";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { nothingChangedNote, CommandError } from "../../basics/errors";
+import { CommandError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { sampleAddress } from "../../cluster/external-address";
 import { readClusterWideConfig } from "../../cluster/startup-config";
@@ -61,10 +61,7 @@ export function checkSettingEffects(operation: HostOperation, plan: ReconfigureP
             operation,
             `MKE's operator owns the ClusterConfig object, and would overwrite ${shortList(clusterWide)}`,
             {
-                advice: [
-                    "Change the setting in the MkeConfig (`mkectl apply`) instead of `k0sConfig`.",
-                    nothingChangedNote(operation.wasAlreadyChanged),
-                ],
+                advice: "Change the setting in the MkeConfig (`mkectl apply`) instead of `k0sConfig`.",
             },
         );
     }
@@ -95,9 +92,7 @@ export function checkWorkersLeftBehind(operation: HostOperation, config: unknown
         isBelowAny(EXTERNAL_ADDRESS, permittedSettings)
     )
         return log.warn(`${what}: keep it until you have replaced them`);
-    throw settingsRefusal(operation, what, {
-        advice: [ADDRESS_CHANGE_ADVICE, nothingChangedNote(operation.wasAlreadyChanged)],
-    });
+    throw settingsRefusal(operation, what, { advice: ADDRESS_CHANGE_ADVICE });
 }
 
 /**
@@ -111,15 +106,13 @@ function checkLateEffects(operation: HostOperation, changes: readonly SettingCha
     const enablesBalancer = names.includes(LOCAL_BALANCER_ENABLED) && apiAccessOf(inputs.k0sConfig) === "node-local";
     if (enablesBalancer && clusterFacts.nodes.some((node) => isWorker(node, clusterFacts))) {
         const what = `${LOCAL_BALANCER} cannot be enabled while controllers join or leave: kube-proxy would lose the API on the workers`;
-        throw settingsRefusal(operation, what, {
-            advice: [`${advice}.`, nothingChangedNote(operation.wasAlreadyChanged)],
-        });
+        throw settingsRefusal(operation, what, { advice: `${advice}.` });
     }
     if (names.length === 0) return;
     const risk = `${shortList(names)} may change only when k0s's current leader stops, without a check or a rollback`;
     if (!optionsOf(inputs).refusesRiskySettings || !mayRemoveLeader(operation)) return log.warn(`${risk}. ${advice}`);
     throw settingsRefusal(operation, risk, {
-        advice: [`${advice}: keep the cluster's values in this one.`, nothingChangedNote(operation.wasAlreadyChanged)],
+        advice: `${advice}: keep the cluster's values in this one.`,
     });
 }
 
@@ -131,10 +124,7 @@ function mayRemoveLeader({ clusterFacts, inputs, departures }: HostOperation): b
 
 function requireNoFixedChange(operation: HostOperation, changes: readonly SettingChange[]): void {
     const refusal = refuseFixedSettings(changes, operation.permittedSettings);
-    if (refusal !== undefined)
-        throw settingsRefusal(operation, refusal.what, {
-            advice: [refusal.advice, nothingChangedNote(operation.wasAlreadyChanged)],
-        });
+    if (refusal !== undefined) throw settingsRefusal(operation, refusal.what, { advice: refusal.advice });
 }
 
 /**
@@ -188,10 +178,7 @@ export const checkNewExternalAddress = onlyIf(
                 )
                     return { done: undefined };
                 if (!isDryRun && !deadline.expired) return { pendingReason: what };
-                const advice = [
-                    "Correct the address, or register the controllers with its load balancer.",
-                    nothingChangedNote(operation.wasAlreadyChanged),
-                ];
+                const advice = "Correct the address, or register the controllers with its load balancer.";
                 throw settingsRefusal(operation, what, { stage: ADDRESS_STAGE, advice });
             };
             return waitFor({

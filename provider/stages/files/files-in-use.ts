@@ -12,7 +12,6 @@ import {
 } from "../../adapters/k0s/file-references";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import { referencesInFlags } from "../../decide/host/reset-files";
 import { workerProfileOf } from "../../decide/host/worker-config";
 import { k0sUnitOf } from "../../decide/state/scenario";
@@ -25,6 +24,7 @@ import { readPlannedArguments, type ReconfigurePlan } from "../service/plan-reco
 import { commandDeadline } from "../timing";
 import { findObsoleteFiles } from "./managed-files";
 import { findFileReferences } from "./referenced-files";
+import { settingsRefusal } from "../service/settings-refusal";
 
 type Files = NodeInputs["files"];
 /** A file's `path`, and the setting or file that refers to it (`from`). */
@@ -56,7 +56,7 @@ export async function requireReferencedFiles(
     if (missing.length === 0) return;
     const what = `k0s.yaml ${config ? "would refer" : "refers"} to missing files: ${describeReferences(missing)}`;
     const advice = config ? "Create them on this host or revert the change" : RESTORE_FILES_ADVICE;
-    throw settingsRefusedError(operation, what, `${advice}, then run \`pulumi up\` again.`);
+    throw settingsRefusal(operation, what, { advice: `${advice}, then run \`pulumi up\` again.` });
 }
 
 /** Refuses if the settings that result from `plan` name a file that the update deletes. */
@@ -81,11 +81,10 @@ export async function requireFilesUnreferenced(
     if (brokenReferences.length === 0) return;
     const inheritedFieldAdvice =
         ' A field that is dropped from `k0sConfig` stays while the helper controller has it, so override it instead, for example with "".';
-    throw settingsRefusedError(
-        operation,
-        `the update would delete files that k0s still needs: ${describeReferences(brokenReferences)}`,
-        `Keep them in \`files\`, or change these settings in the same run.${kind === "controller" ? inheritedFieldAdvice : ""}`,
-    );
+    const what = `the update would delete files that k0s still needs: ${describeReferences(brokenReferences)}`;
+    throw settingsRefusal(operation, what, {
+        advice: `Keep them in \`files\`, or change these settings in the same run.${kind === "controller" ? inheritedFieldAdvice : ""}`,
+    });
 }
 
 /** Every word of the arguments, to be compared with known paths. */
@@ -107,11 +106,10 @@ export function requireFlagFilesKept(operation: InstallContext): void {
     const lostPaths = findObsoleteFiles(operation, {}).filter((path) => !copied.some((file) => file.path === path));
     const brokenReferences = possiblePathsIn(inputs.installFlags).filter(({ path }) => lostPaths.includes(path));
     if (brokenReferences.length === 0) return;
-    throw settingsRefusedError(
-        operation,
-        `the retry would delete files that k0s still needs: ${describeReferences(brokenReferences)}`,
-        "Keep them in `files`, or change `installFlags` in the same run.",
-    );
+    const what = `the retry would delete files that k0s still needs: ${describeReferences(brokenReferences)}`;
+    throw settingsRefusal(operation, what, {
+        advice: "Keep them in `files`, or change `installFlags` in the same run.",
+    });
 }
 
 /** The kubelet's flags that name an input file. */
@@ -221,18 +219,4 @@ function tryParseYaml(content: string): unknown {
 
 function describeReferences(references: readonly Reference[]): string {
     return references.map(({ path, from }) => `${path} (${from})`).join(", ");
-}
-
-function settingsRefusedError(
-    { target, wasAlreadyChanged }: InstallContext,
-    what: string,
-    advice: string,
-): RefusedError {
-    return new RefusedError({
-        stage: "comparing k0s settings",
-        host: target.address,
-        what,
-        advice: [advice, nothingChangedNote(wasAlreadyChanged)],
-        topic: "k0s-settings",
-    });
 }

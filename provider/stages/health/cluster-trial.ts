@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { HostView } from "../../adapters/host";
-import { redactUserValues } from "../../adapters/k0s/redact-values";
+import { redactComponentMessage } from "../../adapters/k0s/redact-values";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
@@ -23,9 +23,7 @@ import {
 } from "../../decide/settings/cluster-checks";
 import { collectReasons, failingChecks, nonPassingChecks } from "../../decide/state/health";
 import { ownershipMarkerOf } from "../../decide/state/identity";
-import { settingsOf } from "../../decide/tasks/changes";
 import { ACCEPT_DEGRADED_ENV, type NodeHealth, filterHealth } from "../../model/health";
-import { redactToSingleLine } from "../../model/secrets";
 import { isHealthWaived } from "../node/node-host";
 import type { HostOperation } from "../operation";
 import { stopDroppedTakeovers } from "../service/helm-takeovers";
@@ -33,6 +31,7 @@ import { loggedStage, nothingToDo, stage, stageValue, withWarning } from "../sta
 import type { ObservationScope } from "./observe-cluster";
 import { observeTrial } from "./observe-trial";
 import { MAX_SOURCE_HOSTS, findSourceHost } from "./traffic";
+import { settingsOf } from "../../decide/host/applied-inputs";
 
 const STAGE = "verifying the cluster";
 /** The following are milliseconds. A new leader applies its manifests, and their pods are replaced, within this time. */
@@ -241,7 +240,7 @@ function watchCluster(
 
 function describe({ inputs }: HostOperation, reasons: readonly string[]): string {
     return shortList(
-        reasons.map((reason) => redactToSingleLine(redactUserValues(reason, inputs), inputs)),
+        reasons.map((reason) => redactComponentMessage(reason, inputs)),
         undefined,
         "; ",
     );

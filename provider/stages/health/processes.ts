@@ -1,5 +1,5 @@
 /** Checks the processes that k0s supervises on a controller (safety.md 39). */
-import { redactUserValues } from "../../adapters/k0s/redact-values";
+import { redactComponentMessage } from "../../adapters/k0s/redact-values";
 import { bestEffort } from "../../basics/best-effort";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
@@ -8,11 +8,11 @@ import { analyzeK0sLog } from "../../decide/host/k0s-log";
 import { describeFailingProcess, findFailingProcesses } from "../../decide/host/processes";
 import { acceptDegradedAdvice } from "../../model/health";
 import type { SupervisedProcess } from "../../model/host";
-import { redactToSingleLine } from "../../model/secrets";
 import { isHealthWaived } from "../node/node-host";
 import type { HostOperation, Operation } from "../operation";
 import { onlyIf, stage, withWarning, type Outcome } from "../stage";
 import { commandDeadline } from "../timing";
+import { reprobe } from "../reprobe";
 
 const STAGE = "checking the controller's processes";
 /** Milliseconds. k0s starts these processes within seconds of its API server, which is ready by now. */
@@ -48,10 +48,8 @@ export const waitForProcesses = onlyIf(
     ),
 );
 
-async function probeFailingProcesses({ target, inputs }: Controller): Promise<SupervisedProcess[]> {
-    return findFailingProcesses(
-        await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, commandDeadline()),
-    );
+async function probeFailingProcesses(controller: Controller): Promise<SupervisedProcess[]> {
+    return findFailingProcesses(await reprobe(controller));
 }
 
 async function failingProcessError(
@@ -65,7 +63,7 @@ async function failingProcessError(
         stage: STAGE,
         host: target.address,
         what: failing.map(describeFailingProcess).join("; "),
-        output: errors.map((line) => redactToSingleLine(redactUserValues(line, inputs), inputs)).join("\n"),
+        output: errors.map((line) => redactComponentMessage(line, inputs)).join("\n"),
         advice: [
             "Correct its arguments in `k0sConfig`; set one to `null` to remove it from k0s.yaml.",
             acceptDegradedAdvice(nodeName),

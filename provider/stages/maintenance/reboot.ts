@@ -11,6 +11,7 @@ import {
 import type { HostOperation } from "../operation";
 import { stageValue, loggedStage, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
+import { reprobe } from "../reprobe";
 
 const CHECK_STAGE = "checking whether a reboot is required";
 const WAIT_STAGE = "waiting for the host to reboot";
@@ -89,7 +90,7 @@ async function checkBoot(
     { target, inputs, hostFacts }: HostOperation,
     deadline: Deadline,
 ): Promise<PollResult<string>> {
-    const { bootId } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
+    const { bootId } = await reprobe({ target, inputs }, deadline);
     if (bootId === undefined || bootId === hostFacts.bootId) return { pendingReason: "the host has not gone down yet" };
     return { done: `boot ID ${bootId}` };
 }

@@ -8,13 +8,14 @@ import { throwIfNodeRenamed } from "../node/wait-for-node";
 import type { HostOperation } from "../operation";
 import { stageValue, stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";
+import { reprobe } from "../reprobe";
 
 export const refreshHostFacts = stage(
     "probing the host again",
     CHECK_SECONDS,
     async (operation: HostOperation, deadline: Deadline) => {
         const { target, inputs } = operation;
-        const hostFacts = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
+        const hostFacts = await reprobe({ target, inputs }, deadline);
         throwIfNodeRenamed(Object.assign(operation, { hostFacts }));
     },
 );

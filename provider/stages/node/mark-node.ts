@@ -28,6 +28,7 @@ import { blankLeftoverToken } from "../service/install-service";
 import { loggedStage, nothingToDo, type Outcome, stage, onlyIf } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { MACHINE_ANNOTATION } from "../../model/node-identity";
+import { reprobe } from "../reprobe";
 
 const TAINT_ATTEMPTS = 5;
 
@@ -84,8 +85,7 @@ async function applyNodeMetadata(operation: HostOperation, deadline: Deadline, k
 
 /** The API server this node's kubelet uses, from the host itself: `https://10.0.0.1:6443`. */
 async function readApiServer({ target, inputs }: HostOperation, deadline: Deadline): Promise<string | undefined> {
-    const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
-    return (await target.probe(paths, deadline)).apiServer;
+    return (await reprobe({ target, inputs }, deadline)).apiServer;
 }
 
 export const reconcileLabels = loggedStage("reconciling labels", COMMAND_SECONDS, applyLabels, { retriesApi: true });

@@ -13,6 +13,7 @@ import type { NodeObject } from "../../model/cluster";
 import { type PodNetwork, KUBE_ROUTER_CONFIG_PATH } from "../../model/pod-network";
 import { nothingToDo, type Outcome, withWarning } from "../stage";
 import type { NodeHealthContext, PodWaitOptions } from "./node-host";
+import { reprobe } from "../reprobe";
 
 /** The controller manager assigns pod CIDRs after the Node has registered. */
 export function checkPodCidrsAssigned(node: NodeObject): PollResult<NodeObject> {
@@ -30,10 +31,7 @@ export async function repairPodNetwork(
     wait: PodWaitOptions,
 ): Promise<Outcome> {
     const { target, inputs } = host;
-    const { podNetwork } = await target.probe(
-        { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath },
-        wait.deadline,
-    );
+    const { podNetwork } = await reprobe({ target, inputs }, wait.deadline);
     const drift = podNetworkDrift(podNetwork, node);
     if (drift.length === 0) return nothingToDo("the host agrees with its Node");
     const outdatedNetwork = findStaleNetwork(podNetwork, node);

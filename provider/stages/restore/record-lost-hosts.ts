@@ -4,6 +4,7 @@ import { withLostHosts } from "../../model/lost-hosts";
 import type { HostContext } from "../operation";
 import { nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
+import { reprobe } from "../reprobe";
 
 /**
  * When restoring a cluster from a backup, the user can declare hosts permanently lost, for example c2 and c3. The
@@ -17,8 +18,7 @@ export const recordLostHosts = stage(
     COMMAND_SECONDS,
     async ({ target, inputs }: HostContext, lostHosts: readonly string[], deadline: Deadline) => {
         if (lostHosts.length === 0) return nothingToDo("no host was declared gone");
-        const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
-        const marker = ownershipMarkerOf(await target.probe(paths, deadline));
+        const marker = ownershipMarkerOf(await reprobe({ target, inputs }, deadline));
         if (marker === undefined) return nothingToDo("no resource owns the host");
         await target.writeMarker(withLostHosts(marker, lostHosts), deadline);
         return undefined;

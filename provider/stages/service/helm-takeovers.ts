@@ -1,6 +1,5 @@
 /** Keeps k0s from uninstalling a Helm release when an edit is undone. decide/settings/takeovers.ts has the rules. */
 import { bestEffort } from "../../basics/best-effort";
-import { nothingChangedNote } from "../../basics/errors";
 import { shellQuoteIfNeeded } from "../../basics/shell";
 import { readStartupConfig } from "../../cluster/startup-config";
 import { type ChartEdit, type TakeoverPlan, decideTakeoverEnd, planTakeover } from "../../decide/settings/takeovers";
@@ -12,6 +11,7 @@ import { onlyIf, stage } from "../stage";
 import { commandDeadline } from "../timing";
 import { settingsRefusal } from "./settings-refusal";
 import { isCancelled } from "../../basics/cancel-scope";
+import { reprobe } from "../reprobe";
 
 interface Takeover extends ChartEdit, TakeoverPlan {
     readonly chart: ChartObject | undefined;
@@ -34,9 +34,7 @@ async function planTakeovers(operation: HostOperation, edits: readonly ChartEdit
         if (plan.action === "refuse") {
             const what = `the Helm release ${formatRelease(release)} has the status ${history.at(-1)?.status ?? ""}, so k0s would UNINSTALL it instead of taking it over`;
             const advice = `Repair it with \`helm upgrade\` or \`${helmCommand("rollback", release)}\`, or uninstall it if its data may go.`;
-            throw settingsRefusal(operation, what, {
-                advice: [advice, nothingChangedNote(operation.wasAlreadyChanged)],
-            });
+            throw settingsRefusal(operation, what, { advice });
         }
         takeovers.push({ ...edit, ...plan, chart });
     }
@@ -140,7 +138,7 @@ export async function settleTakeovers(operation: HostOperation): Promise<void> {
 
 /** The configuration whose charts the controller applies when it leads. Undefined if k0s may still run with another. */
 async function readLoadedConfig({ target, inputs, cluster }: HostOperation): Promise<unknown> {
-    const facts = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, commandDeadline());
+    const facts = await reprobe({ target, inputs });
     if (ownershipMarkerOf(facts)?.operation?.restart === true) return undefined;
     if (usesDynamicConfig(facts.units.controller?.args ?? [])) return cluster.kube.dynamicConfig();
     return (await readStartupConfig(target, commandDeadline())).config;

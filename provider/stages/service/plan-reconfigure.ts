@@ -20,7 +20,7 @@ import type { SettingSources } from "../../model/settings/values";
 import { type ChartEdit, listChartEdits } from "../../decide/settings/takeovers";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { planFlagsChange, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
-import { settingsOf, lastGoodSettingsOf } from "../../decide/tasks/changes";
+import { lastGoodSettingsOf } from "../../decide/tasks/changes";
 import { isJoinRestartTriggered, joinSettingsOf } from "../../decide/tasks/join-attempts";
 import { environmentHash } from "../../model/environment";
 import { unchangeableFlags, mergeUnitArgs } from "../../decide/host/unit-flags";
@@ -36,6 +36,7 @@ import { type EnvironmentPlan, planEnvironment } from "./environment";
 import type { FileContent, FilePlan, PlannedContent } from "./file-content";
 import { configEditOf, planConfigChange, planDynamicConfig } from "./plan-config";
 import { settingsRefusal } from "./settings-refusal";
+import { settingsOf } from "../../decide/host/applied-inputs";
 
 /**
  * A temporary copy of the new k0s.yaml, for k0s to validate. It is in /run, so a leftover disappears at the next boot.

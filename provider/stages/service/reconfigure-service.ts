@@ -21,6 +21,7 @@ import { writeOrDeleteFile, type PlannedContent } from "./file-content";
 import type { ReconfigurePlan } from "./plan-reconfigure";
 import { loggedStage, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
+import { reprobe } from "../reprobe";
 
 const RESTART_STAGE = "restarting k0s";
 
@@ -155,7 +156,7 @@ export async function isRollbackQuorumSafe(operation: HostOperation, deadline: D
     if (kind === "worker") return true;
     // With one or two members, there is no quorum without this controller, so any restart interrupts etcd anyway.
     if (clusterFacts.members.length <= 2) return true;
-    const { status } = await target.probe({ dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath }, deadline);
+    const { status } = await reprobe({ target, inputs }, deadline);
     // If k0s does not respond, this controller is already down, and a restart costs nothing.
     if (status.state !== "responding") return true;
     const { members } = await readCluster(cluster, {}, deadline);

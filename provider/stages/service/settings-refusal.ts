@@ -1,9 +1,9 @@
 import { type ErrorDetails, RefusedError, nothingChangedNote } from "../../basics/errors";
-import type { HostOperation } from "../operation";
+import type { InstallContext } from "../operation";
 
 /** Refuses new k0s settings before they are written. */
 export function settingsRefusal(
-    { target, wasAlreadyChanged }: HostOperation,
+    { target, wasAlreadyChanged }: InstallContext,
     what: string,
     details: Partial<ErrorDetails> = {},
 ): RefusedError {
@@ -11,8 +11,8 @@ export function settingsRefusal(
         stage: "comparing k0s settings",
         host: target.address,
         what,
-        advice: nothingChangedNote(wasAlreadyChanged),
         topic: "k0s-settings",
         ...details,
+        advice: [details.advice, nothingChangedNote(wasAlreadyChanged)],
     });
 }

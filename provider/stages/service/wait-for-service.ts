@@ -11,6 +11,7 @@ import { waitWithDiagnosis } from "./wait-with-diagnosis";
 import { restartK0s } from "./install-service";
 import { failIfCrashLooping } from "./crash-loop";
 import { loggedStage, stage } from "../stage";
+import { reprobe } from "../reprobe";
 
 const STAGE = "waiting for k0s";
 /** k0s counts as crash looping after this many automatic restarts. An explicit start resets systemd's counter. */
@@ -44,14 +45,13 @@ async function waitUntilResponding(
     deadline: Deadline,
 ): Promise<void> {
     const { target, inputs, kind } = operation;
-    const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath };
     await recordStateBeforeKubelet(operation, deadline);
     await waitWithDiagnosis<true>(operation, {
         stage: STAGE,
         deadline,
         ...options,
         poll: async () => {
-            const { status } = await target.probe(paths, deadline);
+            const { status } = await reprobe({ target, inputs }, deadline);
             if (status.state !== "responding") {
                 await failIfCrashLooping(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
                 return { pendingReason: `k0s is not responding: ${status.reason}` };

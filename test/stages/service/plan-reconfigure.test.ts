@@ -3,7 +3,6 @@ import { describe, it } from "mocha";
 import type { Host } from "../../../provider/adapters/host";
 import { Deadline } from "../../../provider/basics/deadline";
 import { CommandError } from "../../../provider/basics/errors";
-import { settingsOf } from "../../../provider/decide/tasks/changes";
 import { environmentHash } from "../../../provider/model/environment";
 import type { HostFacts, NodeSettings } from "../../../provider/model/host";
 import { writeEnvironment } from "../../../provider/stages/service/environment";
@@ -21,6 +20,7 @@ import {
     type OperationFixture,
     type OperationFixtureOptions,
 } from "../../world/support/fake-operation";
+import { settingsOf } from "../../../provider/decide/host/applied-inputs";
 
 const FILE = "/etc/systemd/system/k0sworker.service";
 const NOTHING: NodeSettings = { installFlags: [], taints: [] };
