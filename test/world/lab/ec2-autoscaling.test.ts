@@ -47,18 +47,18 @@ describeExample({ name: "ec2-autoscaling" }, (lab) => {
         });
     }
 
-    async function terminateGroup(): Promise<void> {
-        const workers = (await lab().account.instances()).filter(isInGroup);
-        terminated.push(...workers);
-        for (const worker of workers) await terminate(lab(), worker);
+    async function terminateWorker(): Promise<void> {
+        const worker = (await lab().account.instances()).find(isInGroup) ?? assert.fail("the group is empty");
+        terminated.push(worker);
+        await terminate(lab(), worker);
     }
 
-    /** Terminates the group's instances once a fourth controller has joined. */
+    /** Terminates a worker once a fourth controller has joined. */
     async function terminateDuringRun(): Promise<void> {
         await eventually(600, async () =>
             assert.ok((await listObjects(nodes.controllers[0], "etcdmembers")).length > 3),
         );
-        await terminateGroup();
+        await terminateWorker();
     }
 
     /** The example has no cloud controller manager, so the Nodes of terminated instances remain. */
@@ -69,7 +69,7 @@ describeExample({ name: "ec2-autoscaling" }, (lab) => {
 
     before("configures the stack, with kube-router and controllers without pods", async () => {
         await configureZones(lab());
-        await lab().stack.engine.configure({ minWorkers: "1" });
+        await lab().stack.engine.configure({ minWorkers: "2" });
         lab().stack.addInputs({
             MkeControlPlane: {
                 ...WITHOUT_PODS,
@@ -80,16 +80,16 @@ describeExample({ name: "ec2-autoscaling" }, (lab) => {
         });
     });
 
-    it("creates a cluster that the group's instance joins", async () => {
+    it("creates a cluster that the group's instances join", async () => {
         await lab().stack.pulumi("up");
-        await assertCluster(1);
+        await assertCluster(2);
     });
 
     it("previews no change after a refresh", () => refreshAndExpectNoChanges(lab()));
 
     it("joins the successor of a terminated instance", async () => {
-        await terminateGroup();
-        await waitForWorkers(1);
+        await terminateWorker();
+        await waitForWorkers(2);
     });
 
     it("replaces all controllers in one up, during which another instance is terminated, and keeps the token", async () => {
@@ -102,7 +102,7 @@ describeExample({ name: "ec2-autoscaling" }, (lab) => {
         await withoutFailedRequest(lab(), old[0], async () => {
             [replacement] = await Promise.all([stack.pulumi("up"), terminateDuringRun()]);
         });
-        await assertCluster(1);
+        await assertCluster(2);
         await assertErasedAndTerminated(lab(), old);
         await assertTargets(lab(), nodes);
         assert.deepEqual(await expiry(), expiryBefore);
@@ -111,8 +111,8 @@ describeExample({ name: "ec2-autoscaling" }, (lab) => {
     it("waits for the balancer once for all three old controllers", () => assertDelayPaidOnce(replacement));
 
     it("joins another instance through the new controllers", async () => {
-        await lab().account.scale(nodes.workers[0]?.autoScalingGroup ?? assert.fail("there is no group"), 2);
-        await assertCluster(2);
+        await lab().account.scale(nodes.workers[0]?.autoScalingGroup ?? assert.fail("there is no group"), 3);
+        await assertCluster(3);
     });
 
     it("keeps encrypted backups outside the instances", () => assertEncryptedBackups(lab()));
