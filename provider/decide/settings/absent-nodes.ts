@@ -1,8 +1,12 @@
 /** Keeps the Nodes that do not count, and their pods, from failing the trial of new settings or excusing a failure. */
 import { shortList } from "../../basics/text";
-import type { NodeObject } from "../../model/cluster";
+import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { DaemonSet, SystemPod, SystemRollout } from "../../model/system-pods";
 import { shouldRunOnNode } from "../state/system-pods";
+import type { SettingChange } from "../../model/settings/changes";
+import { isBelowAny } from "../../model/settings/table";
+import { hasHeartbeat } from "../state/liveness";
+import { unmanagedWorkers } from "../state/other-nodes";
 
 export interface AbsentNodes {
     /** NotReady Nodes that do not count. */
@@ -29,4 +33,25 @@ export function withoutAbsentPods(rollout: SystemRollout, { nodes, pods, daemonS
     const names = shortList(absent.map(({ name }) => name));
     const hint = `NotReady Nodes hold it up (${names}): if their machines are gone, run \`kubectl delete node\``;
     return { ...rollout, waitsFor: `${rollout.waitsFor}; ${hint}` };
+}
+
+/** The settings from which k0s builds its DaemonSets. */
+const DAEMON_SET_SETTINGS = [
+    "spec.network.kubeProxy",
+    "spec.network.kuberouter",
+    "spec.network.calico",
+    "spec.konnectivity",
+    "spec.images",
+];
+
+/** Only a warning, because not every value changes a pod template, and a cloud controller manager may delete the Nodes. */
+export function forecastStalledRollout(changes: readonly SettingChange[], cluster: ClusterFacts): string[] {
+    const names = changes.map(({ name }) => name).filter((name) => isBelowAny(name, DAEMON_SET_SETTINGS));
+    if (names.length === 0) return [];
+    const silent = unmanagedWorkers(cluster).filter((node) => !node.ready && !hasHeartbeat(node, cluster));
+    if (silent.length === 0) return [];
+    return [
+        `${shortList(names)} is rolled back if silent Nodes (${shortList(silent.map(({ name }) => name))}) pause the rollout of a DaemonSet: ` +
+            "if their machines are gone, run `kubectl delete node` first",
+    ];
 }

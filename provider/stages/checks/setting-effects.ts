@@ -42,6 +42,7 @@ import { settingsRefusal } from "../service/settings-refusal";
 import { loggedStage, onlyIf } from "../stage";
 import { ADDRESS_CHANGE_ADVICE, describeWorkersLeftBehind } from "../../decide/settings/address-change";
 import { optionsOf } from "../../model/defaults";
+import { forecastStalledRollout } from "../../decide/settings/absent-nodes";
 
 const ADDRESS_STAGE = "checking the new external address";
 
@@ -70,7 +71,8 @@ export function checkSettingEffects(operation: HostOperation, plan: ReconfigureP
     // If only the host has another address, the update undoes a manual edit or an interrupted run.
     if (plan.config !== undefined && changesAddress(plan.changes) && changesAddress(declared))
         checkWorkersLeftBehind(operation, parseK0sYaml(plan.config.content));
-    for (const warning of plan.warnings) operation.log.warn(warning);
+    for (const warning of [...plan.warnings, ...forecastStalledRollout(plan.changes, operation.clusterFacts)])
+        operation.log.warn(warning);
 }
 
 function changesAddress(changes: readonly SettingChange[]): boolean {
