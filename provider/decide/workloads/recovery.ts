@@ -6,6 +6,7 @@ import type { NodeObject } from "../../model/cluster";
 import {
     type DisruptionBudget,
     type DrainRecord,
+    hasFinished,
     isBuiltIn,
     type ObservedWorkload,
     type PreJoinRecord,
@@ -157,8 +158,9 @@ function findPodToBlame(
     return podsWithCause("starting", "unschedulable")[0] ?? blockedByDrain[0];
 }
 
+/** A pod that has exited does not count: the deletion of its Node would not bring its replacement any closer. */
 function isOnLeavingNode(pod: WorkloadPod, { nodeName, isRemoval }: DrainContext): boolean {
-    return isRemoval === true && pod.nodeName === nodeName;
+    return isRemoval === true && pod.nodeName === nodeName && !hasFinished(pod);
 }
 
 /** Why a pod that should take over is not Ready. */

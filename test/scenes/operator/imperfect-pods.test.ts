@@ -23,6 +23,7 @@ describeScenes("a drain among imperfect pods", __filename, [
             setFinalizers(scene, "db-0", ["example.com/hold"]);
             const error = await scene.tryUp({ ...DROP, all: { drain: { timeout: 20 } } });
             assert.match(error, /db-0 is still on w2: waiting for finalizers: example.com\/hold/);
+            assert.deepEqual(scene.erased, []);
             setFinalizers(scene, "db-0", []);
             await scene.up(DROP);
             assert.deepEqual(scene.erased, ["w2"]);
@@ -91,6 +92,17 @@ describeScenes("a drain among imperfect pods", __filename, [
             const error = await scene.preview(REPLACE);
             assert.match(error, /the host is unreachable/);
             assert.equal(await scene.preview(REPLACE, advisedOverride(error)), "");
+        },
+    },
+    {
+        title: "keeps the node if the replacement of a pod that a finalizer keeps cannot start",
+        start,
+        async play(scene) {
+            const { pods } = scene.apps.add({ name: "api", on: ["w2"] });
+            for (const { object } of pods) setFinalizers(scene, object.metadata.name, ["example.com/hold"]);
+            scene.sim.getHost("w1").missingImages.add("api");
+            assert.match(await scene.tryUp({ ...DROP, all: { drain: { timeout: 20 } } }), /is not Ready on w1/);
+            assert.deepEqual(scene.erased, []);
         },
     },
 ]);
