@@ -124,6 +124,8 @@ export interface EtcdMemberObject {
 export interface ControlNodeObject {
     readonly name: string;
     readonly uid: string;
+    /** In milliseconds since 1970. */
+    readonly createdAt?: number;
     readonly addresses: readonly string[];
     readonly k0sVersion: string | undefined;
 }

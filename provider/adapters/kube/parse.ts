@@ -86,6 +86,9 @@ export const parseControlNode: Parser<ControlNodeObject> = (json) => {
         ...parseNameAndUid(node.object("metadata")),
         addresses: parseAddresses(status),
         k0sVersion: status.string("k0sVersion"),
+        ...omitUndefined({
+            createdAt: Date.parse(node.object("metadata").time("creationTimestamp") ?? "") || undefined,
+        }),
     };
 };
 

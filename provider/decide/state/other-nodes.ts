@@ -7,6 +7,7 @@ import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import { SILENCED_ANNOTATION } from "../../model/worker-group";
 import { isScalingInOrOut, isUnmanaged } from "./autoscaled";
 import { assessLiveness, hasHeartbeat } from "./liveness";
+import type { OperationRecord } from "../../model/host";
 
 /**
  * What a check protects:
@@ -26,7 +27,7 @@ export function nodesThatCount(
     const { joinToken, runStartedAt = 0 } = cluster.workerGroup ?? {};
     const group = new Set(unmanagedWorkers(cluster));
     // Without a token, nothing suggests that a silent group was scaled to zero.
-    const since = purpose === "removal" && joinToken !== "active" ? 0 : runStartedAt;
+    const since = purpose === "removal" && joinToken === undefined ? 0 : runStartedAt;
     // An update may be what brings the group back.
     const hasStoppedEarlierRun = ({ name, annotations }: NodeObject): boolean =>
         purpose !== "update" && annotations[SILENCED_ANNOTATION] === String(heartbeats[name]);
@@ -58,10 +59,26 @@ function findSilencedGroup(cluster: ClusterFacts, wasAlive: (node: NodeObject) =
 /** The silenced workers that a later run would take for scaled in, unless they get `SILENCED_ANNOTATION`. */
 export function findNewlySilenced(cluster: ClusterFacts): NodeObject[] {
     const { workerGroup, heartbeats } = cluster;
-    if (workerGroup?.joinToken !== "active") return [];
+    if (workerGroup?.joinToken === undefined) return [];
     return findSilencedGroup(cluster, ({ name }) => (heartbeats[name] ?? 0) >= workerGroup.runStartedAt).filter(
         ({ name, annotations }) => annotations[SILENCED_ANNOTATION] !== String(heartbeats[name]),
     );
+}
+
+/**
+ * An interrupted run may not have seen that the group went silent. So a run that continues a controller's join, or removes
+ * the controller that it replaces, counts from that join.
+ */
+export function groupSinceJoin(
+    { workerGroup, controlNodes }: ClusterFacts,
+    unfinished: OperationRecord | undefined,
+    isReplacedController: boolean,
+): ClusterFacts["workerGroup"] {
+    const joinTimes = controlNodes
+        .filter(({ name }) => isReplacedController || (unfinished?.kind === "add" && unfinished.nodeName === name))
+        .flatMap(({ createdAt }) => createdAt ?? []);
+    if (workerGroup === undefined || joinTimes.length === 0) return workerGroup;
+    return { ...workerGroup, runStartedAt: Math.min(workerGroup.runStartedAt, Math.max(...joinTimes)) };
 }
 
 export function unmanagedWorkers(cluster: ClusterFacts): NodeObject[] {

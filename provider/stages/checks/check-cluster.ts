@@ -29,7 +29,7 @@ import { stage, withWarning } from "../stage";
 import { exemptDeparting } from "../../decide/state/departing-nodes";
 import { exemptForRepair } from "../../decide/state/dead-nodes";
 import { givesUpCluster } from "../../decide/state/external-address";
-import { findNewlySilenced } from "../../decide/state/other-nodes";
+import { findNewlySilenced, groupSinceJoin } from "../../decide/state/other-nodes";
 import { SILENCED_ANNOTATION } from "../../model/worker-group";
 import { bestEffort } from "../../basics/best-effort";
 
@@ -201,7 +201,7 @@ async function recordSilencedGroup({ cluster }: Operation, facts: ClusterFacts):
  * - NotReady Nodes that the inputs `preflight.maxNotReadyWorkers` and `waitFor` tolerate (`withNodeTolerance`).
  */
 async function readWithExemptions(
-    { cluster, clusterFacts, heldLock, inputs, kind, departures }: Operation,
+    { cluster, clusterFacts, heldLock, inputs, kind, departures, handover }: Operation,
     baseExemptions: HealthExemptions,
     watcher: ConcurrentChangeWatcher,
     deadline: Deadline,
@@ -225,7 +225,9 @@ async function readWithExemptions(
         unconfirmedNodeNames,
         isControlPlaneChanging,
     };
-    return { facts: { ...facts, workerGroup: clusterFacts.workerGroup }, exemptions };
+    const isReplacedController = kind === "controller" && handover?.kind === "replacement";
+    const workerGroup = groupSinceJoin(clusterFacts, heldLock.unfinishedOperation, isReplacedController);
+    return { facts: { ...facts, workerGroup }, exemptions };
 }
 
 function unhealthyClusterError({ cluster, wasAlreadyChanged }: Operation, problems: readonly Problem[]): RefusedError {

@@ -68,6 +68,7 @@ describe("parsing Kubernetes objects", () => {
         assert.deepEqual(parseControlNode(recorded("ControlNode", "c3")), {
             name: "c3",
             uid: "cd8e2162-d9e9-459a-aa77-86bb0a0fbf93",
+            createdAt: Date.parse("2026-11-29T14:29:10Z"),
             addresses: ["10.77.0.13"],
             k0sVersion: "v1.36.3+k0s.2",
         });

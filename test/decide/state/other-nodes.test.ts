@@ -16,6 +16,7 @@ describe("the checks for which the silent worker w1 counts", () => {
         ["a leftover after the token's revocation", "revoked", { w1: 900, w2: 0 }, "join"],
         ["a worker that is not yet proven dead", "active", { w1: 55, w2: 0 }, "cut-off"],
         ["a group that was scaled to zero", "active", { w1: 900, w2: 900 }, ""],
+        ["a group that was scaled to zero before its token was dropped", "revoked", { w1: 900, w2: 900 }, "join"],
         ["a long-silent group without a token", undefined, { w1: 900, w2: 900 }, "join removal cut-off"],
         ["a group that went silent in this run", "active", { w1: 90, w2: 90, w3: 0 }, "join removal update"],
         ["the only worker, lost in this run", "active", { w1: 90 }, "join removal update"],

@@ -136,4 +136,19 @@ describeScenes("the Nodes of terminated instances", __filename, [
             assert.match(await scene.tryUp(FLAG), /Node\/a does not renew its Lease/);
         },
     },
+    ...(["kill", "cancel"] as const).map((interrupt) => ({
+        title: `keep the old controller if the whole group went silent during a join that was interrupted (${interrupt})`,
+        start: { ...start, role: "controller" as const, all: { hooks: { afterAdd: ["sleep 15", "sleep 120"] } } },
+        async play(scene: Scene) {
+            await launch(scene, "a", "b");
+            scene.once(ran("sleep 120", "c2"), () => {
+                powerOff(scene, "a", "b");
+                scene[interrupt]();
+            });
+            await scene.tryUp({ cp: "c2" });
+            await scene.wait(200);
+            assert.match(await scene.tryUp({ cp: "c2" }), /Node a is NotReady/);
+            assert.deepEqual(scene.erased, []);
+        },
+    })),
 ]);
