@@ -19,6 +19,9 @@ import { withPreviewTimeouts } from "./live-inputs";
 import type { LivePreviewContext } from "./live-report";
 import { optionsOf } from "../model/defaults";
 
+const OWN_CONNECTION_ADVICE =
+    "A preview cannot read a dropped node's own `connection`: if the host responds to that, skip this check with `PULUMI_MKE_PREVIEW=offline`.";
+
 export interface PlannedRemoval {
     readonly inputs: NodeInputs;
     readonly clusterId: string | undefined;
@@ -69,9 +72,14 @@ export function checkRemoval(
             ...conditionOf(facts, plan),
         }),
         use: async (
-            { existingNodePlans, runChecks, facts: { host, nodeName } },
+            { existingNodePlans, runChecks, facts: { host, nodeName, loginRejected } },
             { isOnlyController, cluster: { kube } },
         ) => {
+            const isSilent = state === undefined && host === undefined && loginRejected !== true;
+            if (isSilent && inputs.onUnreachable === "fail" && optionsOf(inputs).failsOnObstacles)
+                report.warn(
+                    `${subject} would be refused: the host is unreachable, unless its stored \`connection\` works or \`onUnreachable\` permits that`,
+                );
             // The dry run plans the removal on behalf of whichever resource owns the node on the host, and returns the
             // plan in `existingNodePlans`. Stop if the host has no node, or if the node belongs to another resource.
             if (existingNodePlans?.owner !== inputs.owner) return false;
@@ -87,7 +95,12 @@ export function checkRemoval(
             const blocker =
                 optionsOf(inputs).failsOnObstacles && isExact && refuseOverAbsentMachine(facts, plan, removal);
             const blocked = isTentative ? subject : `the replacement of ${inputs.host}`;
-            if (blocker) report.addRefusal(blocked, inputs.host, blocker, { earlierSteps: [] });
+            if (blocker) {
+                const advice = [blocker.advice, isTentative && host === undefined && OWN_CONNECTION_ADVICE]
+                    .filter(Boolean)
+                    .join(" ");
+                report.addRefusal(blocked, inputs.host, { ...blocker, advice }, { earlierSteps: [] });
+            }
             // This is the only controller now, so the dry run plans to destroy the cluster. In the real run, other
             // controllers join first.
             if (isOnlyController && hostsJoiningFirst.length > 0)

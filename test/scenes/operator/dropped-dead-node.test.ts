@@ -42,4 +42,17 @@ describeScenes("the preview of a dead node's delete", __filename, [
             assert.equal(await scene.preview({ ...DROP, all: PERMIT }), "");
         },
     },
+    {
+        title: "warns while the Node is Ready, and then names the way out for a host with its own SSH settings",
+        start: START,
+        async play(scene) {
+            const host = scene.sim.getHost("w2");
+            host.addFirewallRule({ port: 22 });
+            assert.equal(await scene.preview(DROP), "");
+            assert.match(scene.warnings, REFUSAL);
+            host.stopService();
+            await scene.wait(600);
+            assert.match(await scene.preview(DROP), /own `connection`.*PULUMI_MKE_PREVIEW=offline/);
+        },
+    },
 ]);
