@@ -9,6 +9,8 @@ export const SILENCED_ANNOTATION = "pulumi-mke/silenced";
 export interface WorkerGroup {
     /** Undefined if the cluster never had an `MkeJoinToken`, or if no check can depend on it. */
     readonly joinToken?: "active" | "revoked" | undefined;
+    /** Of this stack's join tokens. Read only if the program returns to a former external address. */
+    readonly joinAddresses?: readonly string[];
     /** By the API server's clock, in milliseconds since 1970. */
     readonly runStartedAt: number;
 }

@@ -35,6 +35,8 @@ import { type LivePreviewContext, LiveReport } from "./live-report";
 import { EarlierSteps } from "./live-steps";
 import { checkUpdate, UPDATE_SUBJECT } from "./live-update";
 import type { PlannedChange } from "./planned-change";
+import { EXTERNAL_ADDRESS } from "../model/settings/table";
+import { ADDRESS_SUBJECT, checkUnknownAddress } from "./live-address";
 
 type Change<Action> = Extract<PlannedChange, { readonly action: Action }>;
 
@@ -90,6 +92,10 @@ async function previewCreate(
     else if (isClusterInputUnknown) fallbackInputs = guessClusterInput(context);
     const inputs = resolvePreviewInputs(kind, previewInputs, fallbackInputs);
     checkWorkerVersion(context, inputs);
+    if (old && context.unknownInputs.includes(EXTERNAL_ADDRESS))
+        await tryCheck(context, { subject: ADDRESS_SUBJECT, requiredInputs: {}, inputs }, () =>
+            checkUnknownAddress(context, inputs, old),
+        );
     const isPredicted = await tryCheck(
         context,
         { subject: JOIN_SUBJECT, requiredInputs: previewInputs, inputs },

@@ -5,9 +5,13 @@
 import { shortList } from "../../basics/text";
 import { type HostPort, formatHostPort, haveCommonAddress, isSameServer } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
-import { ALLOW_SETTINGS_ENV, EXTERNAL_ADDRESS } from "../../model/settings/table";
+import { ALLOW_SETTINGS_ENV, EXTERNAL_ADDRESS, isBelowAny } from "../../model/settings/table";
 import { isAddressOfOneController } from "../plans/stranded-workers";
 import { nodesThatCount, unmanagedWorkers } from "../state/other-nodes";
+import { joinAddressOf } from "../plans/plan-join-token";
+import { optionsOf } from "../../model/defaults";
+import type { NodeInputs } from "../../model/inputs";
+import { listUnfinishedUpdates } from "../../model/rollout-turn";
 
 export interface AddressChange {
     readonly from: HostPort | undefined;
@@ -25,11 +29,33 @@ export function describeWorkersLeftBehind(
     if (from === undefined || isSameServer(from, to)) return undefined;
     if (haveCommonAddress([from.host], virtualAddresses) || isAddressOfOneController(cluster, from.host))
         return undefined;
+    if (to !== undefined && isSafeRevert(cluster, to)) return undefined;
     // A worker that is NotReady has nothing to lose, and the change may be the repair of a deleted balancer.
     const nodes = nodesThatCount(cluster, "cut-off").filter(({ ready }) => ready);
     const names = unmanagedWorkers({ ...cluster, nodes }).map(({ name }) => name);
     if (names.length === 0) return undefined;
     return `workers that no stack manages (${shortList(names)}) cannot follow a change of ${EXTERNAL_ADDRESS}, and lose the API once ${formatHostPort(from)} is gone`;
+}
+
+/**
+ * True if no join token has followed the change yet, so the workers still use `to`. An unfinished restart may defer the
+ * revert to a second run, and both addresses are needed until then.
+ */
+function isSafeRevert({ workerGroup, nodes, etcdMembers }: ClusterFacts, to: HostPort): boolean {
+    const { joinAddresses = [] } = workerGroup ?? {};
+    return (
+        joinAddresses.length > 0 &&
+        joinAddresses.every((address) => address === joinAddressOf(to)) &&
+        [...nodes, ...etcdMembers].every((object) => listUnfinishedUpdates(object).length === 0)
+    );
+}
+
+export function mayLeaveWorkersBehind(inputs: NodeInputs, permittedSettings: readonly string[]): boolean {
+    return (
+        !optionsOf(inputs).refusesRiskySettings ||
+        inputs.allowStrandedWorkers ||
+        isBelowAny(EXTERNAL_ADDRESS, permittedSettings)
+    );
 }
 
 export const ADDRESS_CHANGE_ADVICE =

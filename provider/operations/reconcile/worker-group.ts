@@ -1,6 +1,10 @@
+import { externalServerOf } from "../../adapters/k0s/api-address";
+import { readFormerAddresses } from "../../adapters/k0s/former-addresses";
 import { hasHeartbeat } from "../../decide/state/liveness";
 import { unmanagedWorkers } from "../../decide/state/other-nodes";
 import type { ClusterFacts } from "../../model/cluster";
+import { isSameServer } from "../../model/addresses";
+import type { RawObject } from "../../model/raw-object";
 import { parseJoinTokenStatus } from "../../model/worker-group";
 import type { Session } from "./session";
 import { readStoredOutputs } from "./stored-outputs";
@@ -13,11 +17,15 @@ export async function withWorkerGroup({ run, inputs, cluster }: Session, facts: 
     const isAnySilent = group.some((node) => !hasHeartbeat(node, facts));
     // Saves a request for each worker while a large cluster is adopted.
     if (inputs.role === "worker" && !isAnySilent) return { ...facts, workerGroup: { runStartedAt } };
-    let joinToken = parseJoinTokenStatus(await cluster.kube.clusterAnnotations());
-    if (joinToken !== "active" && isAnySilent) {
-        // A token from 0.10.0 has no annotation until its next update.
+    const readTokens = async (): Promise<RawObject[]> => {
         const stored = await readStoredOutputs(run, inputs.owner, facts.helperController.clusterId);
-        if (stored?.some(({ tokenId }) => tokenId !== undefined) === true) joinToken = "active";
-    }
-    return { ...facts, workerGroup: { joinToken, runStartedAt } };
+        return stored?.filter(({ tokenId }) => tokenId !== undefined) ?? [];
+    };
+    let joinToken = parseJoinTokenStatus(await cluster.kube.clusterAnnotations());
+    // A token from 0.10.0 has no annotation until its next update.
+    if (joinToken !== "active" && isAnySilent && (await readTokens()).length > 0) joinToken = "active";
+    const declared = externalServerOf(inputs.k0sConfig);
+    const isRevert = readFormerAddresses(cluster.config).some((former) => isSameServer(former, declared));
+    const joinAddresses = isRevert ? (await readTokens()).map(({ joinAddress }) => String(joinAddress)) : [];
+    return { ...facts, workerGroup: { joinToken, joinAddresses, runStartedAt } };
 }

@@ -40,7 +40,11 @@ import { chartEditsOfJoiner, checkTakeovers } from "../service/helm-takeovers";
 import type { ReconfigurePlan } from "../service/plan-reconfigure";
 import { settingsRefusal } from "../service/settings-refusal";
 import { loggedStage, onlyIf } from "../stage";
-import { ADDRESS_CHANGE_ADVICE, describeWorkersLeftBehind } from "../../decide/settings/address-change";
+import {
+    ADDRESS_CHANGE_ADVICE,
+    describeWorkersLeftBehind,
+    mayLeaveWorkersBehind,
+} from "../../decide/settings/address-change";
 import { optionsOf } from "../../model/defaults";
 import { forecastStalledRollout } from "../../decide/settings/absent-nodes";
 
@@ -88,11 +92,7 @@ export function checkWorkersLeftBehind(operation: HostOperation, config: unknown
         virtualAddresses: virtualAddressesOf(config ?? cluster.config),
     });
     if (what === undefined) return;
-    if (
-        !optionsOf(inputs).refusesRiskySettings ||
-        inputs.allowStrandedWorkers ||
-        isBelowAny(EXTERNAL_ADDRESS, permittedSettings)
-    )
+    if (mayLeaveWorkersBehind(inputs, permittedSettings))
         return log.warn(`${what}: keep it until you have replaced them`);
     throw settingsRefusal(operation, what, { advice: ADDRESS_CHANGE_ADVICE });
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { UNKNOWN } from "../../../provider/model/raw-object";
-import type { Scene } from "../../world/engine/scene";
+import { BALANCER_ADDRESS, type Scene } from "../../world/engine/scene";
 import { registerProgram } from "../../world/engine/scene-program";
 import { addSecondBalancer, SECOND_BALANCER, withSpec } from "../../world/engine/settings";
 import { launchUnmanaged } from "../../world/sim";
@@ -11,14 +11,14 @@ const NEW_BALANCER = withSpec({ api: { externalAddress: SECOND_BALANCER } });
 const LEFT_BEHIND = /workers that no stack manages \(i1\) cannot follow/;
 
 /** Pulumi's mocks do not pass an unknown value on as the engine does, so it is inserted after the registration. */
-async function previewUnknownAddress({ sim, stack }: Scene): Promise<string> {
+async function previewUnknownAddress({ sim, stack }: Scene, edit: object = {}): Promise<string> {
     const { program, dependencies } = await registerProgram(
         sim,
         stack,
         { ...start, plane: { defaults: "v1" } },
         "preview",
     );
-    const inputs = { ...program.get("cp-n1"), k0sConfig: { spec: { api: { externalAddress: UNKNOWN } } } };
+    const inputs = { ...program.get("cp-n1"), ...edit, k0sConfig: { spec: { api: { externalAddress: UNKNOWN } } } };
     const outcomes = await stack.preview(new Map(program).set("cp-n1", inputs), {
         dependencies,
         onOutput: () => undefined,
@@ -37,6 +37,7 @@ describeScenes("a new external address with unmanaged workers", __filename, [
             await scene.wait(120);
             addSecondBalancer(scene);
             assert.match(await previewUnknownAddress(scene), LEFT_BEHIND);
+            assert.match(await previewUnknownAddress(scene, { host: UNKNOWN }), LEFT_BEHIND);
             assert.match(await scene.preview(NEW_BALANCER), LEFT_BEHIND);
             assert.match(await scene.preview({ ...NEW_BALANCER, cp: "c2" }), LEFT_BEHIND);
             const [, variable = "", value] = /`(\w+)=(\S+) pulumi up`/.exec(await scene.tryUp(NEW_BALANCER)) ?? [];
@@ -58,6 +59,21 @@ describeScenes("a new external address with unmanaged workers", __filename, [
             addSecondBalancer(scene);
             await scene.up(NEW_BALANCER);
             assert.match(scene.warnings, LEFT_BEHIND);
+        },
+    },
+    {
+        title: "can be reverted until the join token has the new address",
+        start: { ...start, ...withSpec({ api: { externalAddress: BALANCER_ADDRESS } }, { defaults: "v1" }) },
+        async play(scene) {
+            const env = { PULUMI_MKE_ALLOW_SETTING_CHANGE: "spec.api.externalAddress" };
+            launchUnmanaged(scene.sim, "i1", 1);
+            await scene.wait(30);
+            addSecondBalancer(scene);
+            await scene.up(NEW_BALANCER, { env, targets: ["cp-n1"] });
+            assert.equal(await scene.preview(), "");
+            await scene.up();
+            await scene.up(NEW_BALANCER, { env });
+            assert.match(await scene.preview(), LEFT_BEHIND);
         },
     },
 ]);
