@@ -49,6 +49,7 @@ describeScenes('an absent worker under "v1"', __filename, [
             blockSsh(scene, "w2");
             await scene.refresh();
             await scene.up({});
+            assert.match(await scene.tryUp(reboot, { targets: ["pool-n2"] }), /cannot upgrade or maintain any worker/);
             await scene.up(reboot);
             assert.equal(scene.sim.getHost("w1").bootCount, 1);
             for (const errors of [await scene.preview(reboot), await scene.tryUp(reboot)])
