@@ -11,12 +11,13 @@ import { retireControllersBehind } from "../operations/upgrade/retire-controller
 import type { Run } from "../run/run";
 import { clusterOf, logOf, withIssuingCluster, withListedCluster } from "./connect";
 import { gatherJoinFacts, observeToken, requirePlan, reasonsWithoutCluster } from "./observe";
+import { requireNoDeferredCutOff } from "../operations/update/follow-controllers";
 
 const WITH_RETRIES = { shouldRetryConnect: true };
 
 /** A killed create can leave a token in the cluster until it expires. Its secret was never stored or handed out. */
 export async function create(run: Run, inputs: JoinTokenInputs): Promise<JoinTokenState> {
-    await retireReplacedControllers(run, inputs);
+    await followControllers(run, inputs);
     return withListedCluster(
         inputs,
         async (connection, deadline) => {
@@ -53,7 +54,7 @@ export async function create(run: Run, inputs: JoinTokenInputs): Promise<JoinTok
 
 /** Keeps the token, and renders its user data again. */
 export async function update(run: Run, state: JoinTokenState, inputs: JoinTokenInputs): Promise<JoinTokenState> {
-    await retireReplacedControllers(run, inputs);
+    await followControllers(run, inputs);
     const { plan, replacementReason } = await withListedCluster(
         inputs,
         async (connection, deadline) => {
@@ -85,10 +86,11 @@ export async function refresh(run: Run, state: JoinTokenState): Promise<JoinToke
     return { ...state, drift };
 }
 
-/** Like a worker, the user data can move to a new minor version only after the replaced controllers have left. */
-async function retireReplacedControllers(run: Run, inputs: JoinTokenInputs): Promise<void> {
+/** Like a worker, the token needs the controllers' final address, and gets a new minor version only after the replaced ones have left. */
+async function followControllers(run: Run, inputs: JoinTokenInputs): Promise<void> {
     const hosts = clusterOf(inputs).controllers.map(({ host }) => host);
     const controllers = run.controllerStates.listInCluster(run.controllers.findClusterId(hosts));
+    requireNoDeferredCutOff(controllers);
     const [version] = controllers.flatMap(({ outs }) => outs.k0sVersion ?? []).sort(compareVersions);
     if (version !== undefined) await retireControllersBehind(run, version, hosts);
 }

@@ -11,6 +11,7 @@ import type { NodeOutputs, WorkerSettingsRevision } from "../../state/outputs";
 import { needsUpgrade } from "../../state/pending-upgrade";
 import { isBehind, nextRevision } from "../../state/worker-settings";
 import type { UpdateRequest } from "./update-attempt";
+import type { ControllerState } from "../../run/controller-states";
 
 export function revisionAfterUpdate(
     { olds, newInputs }: UpdateRequest,
@@ -32,8 +33,13 @@ export function requireControllersDone(
     { run, olds }: UpdateRequest,
     revision: WorkerSettingsRevision | undefined,
 ): void {
-    const deferred = run.controllerStates.listInCluster(olds.clusterId).find((state) => state.defersCutOff);
-    if (deferred !== undefined && isBehind(olds, revision)) throw deferredError(olds, deferred.outs.nodeName);
+    if (isBehind(olds, revision)) requireNoDeferredCutOff(run.controllerStates.listInCluster(olds.clusterId), olds);
+}
+
+/** A join token stands for its instances here, and passes no `worker`. */
+export function requireNoDeferredCutOff(controllers: readonly ControllerState[], worker?: NodeOutputs): void {
+    const deferred = controllers.find((state) => state.defersCutOff)?.outs;
+    if (deferred !== undefined) throw deferredError(worker ?? deferred, deferred.nodeName);
 }
 
 function deferredError({ host }: NodeOutputs, deferredNode: string): RefusedError {

@@ -5,6 +5,7 @@ import { registerProgram } from "../../world/engine/scene-program";
 import { addSecondBalancer, SECOND_BALANCER, withSpec } from "../../world/engine/settings";
 import { launchUnmanaged } from "../../world/sim";
 import { describeScenes } from "./scenes";
+import { isScript } from "../../world/engine/events";
 
 const start = { cp: "c1", balancer: "spread", token: {} } as const;
 const NEW_BALANCER = withSpec({ api: { externalAddress: SECOND_BALANCER } });
@@ -74,6 +75,32 @@ describeScenes("a new external address with unmanaged workers", __filename, [
             await scene.up();
             await scene.up(NEW_BALANCER, { env });
             assert.match(await scene.preview(), LEFT_BEHIND);
+        },
+    },
+    {
+        title: "does not reach the join token in the revert of a killed run",
+        start: {
+            ...start,
+            cp: "c1 c2 c3",
+            ...withSpec({ api: { externalAddress: BALANCER_ADDRESS } }, { defaults: "v1" }),
+        },
+        async play(scene) {
+            const env = { PULUMI_MKE_ALLOW_SETTING_CHANGE: "spec.api.externalAddress" };
+            const joinAddress = () => scene.stack.state.get("token")?.outs["joinAddress"] ?? assert.fail("no token");
+            const before = joinAddress();
+            launchUnmanaged(scene.sim, "i1", 1);
+            await scene.wait(30);
+            addSecondBalancer(scene);
+            scene.once((event) => isScript("service")(event) && event.host === "c2", scene.kill);
+            await scene.tryUp(NEW_BALANCER, { env });
+            await scene.wait(200);
+            assert.match(await scene.tryUp({}), /the update of c1 was deferred/);
+            await scene.refresh();
+            assert.match(await scene.tryUp({}, { env }), /the update of c1 was deferred/);
+            assert.equal(joinAddress(), before);
+            await scene.refresh();
+            await scene.up({}, { env });
+            assert.equal(joinAddress(), before);
         },
     },
 ]);
