@@ -21,14 +21,18 @@ export function reportObstacles(
     }
 }
 
-/** Call for a join that the cluster's health check has refused. */
-export function reportJoinObstacles(context: LivePreviewContext, facts: Facts): void {
+/** Call for a join that the cluster's health check has refused, or for a working node whose successor must join first. */
+export function reportJoinObstacles(
+    context: LivePreviewContext,
+    facts: Facts,
+    step: "join" | "replacement" = "join",
+): void {
     const { nodeName, run } = facts;
     const problems = findPersistentProblems(
         { ...facts, departures: run.departures },
         { nodeNames: [nodeName], memberIds: [] },
     );
-    reportObstacles(context, facts, findObstacles(facts, `the join of ${nodeName}`, problems));
+    reportObstacles(context, facts, findObstacles(facts, `the ${step} of ${nodeName}`, problems));
 }
 
 /** Call for an update that only stores its inputs, because the host is unreachable. */

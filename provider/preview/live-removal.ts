@@ -18,6 +18,7 @@ import type { ObservedOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
 import type { LivePreviewContext } from "./live-report";
 import { optionsOf } from "../model/defaults";
+import { reportJoinObstacles } from "./live-obstacles";
 
 const OWN_CONNECTION_ADVICE =
     "A preview cannot read a dropped node's own `connection`: if the host responds to that, skip this check with `PULUMI_MKE_PREVIEW=offline`.";
@@ -52,10 +53,8 @@ export function removalSubject(host: string | undefined): string {
  * A preview applies nothing, so the dry run uses a prediction of the cluster after the run's `earlierSteps`. For
  * example, if c4 joins before c1 is removed, c4 counts towards the quorum that remains without c1.
  */
-export function checkRemoval(
-    { run, earlierSteps, report }: LivePreviewContext,
-    removal: PlannedRemoval,
-): Promise<boolean> {
+export function checkRemoval(preview: LivePreviewContext, removal: PlannedRemoval): Promise<boolean> {
+    const { run, earlierSteps, report } = preview;
     const { inputs, state, runsLast, isTentative } = removal;
     const subject = removalSubject(inputs.host);
     const earlierChanges = earlierSteps.summarizeBefore(removal.clusterId, runsLast);
@@ -101,6 +100,9 @@ export function checkRemoval(
                     .join(" ");
                 report.addRefusal(blocked, inputs.host, { ...blocker, advice }, { earlierSteps: [] });
             }
+            // The successor's own checks need its machine, which this run may have to create.
+            if (runsLast && !isTentative && plan.kind === "remove" && isStillInService(facts, plan))
+                reportJoinObstacles(preview, facts, "replacement");
             // This is the only controller now, so the dry run plans to destroy the cluster. In the real run, other
             // controllers join first.
             if (isOnlyController && hostsJoiningFirst.length > 0)

@@ -56,4 +56,17 @@ describeScenes('an absent worker under "v1"', __filename, [
                 assert.match(errors, /cannot upgrade or maintain any worker/);
         },
     },
+    {
+        title: "fails the preview of a replacement whose machine does not exist yet, unless the edit deals with it",
+        start: { ...start, cp: "c1 c3", balancer: "spread" },
+        async play(scene) {
+            for (const name of ["w2", "c2"]) scene.sim.getHost(name).powerOff();
+            await scene.wait(150);
+            assert.match(await scene.preview({ cp: "c2 c3" }), /replacement of c1 is blocked.*w2 is NotReady/);
+            assert.equal(await scene.preview({ cp: "c2 c3", plane: { preflight: { maxNotReadyWorkers: 1 } } }), "");
+            const all = { onUnreachable: "remove-from-cluster" } as const;
+            for (const pool of ["w1", "w1 w3"])
+                assert.equal(await scene.preview({ cp: "c2 c3", pools: { pool }, all }), "");
+        },
+    },
 ]);
