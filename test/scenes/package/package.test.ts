@@ -109,25 +109,7 @@ describe("the package, as it is installed, loaded and run", function () {
         await command(process.execPath, [tsc, ...flags, "index.ts"], project, process.env);
     });
 
-    for (const [source, page, pattern] of [
-        ["a git URL", "README.md", /^npm install "git/],
-        ["a tarball", "docs/guides/adopting-a-cluster.md", /^npm pack |\.tgz/],
-    ] as const) {
-        it(`is installed from ${source} with the documented commands, and runs an up`, async () => {
-            const folder = await mkdtemp(join(toolboxOf().folder, "readme-"));
-            const project = join(folder, "project");
-            await writePrograms(project);
-            await writeFile(join(project, "package.json"), "{}");
-            const commands = commandsOf(page).filter((line) => pattern.test(line));
-            const env = { ...process.env, ...WITHOUT_COMPILER, REPO: await publishWorkingTree(folder) };
-            await command("sh", ["-ec", [...commands, "npx --no-install pulumi-mke --help"].join("\n")], project, env);
-            const form: Form = { installer: "npm", language: "JavaScript, CommonJS", node: "20", sdk: "oldest" };
-            const run = await runForm(pulumi ?? "", toolboxOf(), project, form);
-            assert.deepEqual([run.up, run.joined], [{ create: 3 }, ["c1", "c2"]]);
-            assert.ok(run.providers[0]?.provider.startsWith(realpathSync(project)));
-        });
-    }
-
+    // These are the first long tests, so that `inShard(FORMS)` selects the same forms as the shard.
     for (const form of FORMS) {
         it(`joins, refreshes and removes nodes: ${titleOf(form)} @long`, async () => {
             const run = await runOf(form);
@@ -152,6 +134,25 @@ describe("the package, as it is installed, loaded and run", function () {
                 assert.ok(script.startsWith(realpathSync(project)), `SDK of another project: ${script}`);
                 assert.ok(provider.startsWith(realpathSync(home)), `package of another project: ${provider}`);
             }
+        });
+    }
+
+    for (const [source, page, pattern, tag] of [
+        ["a git URL", "README.md", /^npm install "git/, ""],
+        ["a tarball", "docs/guides/adopting-a-cluster.md", /^npm pack |\.tgz/, " @long"],
+    ] as const) {
+        it(`is installed from ${source} with the documented commands, and runs an up${tag}`, async () => {
+            const folder = await mkdtemp(join(toolboxOf().folder, "readme-"));
+            const project = join(folder, "project");
+            await writePrograms(project);
+            await writeFile(join(project, "package.json"), "{}");
+            const commands = commandsOf(page).filter((line) => pattern.test(line));
+            const env = { ...process.env, ...WITHOUT_COMPILER, REPO: await publishWorkingTree(folder) };
+            await command("sh", ["-ec", [...commands, "npx --no-install pulumi-mke --help"].join("\n")], project, env);
+            const form: Form = { installer: "npm", language: "JavaScript, CommonJS", node: "20", sdk: "oldest" };
+            const run = await runForm(pulumi ?? "", toolboxOf(), project, form);
+            assert.deepEqual([run.up, run.joined], [{ create: 3 }, ["c1", "c2"]]);
+            assert.ok(run.providers[0]?.provider.startsWith(realpathSync(project)));
         });
     }
 });
