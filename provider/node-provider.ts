@@ -84,7 +84,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
             throw error;
         });
     const recordAndEncodeOutputs = (outs: NodeOutputs): RawObject => {
-        run.rememberOutputs({ ...outs }, { isResult: true });
+        run.outputs.remember(outs, { isResult: true });
         run.program.recordApplied(outs);
         return load.state().encodeOutputs(outs);
     };
@@ -119,7 +119,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                     run.permissions.remember(kind, expandControllers({ ...news, owner }));
                 }
                 const review = load.review().reviewOf(run);
-                const revision = run.controllerStates.revisionOf(migratedOlds.clusterId);
+                const revision = run.outputs.controllers.revisionOf(migratedOlds.clusterId);
                 const result = load
                     .diff()
                     .diff(olds, news, undefined, review.createExplainer(migratedOlds, news), revision);
@@ -132,7 +132,7 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                 run.program.recordDiff(kind, migratedOlds, news, result);
                 // A refresh calls `diff` too, without a `check`.
                 if (run.program.intentOf(parseResourceId(news)) !== undefined) {
-                    run.controllerStates.recordDiff(news["owner"], migratedOlds, result);
+                    run.outputs.controllers.recordDiff(news["owner"], migratedOlds, result);
                     if (!result.changes) run.rolloutOf(migratedOlds.clusterId).obstacles.recordUnchanged(migratedOlds);
                 }
                 await review.afterDiff(kind, migratedOlds, news, result);
@@ -166,8 +166,8 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
                         load.create().create(run, checkedInputs),
                     ),
             );
-            const created = { ...outs, workerSettings: run.controllerStates.revisionOf(outs.clusterId) };
-            run.controllerStates.recordApplied(created);
+            const created = { ...outs, workerSettings: run.outputs.controllers.revisionOf(outs.clusterId) };
+            run.outputs.controllers.recordApplied(created);
             return { id, outs: recordAndEncodeOutputs(created) };
         },
 

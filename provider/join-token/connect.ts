@@ -49,7 +49,7 @@ export async function withIssuingCluster<T>(run: Run, state: JoinTokenState, act
         ...run.joinTokens.applied
             .filter((token) => token.clusterId === clusterId)
             .flatMap((token) => clusterOf(token).controllers),
-        ...run.controllerStates
+        ...run.outputs.controllers
             .listInCluster(clusterId)
             .map(({ outs: { host, connection } }) => ({ host, connection })),
     ];

@@ -89,7 +89,7 @@ export async function refresh(run: Run, state: JoinTokenState): Promise<JoinToke
 /** Like a worker, the token needs the controllers' final address, and gets a new minor version only after the replaced ones have left. */
 async function followControllers(run: Run, inputs: JoinTokenInputs): Promise<void> {
     const hosts = clusterOf(inputs).controllers.map(({ host }) => host);
-    const controllers = run.controllerStates.listInCluster(run.controllers.findClusterId(hosts));
+    const controllers = run.outputs.controllers.listInCluster(run.controllers.findClusterId(hosts));
     requireNoDeferredCutOff(controllers);
     const [version] = controllers.flatMap(({ outs }) => outs.k0sVersion ?? []).sort(compareVersions);
     if (version !== undefined) await retireControllersBehind(run, version, hosts);

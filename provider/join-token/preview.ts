@@ -59,7 +59,7 @@ export async function diff(run: Run, state: JoinTokenState, inputs: JoinTokenInp
     if (!run.joinTokens.declared.has(inputs.owner))
         return { changes: hasChanges, replaces: [], deleteBeforeReplace: false };
     const pending = pendingControllers(run).filter(
-        ({ owner }) => run.controllerStates.find(String(owner))?.outs.clusterId === state.clusterId,
+        ({ owner }) => run.outputs.controllers.find(String(owner))?.outs.clusterId === state.clusterId,
     );
     const predicted = predictReasons(pending, state, inputs);
     const observed = await observeReasons(state, inputs, pending.length > 0);
@@ -105,10 +105,10 @@ function reachableCluster(state: JoinTokenState, inputs: JoinTokenInputs): JoinT
 }
 
 /** The inputs of the controllers that Pulumi has yet to create or change. In an update, those finish before the token. */
-function pendingControllers({ program, controllerStates }: Run): RawObject[] {
+function pendingControllers({ program, outputs }: Run): RawObject[] {
     return program.checkedInputs().filter((inputs) => {
         const { role, owner } = inputs;
-        const controller = controllerStates.find(String(owner));
+        const controller = outputs.controllers.find(String(owner));
         if (role === "worker" || controller === undefined) return role !== "worker";
         if (controller.pendingStep !== "update") return controller.pendingStep === "replace";
         const changed = changedInputs({ ...controller.outs }, inputs);

@@ -152,7 +152,7 @@ class ChangeReview {
                 if (isCascade) return undefined;
                 const followsControllers = isBehind(
                     old,
-                    this.run.controllerStates.revisionOf(old.clusterId),
+                    this.run.outputs.controllers.revisionOf(old.clusterId),
                     news["defaults"],
                 );
                 return `${line}. Effect: ${effectOfUpdate(old, news, changedInputs({ ...old }, news), followsControllers)}`;

@@ -45,17 +45,15 @@ export function isDynamicChange(
 }
 
 /** Fails if the state shows that a fixed setting changes. In a preview, also warns, and tells the workers' `diff`. */
-export function reviewSettings(
-    { controllerStates }: Run,
-    old: NodeOutputs,
-    news: RawObject,
-    isPreview: boolean,
-): string[] {
+export function reviewSettings({ outputs }: Run, old: NodeOutputs, news: RawObject, isPreview: boolean): string[] {
     const changes = declaredChangesOf(old, news);
     const refusal = refuseFixedSettings(changes, readEnvList(ALLOW_SETTINGS_ENV));
     if (refusal !== undefined) throw new RefusedError({ ...refusal, host: old.host });
     if (!isPreview) return [];
-    controllerStates.predictRevision(old.clusterId, nextRevision(controllerStates.revisionOf(old.clusterId), changes));
+    outputs.controllers.predictRevision(
+        old.clusterId,
+        nextRevision(outputs.controllers.revisionOf(old.clusterId), changes),
+    );
     return settingWarnings(changes);
 }
 

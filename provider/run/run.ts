@@ -4,12 +4,12 @@ import type { RemovalContext } from "../model/manifest";
 import type { KnownNode } from "../model/outputs";
 import { isMissing, type RawObject } from "../model/raw-object";
 import type { WithdrawalReceipt, WithdrawalReceipts } from "../model/withdrawal";
-import { ControllerStates } from "./controller-states";
 import { mergeDrainSettings, withRemainingSettings } from "./drain-settings";
 import { FailureLog } from "./failures";
 import { InFlightOperations } from "./in-flight";
 import { KnownJoinTokens } from "./join-tokens";
 import { parseControllers, KnownControllers } from "./known-controllers";
+import { KnownOutputs } from "./known-outputs";
 import { unreachableHostsFromEnv, RemovalPermissions, withCurrentSettings } from "./permissions";
 import { parseResourceId, Program } from "./program";
 import { UnresponsiveHosts } from "../model/unresponsive-hosts";
@@ -46,7 +46,7 @@ export class Run {
     readonly controllers = new KnownControllers();
     /** By a control plane's prefix: the cluster of its stored controllers, if the run has looked for them in the state. */
     readonly storedClusterIds = new Map<string | undefined, string | undefined>();
-    readonly controllerStates = new ControllerStates();
+    readonly outputs = new KnownOutputs();
     readonly joinTokens = new KnownJoinTokens();
     readonly startedAt = performance.now();
     /** By cluster ID: the controller whose delete ended last. Its settings serve to put withdrawn controllers back. */
@@ -83,13 +83,6 @@ export class Run {
     private readonly drainMemories = new Map<string, DrainMemory>();
     private readonly withdrawals = new Map<string | undefined, WithdrawalReceipts>();
     private readonly backups = new Map<string, RunBackups>();
-    /**
-     * The stored outputs of workers, by cluster and machine ID. They let another node's operation connect to a worker
-     * over SSH. The deletes at the end of a `pulumi up` can use them, because Pulumi has passed them to `diff` by then.
-     */
-    private readonly workers = new Map<string, RawObject>();
-    /** Like `workers`, with controllers and with the nodes that this run has created or updated. Volumes move to these. */
-    private readonly latestOutputs = new Map<string, RawObject>();
 
     /**
      * Returns the inputs for removing a node. Pulumi passes only the stored state to `delete`. But the user may have
@@ -200,36 +193,14 @@ export class Run {
         return receipts;
     }
 
-    findControllerOutputs(clusterId: string, memberId = ""): RawObject | undefined {
-        return [...this.latestOutputs.values()].find(
-            (outputs) => outputs["clusterId"] === clusterId && outputs["memberId"] === memberId,
-        );
-    }
-
-    findWorkerOutputs(clusterId: string, machineId: string): RawObject | undefined {
-        return this.workers.get(`${clusterId} ${machineId}`);
-    }
-
-    findNodeOutputs(clusterId: string, machineId: string): RawObject | undefined {
-        return this.latestOutputs.get(`${clusterId} ${machineId}`);
-    }
-
-    /** The result of a create or update has the current credentials, so stored outputs never replace it. */
-    rememberOutputs(outputs: RawObject, { isResult }: { readonly isResult: boolean }): void {
-        const key = `${String(outputs["clusterId"])} ${String(outputs["machineId"])}`;
-        if (isResult || !this.latestOutputs.has(key)) this.latestOutputs.set(key, outputs);
-    }
-
     /** Indexes the inputs or outputs that Pulumi passes to this process. */
     remember(...resources: readonly RawObject[]): void {
         for (const properties of resources) {
-            const { role, clusterId, machineId, token } = properties;
+            const { role, machineId, token } = properties;
             this.controllers.remember(properties);
             if (typeof token === "string") this.tokens.add(token);
             if (role !== undefined && typeof machineId === "string")
-                this.rememberOutputs(properties, { isResult: false });
-            if (role === "worker" && typeof machineId === "string")
-                this.workers.set(`${String(clusterId)} ${machineId}`, properties);
+                this.outputs.remember(properties as unknown as NodeOutputs, { isResult: false });
         }
     }
 }

@@ -20,11 +20,10 @@ import { hasPartialChanges, ownHostOf } from "../../decide/tasks/facts";
 import { haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
-import type { RawObject } from "../../model/raw-object";
 import { acceptedDegradedFromEnv } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import { type HostOperation, newProgress, type Operation } from "../../stages/operation";
-import { inputsFromOutputs } from "../../state/outputs";
+import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { throwIfStopped } from "./cancellation";
 import { withoutConflictingDrains } from "./concurrent-drains";
 import { withSlot } from "./locks";
@@ -114,15 +113,14 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
         withPoolSlot: (action) => withPoolSlot(round, action, hasStartedChanges),
         departures: () => run.departures(cluster.helperControllerFacts.clusterId),
         // Another worker's host can be opened only if this run has seen that worker's state, with its SSH credentials.
-        hostOf: ({ name, machineId }) =>
-            openNode(name, run.findWorkerOutputs(cluster.helperControllerFacts.clusterId, machineId)),
+        hostOf: (other) => openNode(run.outputs.findStoredWorker(cluster.helperControllerFacts.clusterId, other)),
         volumesOf: async (other) => {
             const { name, machineId } = other;
-            const state = run.findNodeOutputs(cluster.helperControllerFacts.clusterId, machineId);
+            const state = run.outputs.findNode(cluster.helperControllerFacts.clusterId, other);
             const host =
                 name === facts.nodeName
                     ? ownHostOf(facts) && session.target
-                    : (openNode(name, state) ?? (await openUnseen(other)));
+                    : (openNode(state) ?? (await openUnseen(other)));
             return host?.bindToMachine({ machineId }).volumes;
         },
         component: run.program.lifecycleOf(inputs).component,
@@ -134,8 +132,8 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
     return { ...operation, peers: peersOf(run, operation) };
 }
 
-function openNode(nodeName: string, state: RawObject | undefined): HostView | undefined {
-    return state?.["nodeName"] === nodeName ? openTarget({ inputs: inputsFromOutputs(state), state }) : undefined;
+function openNode(state: NodeOutputs | undefined): HostView | undefined {
+    return state && openTarget({ inputs: inputsFromOutputs(state), state });
 }
 
 /** Builds a `HostOperation` from a round whose plan includes the facts of a reachable host. */

@@ -15,10 +15,10 @@ const ATTEMPTS_PER_WORKER = 2;
 export function peersOf(run: Run, operation: Operation): Peers {
     const { inputs, token, cluster } = operation;
     const { clusterId } = cluster.helperControllerFacts;
-    const { program, controllerStates } = run;
+    const { program, outputs } = run;
     return {
         listControllers: () =>
-            controllerStates
+            outputs.controllers
                 .listInCluster(clusterId)
                 .filter(({ outs, pendingStep }) => outs.token !== token && pendingStep === undefined)
                 .map(({ outs, previousOuts }) => ({
@@ -31,7 +31,7 @@ export function peersOf(run: Run, operation: Operation): Peers {
         hasPendingControllers: () =>
             program.nodes().some(({ kind, owner, component, progress }) => {
                 if (kind !== "controller" || owner === inputs.owner) return false;
-                const state = controllerStates.find(owner);
+                const state = outputs.controllers.find(owner);
                 if (state !== undefined) return state.outs.clusterId === clusterId && state.pendingStep === "update";
                 // Pulumi reveals a controller only after the ones that it depends on.
                 return progress === "declared" && component === operation.component;

@@ -10,9 +10,8 @@ import { apiServerInUse } from "../../decide/plans/stranded-workers";
 import { hasHeartbeat } from "../../decide/state/liveness";
 import { isErasedHostOf } from "../../decide/state/dead-nodes";
 import { haveCommonAddress } from "../../model/addresses";
-import type { RawObject } from "../../model/raw-object";
 import type { ClusterFacts, WorkerServer } from "../../model/cluster";
-import { inputsFromOutputs } from "../../state/outputs";
+import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { resolveServers } from "./api-servers";
 import { validDependentInputs, tryConnectAndProbe } from "./dependents";
 import { expectedPaths } from "./layout";
@@ -98,8 +97,8 @@ export async function withWorkerApiServers(
     const workerServers: Record<string, WorkerServer> = {};
     const failedNodeNames: string[] = [];
     const probes = cluster.nodes.map(async (node) => {
-        const state = run.findWorkerOutputs(cluster.helperController.clusterId, node.machineId);
-        if (state?.["nodeName"] !== node.name || !hasHeartbeat(node, cluster)) return;
+        const state = run.outputs.findStoredWorker(cluster.helperController.clusterId, node);
+        if (state === undefined || !hasHeartbeat(node, cluster)) return;
         const server = await queue.run(() =>
             bestEffort(readWorkerApiServer(state, deadline.within(WORKER_PROBE_LIMITS.perHostMs))),
         );
@@ -112,12 +111,12 @@ export async function withWorkerApiServers(
     return { ...cluster, workerServers };
 }
 
-async function readWorkerApiServer(state: RawObject, deadline: Deadline): Promise<WorkerServer | undefined> {
+async function readWorkerApiServer(state: NodeOutputs, deadline: Deadline): Promise<WorkerServer | undefined> {
     if (deadline.expired) return undefined;
     const worker = { inputs: inputsFromOutputs(state), state };
     const host = openTarget(worker);
     const facts = await host.probe(expectedPaths(worker), deadline);
-    const url = facts.machineId === state["machineId"] ? apiServerInUse(facts) : undefined;
+    const url = facts.machineId === state.machineId ? apiServerInUse(facts) : undefined;
     if (url === undefined) return undefined;
     const [addresses] = Object.values(await resolveServers(host, [url], deadline));
     return { url, ...omitUndefined({ addresses }) };

@@ -77,7 +77,7 @@ export async function returnWithdrawnControllers(
 export async function openController(session: Session, controller: RecordedNode): Promise<HostContext> {
     const { run, cluster } = session;
     const { clusterId } = cluster.helperControllerFacts;
-    const stored = run.findControllerOutputs(clusterId, controller.memberId) as NodeOutputs | undefined;
+    const stored = run.outputs.findMember(clusterId, controller.memberId);
     const inputs = stored === undefined ? inferInputs(session, controller) : run.removalInputs(stored);
     const node = { inputs, state: stored ?? controller };
     const target = openTarget(node);

@@ -33,7 +33,7 @@ export function requireControllersDone(
     { run, olds }: UpdateRequest,
     revision: WorkerSettingsRevision | undefined,
 ): void {
-    if (isBehind(olds, revision)) requireNoDeferredCutOff(run.controllerStates.listInCluster(olds.clusterId), olds);
+    if (isBehind(olds, revision)) requireNoDeferredCutOff(run.outputs.controllers.listInCluster(olds.clusterId), olds);
 }
 
 /** A join token stands for its instances here, and passes no `worker`. */

@@ -53,7 +53,7 @@ export async function update(run: Run, id: string, olds: NodeOutputs, newInputs:
     const { rollout, participant } = rolloutEntry;
     const participate = (action: () => Promise<UpdateResult>): Promise<UpdateResult> =>
         rollout.participate(participant, action).finally(() => rollout.isIdle && liftRolloutTaints(run, olds, inputs));
-    const revision = run.controllerStates.revisionOf(olds.clusterId);
+    const revision = run.outputs.controllers.revisionOf(olds.clusterId);
     const followsControllers = isBehind(olds, revision, inputs.defaults);
     requireControllersDone(request, revision);
     let result: UpdateResult;
@@ -67,7 +67,7 @@ export async function update(run: Run, id: string, olds: NodeOutputs, newInputs:
         result = storeInputs(request);
     } else result = await participate(() => updateOrDefer(rolloutEntry, request, ["upgrade"]));
     const outs = { ...result.outs, workerSettings: revisionAfterUpdate(request, result.outs, revision) };
-    run.controllerStates.recordApplied(outs, olds, { defersCutOff: defersCutOff(outs, newInputs) });
+    run.outputs.controllers.recordApplied(outs, olds, { defersCutOff: defersCutOff(outs, newInputs) });
     // An update that is deferred to a later run keeps old input values in its outputs. Those values may be secrets.
     return { ...result, outs: markRetainedInputsSecret(reportVersionMismatch(outs), newInputs) };
 }

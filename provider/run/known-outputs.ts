@@ -1,0 +1,42 @@
+import type { NodeObject } from "../model/cluster";
+import type { NodeOutputs } from "../state/outputs";
+import { ControllerStates } from "./controller-states";
+
+type NodeName = Pick<NodeObject, "name" | "machineId">;
+
+/**
+ * The outputs of the nodes that Pulumi has shown to this run. They let another node's operation connect to a node over
+ * SSH. The deletes at the end of a `pulumi up` can use them, because Pulumi has passed them to `diff` by then.
+ */
+export class KnownOutputs {
+    /** The program's controllers by resource, with the steps that Pulumi plans for them. */
+    readonly controllers = new ControllerStates();
+    private readonly byNode = new Map<string, { readonly outs: NodeOutputs; readonly wasStored: boolean }>();
+
+    /** The result of a create or update has the current credentials, so stored outputs never replace it. */
+    remember(outs: NodeOutputs, { isResult }: { readonly isResult: boolean }): void {
+        const key = keyOf(outs.clusterId, { name: outs.nodeName, machineId: outs.machineId ?? "" });
+        const known = this.byNode.get(key) ?? { outs, wasStored: false };
+        this.byNode.set(key, isResult ? { ...known, outs } : { ...known, wasStored: true });
+    }
+
+    findNode(clusterId: string, node: NodeName): NodeOutputs | undefined {
+        return this.byNode.get(keyOf(clusterId, node))?.outs;
+    }
+
+    /** Omits the workers that this run has created. */
+    findStoredWorker(clusterId: string, node: NodeName): NodeOutputs | undefined {
+        const known = this.byNode.get(keyOf(clusterId, node));
+        return known?.wasStored === true && known.outs.role === "worker" ? known.outs : undefined;
+    }
+
+    findMember(clusterId: string, memberId = ""): NodeOutputs | undefined {
+        return [...this.byNode.values()].find(({ outs }) => outs.clusterId === clusterId && outs.memberId === memberId)
+            ?.outs;
+    }
+}
+
+/** Cloned machines can share a machine ID. */
+function keyOf(clusterId: string | undefined, { name, machineId }: NodeName): string {
+    return `${clusterId} ${machineId} ${name}`;
+}
