@@ -31,7 +31,7 @@ import { surveyForCluster } from "../operations/bootstrap/survey";
 import { predictContextAfterReset, dryRunFutureJoin, dryRunWithoutCluster } from "../operations/create/simulate-join";
 import { withPlannedSuccessor } from "../operations/delete/check-successor";
 import { type ConnectedDryRun, withDryRun } from "../operations/dry-run";
-import { tryConnectAndProbe } from "../operations/reconcile/dependents";
+import { tryConnectAndProbe } from "../operations/reconcile/other-hosts";
 import { replacementContextOf } from "../operations/reconcile/remove-dead";
 import { openTarget } from "../operations/reconcile/target";
 import type { NodeOutputs } from "../state/outputs";

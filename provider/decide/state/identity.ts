@@ -7,6 +7,7 @@
  * in the Node's annotations and in the "marker", the file `/etc/pulumi-mke/node.json` on the host.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
+import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { HostFacts, HostMarker } from "../../model/host";
 import type { NodeInputs, NodeKind } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
@@ -92,6 +93,27 @@ function hasMatchingMarker(host: HostFacts, state: KnownNode | undefined, { clus
 /** Returns the host's ownership marker. Ignores a marker with another machine ID, as found on a cloned disk. */
 export function ownershipMarkerOf({ marker, machineId }: HostFacts): HostMarker | undefined {
     return marker?.machineId === machineId ? marker : undefined;
+}
+
+/** What is on record about another node. A host that has no node yet has none of these values. */
+export type ExpectedNode = {
+    readonly [Key in "machineId" | "clusterId" | "peerAddress" | "token" | "owner"]?: string | undefined;
+};
+
+/**
+ * The host must match every given value, except that either `token` or `owner` suffices. A node's replacement has the
+ * same owner, so a caller that writes the marker must pass only the token.
+ */
+export function isExpectedNode(
+    host: HostFacts,
+    { machineId, clusterId, peerAddress, token, owner }: ExpectedNode,
+): boolean {
+    const marker = ownershipMarkerOf(host);
+    if (isOtherMachine(host, omitUndefined({ machineId }))) return false;
+    if (clusterId !== undefined && marker?.clusterId !== clusterId) return false;
+    if (peerAddress !== undefined && !haveCommonAddress(addressesOf(host), [peerAddress])) return false;
+    if (token === undefined && owner === undefined) return true;
+    return marker !== undefined && (marker.token === token || marker.owner === owner);
 }
 
 /** Who owns a node, and what a resource that adds this node may do with it (safety.md 6). */

@@ -27,8 +27,8 @@ import { hasExplicitSource } from "../../stages/files/stage-binary";
 import type { HostContext } from "../../stages/operation";
 import { CHECK_SECONDS, commandDeadline } from "../../stages/timing";
 import { dryRunWithoutCluster } from "../create/simulate-join";
-import { tryConnectAndProbe } from "../reconcile/dependents";
 import { probePaths } from "../reconcile/layout";
+import { tryConnectAndProbe } from "../reconcile/other-hosts";
 import { logOf } from "../reconcile/target";
 
 const PARALLEL_HOSTS = 64;

@@ -15,7 +15,8 @@ import { prefetchBundles, type PrefetchedPaths } from "../../stages/files/prefet
 import { type BinarySource, helperBinary, PARALLEL_COPIES } from "../../stages/files/stage-binary";
 import type { HostContext } from "../../stages/operation";
 import { commandDeadline } from "../../stages/timing";
-import { validDependentInputs, tryConnectAndProbe } from "../reconcile/dependents";
+import { validDependentInputs } from "../reconcile/dependents";
+import { tryConnectAndProbe } from "../reconcile/other-hosts";
 import type { ManagedNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import type { ReconcileRound } from "../reconcile/task";

@@ -4,9 +4,10 @@ import type { Withdrawals } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
 import { cleanUpAfter } from "../reconcile/clean-up";
 import { withOperationLock } from "../reconcile/locks";
+import { openController } from "../reconcile/recorded-controller";
 import type { StoredNode } from "../reconcile/session";
 import type { ReconcileRound } from "../reconcile/task";
-import { openController, returnWithdrawnControllers } from "../reconcile/withdrawals";
+import { returnWithdrawnControllers } from "../reconcile/withdrawals";
 import { deleteContextOf } from "./delete-context";
 
 export function withdrawalsFor({ session, facts }: ReconcileRound, state: NodeOutputs): Withdrawals | undefined {

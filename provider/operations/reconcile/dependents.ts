@@ -1,15 +1,12 @@
 /**
- * Connects to a controller's "dependents": the nodes whose operations Pulumi starts only after that controller has
+ * Gives the inputs of a controller's "dependents": the nodes whose operations Pulumi starts only after that controller has
  * finished. The controller uses this to check and prepare their hosts early (safety.md 28).
  */
-import { MkeError, reasonOf } from "../../basics/errors";
-import { risksLeakingCredentials, type SkippedPreparation } from "../../decide/plans/early-copy";
+import type { SkippedPreparation } from "../../decide/plans/early-copy";
 import { check } from "../../inputs/check";
 import { expandControllers } from "../../inputs/controllers";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
 import type { DeclaredDependent } from "../../model/intent";
-import type { HostContext } from "../../stages/operation";
-import { shortTimeoutSeconds, hostContextOf, openTarget, probeTarget } from "./target";
 
 /** Validates a dependent's inputs. Its own `cluster` input is not resolved yet, so the controller's is used instead. */
 export function inputsOfDependent(
@@ -28,21 +25,4 @@ export function validDependentInputs(dependents: readonly DeclaredDependent[], c
     return dependents
         .map((dependent) => inputsOfDependent(dependent, controller))
         .flatMap((dependent) => ("skipped" in dependent ? [] : [dependent]));
-}
-
-/** Connects to the host and probes it, with a short timeout. Returns the reason instead of throwing if that fails. */
-export async function tryConnectAndProbe(
-    inputs: NodeInputs,
-    seconds = shortTimeoutSeconds(inputs),
-): Promise<HostContext | SkippedPreparation> {
-    if (risksLeakingCredentials(inputs))
-        return { skipped: "sending it a password or a secret URL requires `connection.hostKey`" };
-    const node = { inputs, state: {} };
-    try {
-        const target = openTarget(node);
-        return hostContextOf(target, inputs, await probeTarget(target, node, seconds));
-    } catch (error) {
-        if (!(error instanceof MkeError)) throw error;
-        return { skipped: reasonOf(error) };
-    }
 }

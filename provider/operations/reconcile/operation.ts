@@ -31,7 +31,7 @@ import { peersOf } from "./peers";
 import type { Session } from "./session";
 import { openTarget } from "./target";
 import type { ReconcileRound } from "./task";
-import { openUnseenNode } from "./unseen-nodes";
+import { openUnseenNode } from "./other-hosts";
 import type { NodeObject } from "../../model/cluster";
 
 /**
@@ -72,6 +72,7 @@ export function withPoolSlot<T>(
 export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
     const { session, facts, held: heldLock } = round;
     const { node, run, inputs, cluster, log } = session;
+    const { clusterId } = cluster.helperControllerFacts;
     const { token = "", installedBinary } = facts.state;
     // `hasStartedChanges`: the node or the cluster may have been changed. `hostChanged`: the host has been written to.
     // `origin`: whether the node is adopted, joined or rebuilt.
@@ -96,7 +97,7 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
         peerAddress: facts.peerAddress,
         machineFacts: ownHostOf(facts),
         wasAlreadyChanged: hasStartedChanges || hasPartialChanges(facts),
-        backups: run.backupsOf(cluster.helperControllerFacts.clusterId),
+        backups: run.backupsOf(clusterId),
         withDrainSlot: (action, concurrency = inputs.drain.concurrency) => {
             const hasBegun = hasStartedChanges || node.progress.hostChanged;
             return withSlot(session, { drain: concurrency }, hasBegun, (slot) =>
@@ -107,16 +108,16 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
                 ),
             );
         },
-        drainMemory: run.drainMemoryOf(cluster.helperControllerFacts.clusterId),
+        drainMemory: run.drainMemoryOf(clusterId),
         hasExplicitDrainTimeout: run.hasExplicitDrainTimeout(inputs, node.state),
         throwIfStopped: () => throwIfStopped(node, hasStartedChanges),
         withPoolSlot: (action) => withPoolSlot(round, action, hasStartedChanges),
-        departures: () => run.departures(cluster.helperControllerFacts.clusterId),
+        departures: () => run.departures(clusterId),
         // Another worker's host can be opened only if this run has seen that worker's state, with its SSH credentials.
-        hostOf: (other) => openNode(run.outputs.findStoredWorker(cluster.helperControllerFacts.clusterId, other)),
+        hostOf: (other) => openNode(run.outputs.findStoredWorker(clusterId, other)),
         volumesOf: async (other) => {
             const { name, machineId } = other;
-            const state = run.outputs.findNode(cluster.helperControllerFacts.clusterId, other);
+            const state = run.outputs.findNode(clusterId, other);
             const host =
                 name === facts.nodeName
                     ? ownHostOf(facts) && session.target
@@ -132,6 +133,7 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
     return { ...operation, peers: peersOf(run, operation) };
 }
 
+/** Needs no probe: the stored host key is pinned, and each script that changes a volume checks the machine ID. */
 function openNode(state: NodeOutputs | undefined): HostView | undefined {
     return state && openTarget({ inputs: inputsFromOutputs(state), state });
 }

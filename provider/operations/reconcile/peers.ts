@@ -1,13 +1,9 @@
 /** Gives an operation access to the program's other nodes, which Pulumi does not pass to it. */
-import { machineIdentityOf } from "../../adapters/host/machine-guard";
-import { RefusedError } from "../../basics/errors";
-import { withHostPaths } from "../../decide/host/layout";
-import { isOtherMachine, ownershipMarkerOf } from "../../decide/state/identity";
 import type { Run } from "../../run/run";
 import { type HostOperation, type Operation, type Peers, newProgress } from "../../stages/operation";
 import { type NodeOutputs, inputsFromOutputs } from "../../state/outputs";
-import { tryConnectAndProbe, validDependentInputs } from "./dependents";
-import { PROBE_STAGE, logOf, openTarget, probeTarget, shortTimeoutSeconds } from "./target";
+import { validDependentInputs } from "./dependents";
+import { tryConnectAndProbe, openOtherHost } from "./other-hosts";
 
 /** Each unreachable worker costs a connection timeout, so only this many are tried for each one that is needed. */
 const ATTEMPTS_PER_WORKER = 2;
@@ -48,23 +44,15 @@ export function peersOf(run: Run, operation: Operation): Peers {
 async function openPeer(run: Run, operation: Operation, state: NodeOutputs): Promise<HostOperation> {
     const inputs = inputsFromOutputs(state);
     const { nodeName, token, peerAddress = inputs.host } = state;
-    const target = openTarget({ inputs, state });
-    const hostFacts = await probeTarget(target, { inputs, state }, shortTimeoutSeconds(inputs));
-    if (isOtherMachine(hostFacts, state) || ownershipMarkerOf(hostFacts)?.token !== token) {
-        const what = `the host is no longer controller ${nodeName} of this stack`;
-        throw new RefusedError({ stage: PROBE_STAGE, host: inputs.host, what, advice: "Run `pulumi up --refresh`." });
-    }
+    const host = await openOtherHost({ inputs, state }, { token });
     return {
         ...operation,
-        inputs: withHostPaths(inputs, hostFacts),
-        target: target.bindToMachine(machineIdentityOf(hostFacts)),
-        hostFacts,
-        machineFacts: hostFacts,
+        ...host,
+        machineFacts: host.hostFacts,
         nodeName,
         token,
         peerAddress,
         component: run.program.lifecycleOf(inputs).component,
-        log: logOf(inputs),
         progress: newProgress(state.installedBinary),
         hasSecretCommands: run.program.hasSecretCommands(inputs),
     };

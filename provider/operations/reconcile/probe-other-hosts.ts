@@ -13,8 +13,9 @@ import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts, WorkerServer } from "../../model/cluster";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { resolveServers } from "./api-servers";
-import { validDependentInputs, tryConnectAndProbe } from "./dependents";
+import { validDependentInputs } from "./dependents";
 import { expectedPaths } from "./layout";
+import { tryConnectAndProbe } from "./other-hosts";
 import type { Session } from "./session";
 import { openTarget, probeBriefly } from "./target";
 

@@ -17,8 +17,9 @@ import type { DeclaredDependent } from "../../model/intent";
 import { upgradeTarget } from "../../model/upgrade";
 import { type DependentUpgrade, prepareDependents, warnNotPrepared } from "../../pipelines/prepare-upgrade";
 import { diagnosticRowOf } from "../../state/outputs";
-import { validDependentInputs, inputsOfDependent, tryConnectAndProbe } from "../reconcile/dependents";
+import { validDependentInputs, inputsOfDependent } from "../reconcile/dependents";
 import { hostOperationOf } from "../reconcile/operation";
+import { tryConnectAndProbe } from "../reconcile/other-hosts";
 import type { Session } from "../reconcile/session";
 import type { ReconcileRound } from "../reconcile/task";
 

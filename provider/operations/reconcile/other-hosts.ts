@@ -1,0 +1,60 @@
+/** Opens the hosts of nodes other than the operation's own. */
+import type { HostView } from "../../adapters/host";
+import { MkeError, reasonOf, RefusedError } from "../../basics/errors";
+import { omitUndefined } from "../../basics/omit-undefined";
+import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../../decide/host/names";
+import { risksLeakingCredentials, type SkippedPreparation } from "../../decide/plans/early-copy";
+import { type ExpectedNode, isExpectedNode } from "../../decide/state/identity";
+import type { NodeObject } from "../../model/cluster";
+import { type NodeInputs, nodeKindOf } from "../../model/inputs";
+import { stackOfOwner } from "../../model/owner";
+import type { HostContext } from "../../stages/operation";
+import type { NodeToProbe } from "./layout";
+import { hostContextOf, openTarget, PROBE_STAGE, probeTarget, shortTimeoutSeconds } from "./target";
+
+/** Connects to the host and probes it, with a short timeout. Throws unless the host proves to be the expected node. */
+export async function openOtherHost(
+    node: NodeToProbe,
+    expected: ExpectedNode,
+    seconds = shortTimeoutSeconds(node.inputs),
+): Promise<HostContext> {
+    const { inputs, state } = node;
+    const target = openTarget(node);
+    const hostFacts = await probeTarget(target, node, seconds);
+    if (isExpectedNode(hostFacts, { machineId: state.machineId, ...expected }))
+        return hostContextOf(target, inputs, hostFacts);
+    const what = `the host is no longer ${nodeKindOf(inputs.role)} ${state.nodeName ?? inputs.host} of this stack`;
+    throw new RefusedError({ stage: PROBE_STAGE, host: inputs.host, what, advice: "Run `pulumi up --refresh`." });
+}
+
+/** `openOtherHost` for a host without a stored host key. Returns the reason instead of throwing. */
+export async function tryConnectAndProbe(
+    inputs: NodeInputs,
+    seconds?: number,
+    expected: ExpectedNode = {},
+): Promise<HostContext | SkippedPreparation> {
+    if (risksLeakingCredentials(inputs))
+        return { skipped: "sending it a password or a secret URL requires `connection.hostKey`" };
+    return openOtherHost({ inputs, state: {} }, expected, seconds).catch((error: unknown) => {
+        if (!(error instanceof MkeError)) throw error;
+        return { skipped: reasonOf(error) };
+    });
+}
+
+/**
+ * In a targeted run, Pulumi does not show the state of the nodes that could take a volume, nor their credentials.
+ * Tries this node's credentials on another Node of its stack. That host's key is unknown, so no password is sent, and the
+ * host must present the ownership token that its Node has. A program that pins host keys gets no such connection.
+ */
+export async function openUnseenNode(
+    own: NodeInputs,
+    { addresses: [host], annotations }: NodeObject,
+): Promise<HostView | undefined> {
+    const { [OWNER_ANNOTATION]: owner = "", [TOKEN_ANNOTATION]: token } = annotations;
+    if (host === undefined || token === undefined || own.connection.hostKey !== undefined) return undefined;
+    if (stackOfOwner(owner) !== stackOfOwner(own.owner)) return undefined;
+    const inputs = { ...own, host };
+    const probed = await tryConnectAndProbe(inputs, undefined, { token });
+    if ("skipped" in probed) return undefined;
+    return openTarget({ inputs, state: omitUndefined({ hostKey: probed.hostFacts.hostKey }) });
+}

@@ -1,0 +1,58 @@
+/** Reaches a controller that the cluster has on record, even if Pulumi has not shown its state to this run. */
+import { isDeepStrictEqual } from "node:util";
+import { RefusedError } from "../../basics/errors";
+import { risksLeakingCredentials } from "../../decide/plans/early-copy";
+import type { RecordedNode } from "../../decide/state/recorded-nodes";
+import { completeInputs } from "../../inputs/check";
+import type { NodeInputs } from "../../model/inputs";
+import type { HostContext } from "../../stages/operation";
+import type { NodeOutputs } from "../../state/outputs";
+import { openOtherHost } from "./other-hosts";
+import type { Session } from "./session";
+import { PROBE_STAGE } from "./target";
+
+/** Connects to a controller of this stack. Throws unless its marker proves that the host is that controller. */
+export async function openController(session: Session, controller: RecordedNode): Promise<HostContext> {
+    const { run, cluster } = session;
+    const { clusterId } = cluster.helperControllerFacts;
+    const stored = run.outputs.findMember(clusterId, controller.memberId);
+    const inputs = stored === undefined ? inferInputs(session, controller) : run.removalInputs(stored);
+    const { peerAddress = controller.host } = controller;
+    const expected = { clusterId, peerAddress, owner: inputs.owner, token: stored?.token };
+    const context = await openOtherHost({ inputs, state: stored ?? controller }, expected);
+    return stored === undefined ? context : withCurrentHooks(session, context, stored);
+}
+
+/** Lets an edit of the program correct a stored hook that fails. */
+function withCurrentHooks({ run, inputs }: Session, context: HostContext, stored: NodeOutputs): HostContext {
+    const sharedHooks = run.program.sharedHooks(stored);
+    if (stored.host !== inputs.host) return { ...context, currentHooks: sharedHooks };
+    // A delete's own inputs are the stored ones.
+    const currentHooks = isDeepStrictEqual(inputs.hooks, context.inputs.hooks) ? sharedHooks : inputs.hooks;
+    return { ...context, inputs: { ...context.inputs, timeouts: inputs.timeouts }, currentHooks };
+}
+
+/**
+ * Pulumi shows the state of a dropped host, or of one that an earlier run has replaced, only to its own delete. Until
+ * then, it gets the current hooks of its control plane.
+ */
+function inferInputs({ run, inputs, cluster }: Session, controller: RecordedNode): NodeInputs {
+    const { host, owner, lifecycle } = controller;
+    const { program, controllers } = run;
+    const isOwnHost = host === inputs.host;
+    const hooks = isOwnHost ? inputs.hooks : program.findComponent(lifecycle?.component)?.settings["hooks"];
+    const { hostKey: _, ...sharedConnection } = inputs.connection;
+    const listed = [inputs, ...controllers.findLinked(cluster.helperControllerFacts.clusterId, [])];
+    const { connection = sharedConnection } = listed.find((candidate) => candidate.host === host) ?? {};
+    const inferred = completeInputs("controller", { ...inputs, host, owner, connection, hooks });
+    if ((inferred.hooks.afterStart ?? []).length === 0 && !isOwnHost)
+        throw refusal(controller, "its hooks are not known");
+    const mayLeakHooks = inferred.connection.hostKey === undefined && program.mayHaveSecretRules();
+    if (!isOwnHost && (mayLeakHooks || risksLeakingCredentials(inferred)))
+        throw refusal(controller, "a password or a secret hook requires its host key, which is not known yet");
+    return inferred;
+}
+
+function refusal({ host }: RecordedNode, what: string): RefusedError {
+    return new RefusedError({ stage: PROBE_STAGE, host, what });
+}
