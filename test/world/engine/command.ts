@@ -39,6 +39,8 @@ export interface UpOptions {
     /** Receives the provider's standard output. */
     readonly onOutput?: (text: string) => void;
     readonly env?: NodeJS.ProcessEnv;
+    /** The absolute path of another built version of this package, whose provider then runs the command. */
+    readonly release?: string | undefined;
 }
 
 export class Command {
@@ -56,7 +58,7 @@ export class Command {
         patches: readonly Patch[],
         readonly options: UpOptions,
     ) {
-        this.process = new ProviderProcess(patches, options.env, options.onOutput);
+        this.process = new ProviderProcess(patches, options.env, options.onOutput, options.release);
         this.stepQueue = options.parallel === undefined ? undefined : new Queue(options.parallel);
         this.killed = new Promise((resolve) => (this.resolveKilled = resolve));
     }

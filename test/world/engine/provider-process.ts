@@ -24,10 +24,15 @@ export class ProviderProcess extends SimulatedProcess {
     readonly providers: Readonly<Record<NodeKind, NodeProvider>>;
 
     /** `variables` are added to the environment of the process. */
-    constructor(patches: readonly Patch[], variables: NodeJS.ProcessEnv = {}, onOutput?: (text: string) => void) {
+    constructor(
+        patches: readonly Patch[],
+        variables: NodeJS.ProcessEnv = {},
+        onOutput?: (text: string) => void,
+        private readonly release?: string,
+    ) {
         const env = { ...process.env, ...variables };
         const stdout = onOutput ? { write: onOutput, on: () => undefined } : process.stdout;
-        super({ patches, process: { env, stdout }, modules: MODULES, shortestSleepMs: SHORTEST_POLL_MS });
+        super({ patches, process: { env, stdout }, modules: MODULES, shortestSleepMs: SHORTEST_POLL_MS, release });
         const { createNodeProvider } = this.load("node-provider") as typeof import("../../../provider/node-provider");
         const { Run } = this.load("run/run") as typeof import("../../../provider/run/run");
         this.run = new Run();
@@ -39,6 +44,8 @@ export class ProviderProcess extends SimulatedProcess {
 
     /** Sets what the provider finds on the command line of its parent process. */
     setEngineArguments(args: readonly string[]): void {
+        // Older releases lack this adapter.
+        if (this.release !== undefined) return;
         Object.assign(this.load("adapters/local/engine-arguments") as object, { readEngineArguments: () => args });
     }
 
@@ -62,6 +69,7 @@ export class ProviderProcess extends SimulatedProcess {
     }
 
     private load(name: string): unknown {
-        return this.moduleAt(join(PROVIDER, `${name}.js`));
+        const directory = this.release === undefined ? PROVIDER : join(this.release, "dist", "provider");
+        return this.moduleAt(join(directory, `${name}.js`));
     }
 }

@@ -40,6 +40,8 @@ interface Options {
     readonly modules?: Readonly<Record<string, unknown>>;
     /** Shorter sleeps are extended to this many milliseconds. */
     readonly shortestSleepMs?: number;
+    /** The directory of another built version of this package, whose modules are loaded in the same way. */
+    readonly release?: string | undefined;
 }
 
 export class SimulatedProcess {
@@ -85,14 +87,18 @@ export class SimulatedProcess {
         const resolver = resolvers.get(path) ?? { original: createRequire(path), files: new Map<string, string>() };
         resolvers.set(path, resolver);
         const { original, files } = resolver;
+        const { release } = this.options;
+        const ownDirectories = release === undefined ? [PROVIDER, SDK] : [join(release, "dist") + sep];
+        // Only this checkout's dependencies use the simulation's in-memory connections.
+        const resolve = (id: string): string => (release && !id.startsWith(".") ? require : original).resolve(id);
         const load = (id: string): unknown => {
             if (this.options.modules?.[id] !== undefined) return this.options.modules[id];
             if (id === "node:timers/promises") return { setTimeout: this.sleep };
             if (id === "node:async_hooks") return { AsyncLocalStorage: LocalStorage };
-            if (id === "ssh2") return this.suspendableSsh(original(id) as typeof Ssh2);
-            const file = files.get(id) ?? original.resolve(id);
+            if (id === "ssh2") return this.suspendableSsh(original(resolve(id)) as typeof Ssh2);
+            const file = files.get(id) ?? resolve(id);
             files.set(id, file);
-            const isOwnModule = (file.startsWith(PROVIDER) || file.startsWith(SDK)) && file.endsWith(".js");
+            const isOwnModule = ownDirectories.some((directory) => file.startsWith(directory)) && file.endsWith(".js");
             return isOwnModule ? this.moduleAt(file) : original(file);
         };
         return Object.assign(load, { resolve: original.resolve });
