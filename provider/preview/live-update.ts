@@ -14,11 +14,10 @@ import type { NodeInputs } from "../model/inputs";
 import { type DryRun, withDryRun } from "../operations/dry-run";
 import { replacementContextOf } from "../operations/reconcile/remove-dead";
 import { inputChangesOf, canUpdateWithoutHost } from "../operations/update/repair";
-import { POSTPONE_ALL_BUT_REPAIR } from "../operations/update/rolling-update";
+import { needsPreparation } from "../operations/update/rolling-update";
 import { requireSameCluster } from "../operations/update/update";
 import type { NodeOutputs } from "../state/outputs";
-import { needsMaintenance, withoutNewMaintenance } from "../state/pending-maintenance";
-import { needsUpgrade } from "../state/pending-upgrade";
+import { withoutNewMaintenance } from "../state/pending-maintenance";
 import { describeAdd, reportDeadNodeRemovals } from "./live-create";
 import { withPreviewTimeouts } from "./live-inputs";
 import { forecastTiming } from "./live-order";
@@ -61,9 +60,9 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
             if (existingNodePlans === undefined) return false;
             const plan = existingNodePlans.update;
             // As in `pulumi up`, an unreachable host gets an ordinary update in place of its upgrade or maintenance.
-            const needsTurn = needsUpgrade(old, inputs) || needsMaintenance(old, inputs);
+            const needsTurn = needsPreparation(old, inputs);
             const changes = inputChangesOf(old, expandControllers(withoutNewMaintenance(inputs, old)));
-            if (canUpdateWithoutHost(facts, { ...changes, postponed: needsTurn ? POSTPONE_ALL_BUT_REPAIR : [] })) {
+            if (canUpdateWithoutHost(facts, { ...changes, work: needsTurn ? "repair" : "ordinary" })) {
                 reportSkippedHost(check, inputs, old, needsTurn);
                 return true;
             }

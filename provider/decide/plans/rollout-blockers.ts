@@ -54,15 +54,14 @@ const INTERRUPTED_RUN_ADVICE = "If this run does not update that node, run `pulu
  * each other forever.
  */
 export function failureBlockers(situation: RolloutSituation): Problem[] {
-    const { nodeName, stoppedAt } = situation;
-    const hasOtherNodeFailed = stoppedAt !== undefined && stoppedAt !== nodeName;
-    if (hasOtherNodeFailed) return [{ what: describeRolloutStop(stoppedAt), transient: false }];
-    if (unfinishedUpdatesOnNode(situation).length > 0) return [];
-    return unfinishedUpdateBlockers(situation);
+    const what = describeRolloutStop(situation.stoppedAt, situation.nodeName);
+    if (what !== undefined) return [{ what, transient: false }];
+    return unfinishedUpdatesOnNode(situation).length > 0 ? [] : unfinishedUpdateBlockers(situation);
 }
 
-export function describeRolloutStop(nodeName: string): string {
-    return `the rollout stopped at ${nodeName}`;
+/** Only the failure of a different node prevents the turn of `nodeName`. */
+export function describeRolloutStop(failedNode: string | undefined, nodeName: string): string | undefined {
+    return failedNode === undefined || failedNode === nodeName ? undefined : `the rollout stopped at ${failedNode}`;
 }
 
 /**

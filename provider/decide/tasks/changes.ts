@@ -11,7 +11,6 @@ import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { type HostFacts, type StoredNodeSettings, type OperationRecord, RECONFIGURE } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
-import type { TurnKind } from "../../model/rollout-turn";
 import { isContainerdDropIn } from "../../model/upgrade";
 import { settingsOf, findUnappliedSettings, withAppliedSettings } from "../host/applied-inputs";
 import { pathsWithChangedContent, findDriftedFiles } from "../host/file-drift";
@@ -47,9 +46,17 @@ export interface InputChanges {
     readonly changed: readonly string[];
     /** A change of the `restartTriggers` input requests a restart of k0s. */
     readonly requestsRestart: boolean;
-    /** The work that this update skips for now, such as "upgrade" or "maintenance". */
-    readonly postponed?: readonly TurnKind[];
+    /** Default: "prepared", which plans all work that is due. */
+    readonly work?: UpdateWork;
 }
+
+/**
+ * What an attempt at an update does. Each attempt corrects drift and applies changed inputs.
+ * - "repair": nothing else. An upgrade or a maintenance is left to a later attempt.
+ * - "ordinary": also ends an unfinished maintenance that the state does not record.
+ * - "prepared": also runs the upgrade or maintenance for which upgrade/prepare.ts has checked the node and copied k0s.
+ */
+export type UpdateWork = "repair" | "ordinary" | "prepared";
 
 const K0S_SETTINGS = ["installFlags", "taints", "k0sConfig", "environment"];
 

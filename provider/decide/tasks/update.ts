@@ -160,7 +160,7 @@ function planUpdateInPlace(facts: Facts, host: HostFacts, repair: Repair, edit?:
     const changes = { ...edited, restart: edited.restart || repair.loadsSettings === true };
     const rollback = planRollback(host, requested);
     if (rollback?.kind === "refuse") return rollback;
-    const { postponed = [] } = edit ?? {};
+    const { work = "prepared" } = edit ?? {};
     const update = { host, repair, changes, rollback };
     const turnPlan = planTurn({
         ...facts,
@@ -169,8 +169,8 @@ function planUpdateInPlace(facts: Facts, host: HostFacts, repair: Repair, edit?:
         // version while an upgrade is pending.
         inputs: requested,
         previous: changes.previous,
-        target: postponed.includes("upgrade") ? undefined : upgradeTarget(requested),
-        postponesMaintenance: postponed.includes("maintenance"),
+        target: work === "prepared" ? upgradeTarget(requested) : undefined,
+        postponesMaintenance: work === "repair",
         inProgress: run.inProgress,
         stoppedAt: run.rolloutFailedNode,
         declared: run.departures.declaredNodes,

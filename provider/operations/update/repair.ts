@@ -21,14 +21,14 @@ import type { Refusal } from "../../decide/plans/refusal";
 import { listPendingSettings } from "../../decide/settings/workers";
 import { findNodeAndMember, livenessOf } from "../../decide/state/dead-nodes";
 import { isOtherMachine } from "../../decide/state/identity";
-import type { InputChanges } from "../../decide/tasks/changes";
+import type { InputChanges, UpdateWork } from "../../decide/tasks/changes";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import { UNREACHABLE_DRIFT, withDrift } from "../../decide/tasks/refresh";
 import { decideUpdate, nameAfterRebuild, type UpdatePlan } from "../../decide/tasks/update";
 import { summarizeDrift } from "../../model/drift";
 import type { NodeInputs } from "../../model/inputs";
 import type { ObservedOutputs, KnownNode } from "../../model/outputs";
-import { listUnfinishedUpdates, type TurnKind } from "../../model/rollout-turn";
+import { listUnfinishedUpdates } from "../../model/rollout-turn";
 import { rehearseJoin } from "../../pipelines/join-checks";
 import { mayRemoveDead } from "../../run/permissions";
 import { recordResourceOptions } from "../../stages/membership/record-resource";
@@ -78,12 +78,7 @@ function applied(outputs: ObservedOutputs): RepairResult {
 }
 
 export interface UpdateAttempt {
-    /**
-     * The kinds of work that this attempt skips. A k0s upgrade or a host maintenance must first be "prepared": the
-     * caller checks the node and copies any new k0s binary to the host (upgrade/prepare.ts). The caller then runs the
-     * prepared work in a dedicated attempt, for which this list is empty. All other attempts skip that work.
-     */
-    readonly postponed: readonly TurnKind[];
+    readonly work: UpdateWork;
     /** True if the node has waited in the queue and its turn has come. */
     readonly hasTurn: boolean;
 }
@@ -112,7 +107,7 @@ export function repairTask(
         return { kind: "queued", queue: rolloutQueueOf({ ...round, plan }) };
     };
     return {
-        action: attempt.postponed.length === 0 ? "upgrade" : "update",
+        action: attempt.work === "prepared" ? "upgrade" : "update",
         plan: (facts) => planAttempt(node, facts, attempt),
         onPlanned: (_, plan) => {
             // A rebuild deletes the Node, so `mayRebuild` makes the health checks of concurrent operations ignore this
@@ -157,10 +152,10 @@ export function repairTask(
 function planAttempt(
     { run, state, progress }: StoredNode,
     facts: Facts,
-    { postponed, hasTurn }: UpdateAttempt,
+    { work, hasTurn }: UpdateAttempt,
 ): RepairPlan | Refusal {
-    const inputChanges = { ...inputChangesOf(state, facts.inputs), postponed };
-    const runsPreparedWork = postponed.length === 0;
+    const inputChanges = { ...inputChangesOf(state, facts.inputs), work };
+    const runsPreparedWork = work === "prepared";
     if (!runsPreparedWork && canUpdateWithoutHost(facts, inputChanges, progress.hasStartedChanges))
         return { kind: "store", shouldRecheck: false };
     const replacementContext = facts.inputs.role === "worker" ? undefined : replacementContextOf(run, facts);
@@ -189,13 +184,13 @@ export function inputChangesOf(olds: NodeOutputs, inputs: NodeInputs): InputChan
 /** True if the host is unreachable, but the update can succeed anyway because no changed input needs the host. */
 export function canUpdateWithoutHost(
     facts: Facts,
-    { changed, postponed = [] }: InputChanges,
+    { changed, work }: InputChanges,
     hasStartedChanges = false,
 ): boolean {
     // A host that shows an unexpected SSH host key or rejects the login does not count as unreachable.
     if (facts.host !== undefined || facts.hasHostKeyMismatch === true || facts.loginRejected === true) return false;
     if (changed.length > 0) return isStateOnlyChange(changed.filter((input) => !CLUSTER_ONLY_INPUTS.includes(input)));
-    if (!hasStartedChanges && defersOnlyItself(facts, postponed.includes("maintenance"))) return true;
+    if (!hasStartedChanges && defersOnlyItself(facts, work === "repair")) return true;
     // No input changed, so the update was meant to repair drift. Let it succeed only for a dead node that the user
     // permits removing. Failing that node's update would stop Pulumi before it repairs the other nodes.
     return mayRemoveDead(facts.inputs) && livenessOf(facts.state, facts.cluster).livenessState === "dead";

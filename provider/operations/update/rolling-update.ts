@@ -19,7 +19,6 @@ import { imageBundlesOf, isImageBundle } from "../../model/image-bundles";
 import { type StoredInputs, nodeKindOf } from "../../model/inputs";
 import { isOlder } from "../../model/k0s-version";
 import { requestsMaintenance } from "../../model/maintenance";
-import type { TurnKind } from "../../model/rollout-turn";
 import { isContainerdDropIn, movesToContainerd2, upgradeTarget } from "../../model/upgrade";
 import type { Participant, Rollout } from "../../run/rollout";
 import { revertUnappliedInputs } from "../../state/deferred-update";
@@ -30,19 +29,11 @@ import { needsUpgrade, withoutPendingUpgrade, withPendingUpgrade } from "../../s
 import { newNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import { prepareForRollout } from "../upgrade/prepare";
-import { storeInputs, type UpdateResult, updateOnHost, type UpdateRequest } from "./update-attempt";
+import { type AttemptResult, storeInputs, type UpdateResult, updateOnHost, type UpdateRequest } from "./update-attempt";
 import { inputChangesOf } from "./repair";
 import type { BlockedTurn, QueuedTurn } from "./rollout-turn";
 import { requireOtherWorkerChanges } from "./skipped-worker";
-
-/**
- * An attempt to update a node has one of three results, by `kind`:
- * - "finished": `outs` holds the resource's new outputs.
- * - "blocked": the update cannot proceed yet, and `what` is the reason.
- * - "queued": the update needs a turn, and must wait in `queue`.
- */
-type AttemptResult = UpdateResult | BlockedUpdate | QueuedTurn;
-type BlockedUpdate = Pick<BlockedTurn, "kind" | "what" | "obstacles">;
+import type { UpdateWork } from "../../decide/tasks/changes";
 
 /** The drift of a failed or interrupted update. Such a node is updated before the other nodes of its kind. */
 const FAILURE_DRIFT: readonly DriftKind[] = [
@@ -53,121 +44,89 @@ const FAILURE_DRIFT: readonly DriftKind[] = [
     "maintenance-interrupted",
     "change-unverified",
 ];
-/** The kinds of work to postpone so that an update only repairs the node. */
-export const POSTPONE_ALL_BUT_REPAIR: readonly TurnKind[] = ["upgrade", "maintenance"];
 
-/** A node's place in its cluster's rollout. */
-interface RolloutEntry {
+/** An update, and its node's place in the cluster's rollout. */
+interface RollingUpdate extends UpdateRequest {
     readonly rollout: Rollout;
     readonly participant: Participant;
-    /** Returns the name of the node whose failure in this run has stopped the rollout, if there is one. */
-    readonly findFailedNode: () => string | undefined;
 }
 
-export function rolloutEntryOf({ run, olds, newInputs }: UpdateRequest): RolloutEntry {
-    const { nodeName, clusterId, drift } = olds;
-    const hasFailed = hasDrift(drift, ...FAILURE_DRIFT);
-    return {
-        rollout: run.rolloutOf(clusterId),
-        participant: {
-            nodeName,
-            kind: nodeKindOf(newInputs.role),
-            log: logOf(expandControllers(newInputs)),
-            hasFailed,
-        },
-        findFailedNode: () => run.failures.findBlockingNode(clusterId, "turns"),
+/** Runs any update that contacts the host. */
+export async function runUpdate(request: UpdateRequest): Promise<UpdateResult> {
+    const { run, olds, newInputs } = request;
+    const rollout = run.rolloutOf(olds.clusterId);
+    const participant = {
+        nodeName: olds.nodeName,
+        kind: nodeKindOf(newInputs.role),
+        log: logOf(expandControllers(newInputs)),
+        hasFailed: hasDrift(olds.drift, ...FAILURE_DRIFT),
     };
+    const update = { ...request, rollout, participant };
+    const apply = (): Promise<UpdateResult> =>
+        needsPreparation(olds, newInputs)
+            ? stopRolloutOnFailure(update, upgradeOrMaintain(update))
+            : updateOrDefer(update, "ordinary");
+    // An interrupted join is ordered with the other joins, so it is not queued in the rolling update.
+    return olds.status === "joining" ? apply() : rollout.participate(participant, apply);
+}
+
+/** True if an upgrade or a maintenance is due. */
+export function needsPreparation(olds: NodeOutputs, newInputs: StoredInputs): boolean {
+    return needsUpgrade(olds, newInputs) || needsMaintenance(olds, newInputs);
 }
 
 /**
- * Runs an ordinary update, which skips the kinds of work in `postponed`. A blocked update is deferred rather than
- * failed. After a failure, Pulumi would start no further step, not even a step that could unblock this node.
+ * Runs the work that needs no preparation. A blocked update is deferred rather than failed. After a failure, Pulumi
+ * would start no further step, not even a step that could unblock this node.
  */
-export async function updateOrDefer(
-    rolloutEntry: RolloutEntry,
-    request: UpdateRequest,
-    postponed: readonly TurnKind[],
-): Promise<UpdateResult> {
+async function updateOrDefer(update: RollingUpdate, work: Exclude<UpdateWork, "prepared">): Promise<UpdateResult> {
+    const { rollout, participant, olds, newInputs } = update;
     // Try without a turn first. If the update would disrupt a healthy node, that attempt only returns a queue.
-    const firstResult = await updateOnHost(request, { postponed, hasTurn: false });
-    const result = await runInRolloutTurn(rolloutEntry, firstResult, () =>
-        updateOnHost(request, { postponed, hasTurn: true }),
-    );
+    const result = await takeTurn(update, work, await updateOnHost(update, { work, hasTurn: false }));
     if (result.kind === "finished") {
-        if (result.outs.status === "unreachable") rolloutEntry.rollout.obstacles.recordUnchanged(request.olds);
+        if (result.outs.status === "unreachable") rollout.obstacles.recordUnchanged(olds);
         return result;
     }
-    rolloutEntry.participant.log.warn(
-        `update deferred: ${result.what.replace(/\.$/, "")}; run \`pulumi up\` again afterwards`,
-    );
+    participant.log.warn(`update deferred: ${result.what.replace(/\.$/, "")}; run \`pulumi up\` again afterwards`);
     // Keep the old values of the unapplied inputs in the state, so that the next `diff` finds the changes again.
-    const { outs } = storeInputs({ ...request, newInputs: revertUnappliedInputs(request.newInputs, request.olds) });
+    const { outs } = storeInputs({ ...update, newInputs: revertUnappliedInputs(newInputs, olds) });
     return { kind: "finished", outs: withDriftOnce(outs, driftOf("update-deferred")) };
 }
 
 /** Runs an upgrade or a maintenance: prepare → wait for the turn → apply the change, or else defer it. */
-export async function runUpgradeOrMaintenance(
-    rolloutEntry: RolloutEntry,
-    request: UpdateRequest,
-): Promise<UpdateResult> {
-    const { rollout, participant } = rolloutEntry;
-    const { olds, newInputs } = request;
-    const isUpgrade = needsUpgrade(olds, newInputs);
+async function upgradeOrMaintain(update: RollingUpdate): Promise<UpdateResult> {
+    const { run, rollout, participant, olds, newInputs } = update;
     const markMaintenancePending = (result: UpdateResult): UpdateResult =>
         needsMaintenance(olds, newInputs) ? { ...result, outs: withPendingMaintenance(result.outs, olds) } : result;
 
-    const { turn, ...prepared } = await rollout.prepare(participant, () => repairAndPrepare(rolloutEntry, request));
+    const { turn, ...prepared } = await rollout.prepare(participant, () => repairAndPrepare(update));
     const { outs, origin } = prepared;
-    // The ordinary update was all that could be done. Record a maintenance that is still due.
+    // The repair was all that could be done. Record a maintenance that is still due.
     if (turn === undefined) {
-        if (outs.status === "unreachable") requireOtherWorkerChanges(request.run, olds, expandControllers(newInputs));
+        if (outs.status === "unreachable") requireOtherWorkerChanges(run, olds, expandControllers(newInputs));
         const mayNeedMaintenance = outs.status !== "ready" || requestsMaintenance(outs, newInputs);
         return mayNeedMaintenance ? markMaintenancePending(prepared) : prepared;
     }
-
-    // This entry is added to the `drift` output if the attempt fails after changing the host.
-    const driftOnFailure = isUpgrade ? "upgrade-interrupted" : "maintenance-interrupted";
-    const result = await runInRolloutTurn(rolloutEntry, turn, () =>
-        stopRolloutOnFailure(
-            request,
-            updateOnHost({ ...request, olds: outs }, { postponed: [], hasTurn: true }, driftOnFailure),
-        ),
-    );
-    if (result.kind === "finished") {
-        rollout.hasChangedWorker ||= participant.kind === "worker";
-        return { ...result, origin };
-    }
-
-    participant.log.warn(`${isUpgrade ? "upgrade" : "maintenance"} deferred: ${result.what}`);
-    const remainingRequest = { ...request, olds: outs, newInputs: inputsWhileDeferred(newInputs, outs, isUpgrade) };
-    const deferred = await applyWhileDeferred(rolloutEntry, remainingRequest);
-    // A run that gets no worker done, and whose successor would not either, is not a success.
-    if (!rollout.hasChangedWorker)
-        for (const obstacle of result.obstacles ?? [])
-            rollout.obstacles.add(
-                obstacle,
-                toRefusedError({ ...obstacle.refusal, adviceStatesEffect: true }, newInputs.host),
-            );
-    return markMaintenancePending({ origin, ...deferred });
+    const remaining = { ...update, olds: outs };
+    const result = await takeTurn(remaining, "prepared", turn);
+    if (result.kind === "blocked") return markMaintenancePending({ origin, ...(await defer(remaining, result)) });
+    rollout.hasChangedWorker ||= participant.kind === "worker";
+    return { ...result, origin };
 }
 
 /**
  * Checks the node and, for an upgrade, copies the new k0s binary to the host. A node that is up to date or broken gets
- * an ordinary update instead, and is prepared afterwards if the change is still due. Returns the node's outputs so far,
- * and the `turn` to wait for if the node is prepared.
+ * a repair instead, and is prepared afterwards if the change is still due. Returns the node's outputs so far, and the
+ * `turn` to wait for if the node is prepared.
  */
-async function repairAndPrepare(
-    rolloutEntry: RolloutEntry,
-    request: UpdateRequest,
-): Promise<UpdateResult & { readonly turn?: QueuedTurn }> {
-    const { run, olds, newInputs } = request;
+async function repairAndPrepare(update: RollingUpdate): Promise<UpdateResult & { readonly turn?: QueuedTurn }> {
+    const { run, olds, newInputs } = update;
     const outs = withoutPendingUpgrade(olds);
     const preparation = await prepareForRollout(newNode(run, expandControllers(newInputs), outs));
     if (preparation.kind === "queued") return { kind: "finished", outs, turn: preparation };
 
     const repairInputs = inputsForPreUpgradeRepair(preparation.version, outs, newInputs);
-    const repairRequest = { ...request, olds: outs, newInputs: repairInputs };
-    const repaired = await updateOrDefer(rolloutEntry, repairRequest, POSTPONE_ALL_BUT_REPAIR);
+    const repaired = await updateOrDefer({ ...update, olds: outs, newInputs: repairInputs }, "repair");
     // A repair does not clear an interrupted maintenance, because it postpones the maintenance.
     const isRepaired = repaired.outs.drift.every(({ kind }) => kind === "maintenance-interrupted");
     const isStillDue = needsMaintenance(olds, newInputs) || needsUpgrade(repaired.outs, newInputs);
@@ -177,22 +136,26 @@ async function repairAndPrepare(
     return turn.kind === "queued" ? { ...repaired, turn } : repaired;
 }
 
-/** Applies the changes that need not wait. If the node is ready and they affect only Pulumi's state, skips the host. */
-async function applyWhileDeferred(rolloutEntry: RolloutEntry, request: UpdateRequest): Promise<UpdateResult> {
-    const { olds, newInputs } = request;
-    const { changed } = inputChangesOf(olds, expandControllers(newInputs));
-    if (olds.status === "ready" && isStateOnlyChange(changed)) return storeInputs(request);
-    return updateOrDefer(rolloutEntry, request, POSTPONE_ALL_BUT_REPAIR);
+/** Leaves a blocked upgrade or maintenance to a later run, and applies the changes that need not wait. */
+async function defer(update: RollingUpdate, { what, obstacles = [] }: BlockedTurn): Promise<UpdateResult> {
+    const { rollout, participant, olds, newInputs } = update;
+    const isUpgrade = needsUpgrade(olds, newInputs);
+    participant.log.warn(`${isUpgrade ? "upgrade" : "maintenance"} deferred: ${what}`);
+    const remaining = { ...update, newInputs: inputsWhileDeferred(newInputs, olds, isUpgrade) };
+    const { changed } = inputChangesOf(olds, expandControllers(remaining.newInputs));
+    const needsHost = olds.status !== "ready" || !isStateOnlyChange(changed);
+    const result = needsHost ? await updateOrDefer(remaining, "repair") : storeInputs(remaining);
+    // A run that gets no worker done, and whose successor would not either, is not a success.
+    for (const { refusal, ...obstacle } of rollout.hasChangedWorker ? [] : obstacles)
+        rollout.obstacles.add(obstacle, toRefusedError({ ...refusal, adviceStatesEffect: true }, newInputs.host));
+    return result;
 }
 
 /**
  * If `pendingResult` rejects, records the failure so that no other node of the cluster gets a turn. This includes a
  * failed check that changed nothing: continuing with the other nodes would leave the cluster half changed.
  */
-export function stopRolloutOnFailure<T>(
-    { run, olds, newInputs }: UpdateRequest,
-    pendingResult: Promise<T>,
-): Promise<T> {
+function stopRolloutOnFailure<T>({ run, olds, newInputs }: UpdateRequest, pendingResult: Promise<T>): Promise<T> {
     return pendingResult.catch((error: unknown) => {
         run.failures.add(newInputs, olds.clusterId, { blocks: "turns", name: olds.nodeName });
         throw error;
@@ -200,33 +163,32 @@ export function stopRolloutOnFailure<T>(
 }
 
 /**
- * If `initialResult` is a queue, waits there for the node's turn and runs `attempt`. Otherwise returns `initialResult`.
+ * If the `previous` result is a queue, waits there for the node's turn and attempts the work. Otherwise returns it.
  *
  * A blocked attempt is repeated whenever another node completes its update. For example, c1 cannot restart while c2 is
  * down, but this run may repair c2. The blocked result is returned once no other update is active.
  */
-async function runInRolloutTurn(
-    { rollout, participant, findFailedNode }: RolloutEntry,
-    initialResult: AttemptResult,
-    attempt: () => Promise<AttemptResult>,
-): Promise<UpdateResult | BlockedUpdate> {
-    const attemptUnlessStopped: typeof attempt = async () => {
-        // Only the failure of a different node prevents the attempt.
-        const failedNode = findFailedNode() ?? participant.nodeName;
-        return failedNode === participant.nodeName
-            ? attempt()
-            : { kind: "blocked", what: describeRolloutStop(failedNode) };
-    };
-    let result = initialResult;
-    while (result.kind === "queued") {
-        const completedBefore = rollout.completedCount;
-        const attemptResult = await rollout.runTurn(participant, result.queue, attemptUnlessStopped);
-        const shouldQueueAgain =
-            attemptResult.kind === "blocked" && (await rollout.awaitProgress(participant, completedBefore));
-        if (!shouldQueueAgain) result = attemptResult;
-    }
-    if (result.kind === "finished") rollout.recordCompletedUpdate();
-    return result;
+async function takeTurn(
+    update: RollingUpdate,
+    work: UpdateWork,
+    previous: AttemptResult,
+): Promise<UpdateResult | BlockedTurn> {
+    const { rollout, participant } = update;
+    if (previous.kind === "finished") rollout.recordCompletedUpdate();
+    if (previous.kind !== "queued") return previous;
+    const completedBefore = rollout.completedCount;
+    const result = await rollout.runTurn(participant, previous.queue, () => attemptInTurn(update, work));
+    const shouldQueueAgain = result.kind === "blocked" && (await rollout.awaitProgress(participant, completedBefore));
+    return takeTurn(update, work, shouldQueueAgain ? previous : result);
+}
+
+async function attemptInTurn(update: UpdateRequest, work: UpdateWork): Promise<AttemptResult> {
+    const { run, olds } = update;
+    const what = describeRolloutStop(run.failures.findBlockingNode(olds.clusterId, "turns"), olds.nodeName);
+    if (what !== undefined) return { kind: "blocked", what, shouldRecheck: false };
+    const attempt = updateOnHost(update, { work, hasTurn: true });
+    // The failure must be on record before the queue admits the next node.
+    return work === "prepared" ? stopRolloutOnFailure(update, attempt) : attempt;
 }
 
 /**

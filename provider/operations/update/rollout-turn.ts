@@ -156,8 +156,7 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
             run.failures.add(facts.inputs, clusterId, { blocks: "turns", name: nodeName });
         throw error;
     }
-    if (countsAsCanary(operation) && plan.isVoluntary)
-        run.rolloutOf(clusterId).recordCanaryPassed(rolloutQueueOf(round));
+    if (countsAsCanary(operation, plan)) run.rolloutOf(clusterId).recordCanaryPassed(rolloutQueueOf(round));
     // Do not retry a completed upgrade or maintenance. The retry would find nothing to do, and wrongly report the work
     // as postponed.
     progress.isResumable = !hasUpgradeOrMaintenance(plan);
@@ -182,12 +181,12 @@ function shouldStopRollout({ progress }: HostOperation, plan: NodeUpdate, error:
 }
 
 /**
- * A node shows that the change is safe only if it was healthy both before (`baseline`) and after (`isVerified`) the
- * update. The node does not count if the user waived its health checks with `PULUMI_MKE_ACCEPT_DEGRADED`.
+ * A node shows that the change is safe only if it was healthy before the update (`baseline`), and has completed its turn.
+ * The node does not count if the user waived its health checks with `PULUMI_MKE_ACCEPT_DEGRADED`.
  */
-function countsAsCanary(operation: HostOperation): boolean {
-    const { isVerified, baseline } = operation.progress;
-    return isVerified === true && !isHealthWaived(operation) && isHealthyBaseline(baseline);
+function countsAsCanary(operation: HostOperation, { isVoluntary, staysInMaintenance }: NodeUpdate): boolean {
+    const isVerified = isVoluntary && !staysInMaintenance && !isHealthWaived(operation);
+    return isVerified && isHealthyBaseline(operation.progress.baseline);
 }
 
 /** Adds an abandoned upgrade, a failing process or an unfinished maintenance to the resource's `drift` output. */
@@ -222,7 +221,8 @@ function reportUnfinishedWork(
 }
 
 function refuseIfRolloutStopped(failedNode: string | undefined, nodeName: string): Refusal | undefined {
-    if (failedNode === undefined || failedNode === nodeName) return undefined;
+    const what = describeRolloutStop(failedNode, nodeName);
+    if (failedNode === undefined || what === undefined) return undefined;
     const advice = `Fix the error of ${failedNode} or revert the change, then run \`pulumi up\` again.`;
-    return { ...refuse(describeRolloutStop(failedNode), []), stage: "waiting for its turn", advice };
+    return { ...refuse(what, []), stage: "waiting for its turn", advice };
 }

@@ -26,6 +26,7 @@ import { newNode, type StoredNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import { type UpdateAttempt, inputChangesOf, type RepairResult, type RepairPlan, repairTask } from "./repair";
 import type { BlockedTurn, QueuedTurn } from "./rollout-turn";
+import { needsUpgrade } from "../../state/pending-upgrade";
 
 export interface UpdateRequest {
     readonly run: Run;
@@ -43,18 +44,15 @@ export interface UpdateResult {
 }
 
 /**
- * Applies the new inputs and repairs the node, or resumes its unfinished join. Returns one of:
- * - `UpdateResult`: the new outputs.
- * - `BlockedTurn`: the reason why the change cannot proceed yet.
- * - `QueuedTurn`: the queue to wait in before the next attempt.
- *
- * `drift` is the entry to add to the resource's drift output if the attempt fails after changing the host.
+ * An attempt to update a node has one of three results, by `kind`:
+ * - "finished": `outs` holds the resource's new outputs.
+ * - "blocked": the update cannot proceed yet, and `what` is the reason.
+ * - "queued": the update needs a turn, and must wait in `queue`.
  */
-export async function updateOnHost(
-    request: UpdateRequest,
-    attempt: UpdateAttempt,
-    drift: FixedDriftKind = "update-failed",
-): Promise<UpdateResult | BlockedTurn | QueuedTurn> {
+export type AttemptResult = UpdateResult | BlockedTurn | QueuedTurn;
+
+/** Applies the new inputs and repairs the node, or resumes its unfinished join. */
+export async function updateOnHost(request: UpdateRequest, attempt: UpdateAttempt): Promise<AttemptResult> {
     const { run, id, olds, newInputs } = request;
     const news = expandControllers(newInputs);
     const isJoining = olds.status === "joining";
@@ -82,8 +80,8 @@ export async function updateOnHost(
             : updateJoinedNode(node, options, attempt, skipUpdateOrThrow);
     };
     const rethrowWithDrift = (error: unknown): never => {
-        if (!needsDriftAfterFailure(olds, attempt, node)) throw error;
-        throw withDriftInPartialState(error, { id, newInputs, outs: olds, drift });
+        const drift = node.progress.hostChanged ? driftAfterFailure(request, attempt) : undefined;
+        throw drift === undefined ? error : withDriftInPartialState(error, { id, newInputs, outs: olds, drift });
     };
     // `track` makes the operation visible to the run's concurrent operations.
     const reconciling = run.inFlight.track(node, isJoining ? "add" : "update", () =>
@@ -119,13 +117,13 @@ function createSkipUpdateOrThrow(olds: NodeOutputs, news: NodeInputs): SkipUpdat
     };
 }
 
-/** Whether a failure must be saved in the `drift` output. Any entry there makes the next `up` update the node. */
-function needsDriftAfterFailure(olds: NodeOutputs, attempt: UpdateAttempt, { progress }: StoredNode): boolean {
-    if (!progress.hostChanged) return false;
-    // After a failed turn, the entry also makes the next `up` update this node before the other nodes.
-    if (attempt.hasTurn) return true;
-    // Any other status already causes an update.
-    return olds.status === "ready";
+/** The `drift` entry for an attempt that fails after changing the host. Any entry makes the next `up` update the node. */
+function driftAfterFailure({ olds, newInputs }: UpdateRequest, attempt: UpdateAttempt): FixedDriftKind | undefined {
+    if (attempt.work === "prepared")
+        return needsUpgrade(olds, newInputs) ? "upgrade-interrupted" : "maintenance-interrupted";
+    // After a failed turn, the entry also makes the next `up` update this node before the other nodes. Any status but
+    // "ready" already causes an update.
+    return attempt.hasTurn || olds.status === "ready" ? "update-failed" : undefined;
 }
 
 async function resumeJoin(

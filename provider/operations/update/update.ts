@@ -13,21 +13,13 @@ import type { Run } from "../../run/run";
 import { liftAllTaints } from "../../stages/node/departing-taint";
 import { markRetainedInputsSecret } from "../../state/deferred-update";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
-import { needsMaintenance } from "../../state/pending-maintenance";
 import { needsUpgrade } from "../../state/pending-upgrade";
 import { isBehind } from "../../state/worker-settings";
 import { cleanUpAfter } from "../reconcile/clean-up";
 import { logOf, shortTimeoutSeconds } from "../reconcile/target";
 import { retireOldControllers } from "../upgrade/retire-controllers";
 import { defersCutOff, requireControllersDone, revisionAfterUpdate } from "./follow-controllers";
-import {
-    updateOrDefer,
-    POSTPONE_ALL_BUT_REPAIR,
-    rolloutEntryOf,
-    reportVersionMismatch,
-    stopRolloutOnFailure,
-    runUpgradeOrMaintenance,
-} from "./rolling-update";
+import { needsPreparation, reportVersionMismatch, runUpdate } from "./rolling-update";
 import { changesOnlyStateInputs, storeInputs, type UpdateResult } from "./update-attempt";
 import { reasonOf } from "../../basics/errors";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
@@ -47,25 +39,14 @@ export async function update(run: Run, id: string, olds: NodeOutputs, newInputs:
     // run. So before a worker gets a new minor version, the replaced controllers with an older version are removed.
     if (olds.status === "joining" || isUpgrade) await retireOldControllers(run, inputs);
     const request = { run, id, olds, newInputs };
-    // Pulumi updates resources in parallel. `rollout` is the cluster's rolling update, which decides when each node may
-    // be disrupted. `participant` represents this node in the rolling update.
-    const rolloutEntry = rolloutEntryOf(request);
-    const { rollout, participant } = rolloutEntry;
-    const participate = (action: () => Promise<UpdateResult>): Promise<UpdateResult> =>
-        rollout.participate(participant, action).finally(() => rollout.isIdle && liftRolloutTaints(run, olds, inputs));
     const revision = run.outputs.controllers.revisionOf(olds.clusterId);
     const followsControllers = isBehind(olds, revision, inputs.defaults);
     requireControllersDone(request, revision);
-    let result: UpdateResult;
-    // An interrupted join is ordered with the other joins, so it is not queued in the rolling update. In both calls of
-    // `updateOrDefer`, the last argument lists the kinds of work to skip in this update.
-    if (olds.status === "joining") result = await updateOrDefer(rolloutEntry, request, POSTPONE_ALL_BUT_REPAIR);
-    else if (isUpgrade || needsMaintenance(olds, newInputs))
-        result = await participate(() => stopRolloutOnFailure(request, runUpgradeOrMaintenance(rolloutEntry, request)));
-    else if (isStateOnlyUpdate(olds, inputs) && !followsControllers) {
-        await publishStoredInputs(run, olds, inputs);
-        result = storeInputs(request);
-    } else result = await participate(() => updateOrDefer(rolloutEntry, request, ["upgrade"]));
+    const onlyStores = !needsPreparation(olds, newInputs) && isStateOnlyUpdate(olds, inputs) && !followsControllers;
+    if (onlyStores) await publishStoredInputs(run, olds, inputs);
+    const result = onlyStores
+        ? storeInputs(request)
+        : await runUpdate(request).finally(() => liftRolloutTaints(run, olds, inputs));
     const outs = { ...result.outs, workerSettings: revisionAfterUpdate(request, result.outs, revision) };
     run.outputs.controllers.recordApplied(outs, olds, { defersCutOff: defersCutOff(outs, newInputs) });
     // An update that is deferred to a later run keeps old input values in its outputs. Those values may be secrets.
@@ -75,7 +56,7 @@ export async function update(run: Run, id: string, olds: NodeOutputs, newInputs:
 /** Pulumi does not announce the end of a run, so the last running update lifts the taints. A later drain restores them. */
 async function liftRolloutTaints(run: Run, state: NodeOutputs, inputs: NodeInputs): Promise<void> {
     const memory = run.drainMemoryOf(state.clusterId ?? "");
-    if (memory.hasTaintedNodes !== true) return;
+    if (state.status === "joining" || !run.rolloutOf(state.clusterId).isIdle || memory.hasTaintedNodes !== true) return;
     memory.hasTaintedNodes = false;
     await cleanUpAfter({ run, inputs, state }, `Nodes may keep the taint ${DEPARTING_TAINT.key}`, liftAllTaints);
 }
