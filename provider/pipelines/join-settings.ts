@@ -58,8 +58,8 @@ export const removeJoinFiles = pipeline((operation: HostOperation, plan: Reconfi
 });
 
 /** True once this operation has replaced the join's record, which it does before it changes any setting. */
-export function hasUpdatedJoinRecord({ hostFacts, progress: { lastMarkerWrite } }: HostOperation): boolean {
-    return lastMarkerWrite !== undefined && lastMarkerWrite.record !== joinRecordOf(hostFacts);
+export function hasUpdatedJoinRecord({ hostFacts, progress: { marker } }: HostOperation): boolean {
+    return "operation" in marker && marker.operation !== joinRecordOf(hostFacts);
 }
 
 const applyJoinSettings = pipeline(

@@ -222,7 +222,7 @@ async function restoreSettings(operation: HostOperation, plan: ReconfigurePlan, 
     }
     // k0s runs with the old settings again. Record that, so that k0s is not restarted when the user reverts the Pulumi
     // program. If this write fails, the only cost is an unnecessary restart.
-    const { record } = operation.progress.lastMarkerWrite ?? {};
+    const record = operation.progress.marker.operation;
     if (record?.kind === RECONFIGURE || record?.kind === "add")
         await writeHostMarker(operation, { ...record, restart: false, isRolledBack: true }, commandDeadline()).catch(
             () => undefined,

@@ -7,10 +7,9 @@ import type { ClusterFacts, NodeObject } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
 import type { DrainMemory } from "../model/drain-memory";
 import type { NodeHealth } from "../model/health";
-import type { Directories, HostFacts, HostMarker, OperationRecord, Origin, CreatedOnHost } from "../model/host";
+import type { Directories, HostFacts, HostMarker, Origin } from "../model/host";
 import type { HookInputs, NodeInputs, NodeKind } from "../model/inputs";
 import type { KubeletStartEvidence } from "../model/kubelet-start";
-import type { MaintenanceRecord } from "../model/maintenance";
 import type { RemovalContext } from "../model/manifest";
 import type { HeldLock } from "../lock";
 import type { Log } from "../basics/log";
@@ -162,20 +161,12 @@ export interface Progress {
     installedBinary: boolean;
     /** Whether this operation adopts an existing node, joins a new node, or rebuilds (removes and rejoins) a node. */
     origin?: Origin;
-    /**
-     * The flags and environment that pulumi-mke has set on the k0s service. Saved with the next write of the marker.
-     */
-    appliedSettings?: Pick<HostMarker, "flags" | "environment" | "applied">;
-    /** The marker's entries for the `files` input, once this operation has written or removed a file. */
-    files?: NonNullable<HostMarker["files"]>;
-    /** The marker's entry for the `maintenance` input, once this operation has changed that entry. */
-    maintenance?: MaintenanceRecord;
+    /** The marker's entries that this operation has changed. Each write saves them; an undefined entry is deleted. */
+    readonly marker: MarkerChanges;
     /** The joining etcd member, once observed. Stored in the state if the join does not complete. */
     memberId?: bigint;
     /** The node's health before its first change. Saved in the marker, and compared with its health afterwards. */
     baseline?: NodeHealth;
-    /** The change is complete and verified, so the next write of the marker drops the baseline. */
-    isVerified?: true;
     /** The result of the latest health checks. */
     health?: NodeHealth;
     /** Observations that tell whether a new kubelet has come up since k0s was last started. */
@@ -196,17 +187,12 @@ export interface Progress {
     isDrained?: true;
     /** The removal has failed and was undone completely. */
     isBackInService?: true;
-    /** What this operation last wrote to the marker. */
-    lastMarkerWrite?: {
-        /** The unfinished operation, if any. */
-        readonly record: OperationRecord | undefined;
-        /** What pulumi-mke has created on the host, and must delete when it removes the node. */
-        readonly createdItems: CreatedOnHost | undefined;
-    };
 }
 
+export type MarkerChanges = { -readonly [Entry in keyof HostMarker]?: HostMarker[Entry] | undefined };
+
 export function newProgress(installedBinary = false): Progress {
-    return { hasStartedChanges: false, hostChanged: false, installedBinary };
+    return { hasStartedChanges: false, hostChanged: false, installedBinary, marker: {} };
 }
 
 /** An operation whose host is reachable. */

@@ -7,7 +7,7 @@
  * (`owner`) and by a random ID from its create (`token`).
  *
  * Every write replaces the whole marker. `operation.hostFacts` holds the marker as it was before the operation, and
- * `operation.progress` holds the values that have changed since. The functions below therefore prefer `progress`.
+ * `operation.progress.marker` holds the entries that have changed since.
  */
 import { beginChange, markNodeChanged } from "../basics/cancel-scope";
 import type { Deadline } from "../basics/deadline";
@@ -20,9 +20,9 @@ import { joinSettingsOf } from "../decide/tasks/join-attempts";
 import { OtherMachineError } from "../basics/errors";
 import { environmentHash } from "../model/environment";
 import type { HostMarker, OperationRecord, CreatedOnHost } from "../model/host";
-import type { MaintenanceRecord } from "../model/maintenance";
 import { clearRemovalRecords } from "./membership/record-removed";
-import type { HostOperation, InstallContext, HostContext, Operation } from "./operation";
+import type { HostOperation, InstallContext, HostContext, MarkerChanges, Operation } from "./operation";
+import { reprobe } from "./reprobe";
 import { stage } from "./stage";
 import { COMMAND_SECONDS } from "./timing";
 
@@ -134,30 +134,26 @@ export async function writeHostMarker(
     const wasChanged = progress.hostChanged;
     // Set this first, because the write may succeed even if its response is lost.
     progress.hostChanged = true;
-    const createdItems = getCreatedItems(operation);
     try {
-        await operation.target.writeMarker(buildMarker(operation, record, createdItems), deadline);
+        await operation.target.writeMarker(buildMarker(operation, record), deadline);
     } catch (error) {
         // The address now leads to a different machine, so nothing was written.
         if (error instanceof OtherMachineError) progress.hostChanged = wasChanged;
         throw error;
     }
-    progress.lastMarkerWrite = { record, createdItems };
+    progress.marker.operation = record;
 }
 
-function buildMarker(
-    operation: InstallContext,
-    record: OperationRecord | undefined,
-    createdItems: CreatedOnHost | undefined,
-): HostMarker {
-    const { inputs, cluster, hostFacts } = operation;
-    const { flags = [], environment, applied } = appliedSettings(operation);
-    const files = recordedFiles(operation);
-    const maintenance = operation.progress.maintenance ?? findOwnedMarker(operation)?.maintenance;
+function buildMarker(operation: InstallContext, record: OperationRecord | undefined): HostMarker {
+    const { inputs, cluster, hostFacts, progress } = operation;
     // The marker's `baseline` is the node's health before the change. It is kept until the node has passed its health
-    // checks after the change (`isVerified`).
-    const { baseline = findOwnedMarker(operation)?.baseline, isVerified = false } = operation.progress;
-    const keepsBaseline = !isVerified && record?.kind !== "add";
+    // checks after the change.
+    const entries = {
+        ...findOwnedMarker(operation),
+        ...omitUndefined({ baseline: progress.baseline }),
+        ...progress.marker,
+    };
+    const { flags = [], files = {}, environment, applied, maintenance, baseline } = entries;
     return {
         version: 1,
         owner: inputs.owner,
@@ -167,15 +163,16 @@ function buildMarker(
         clusterId: cluster.helperControllerFacts.clusterId,
         machineId: hostFacts.machineId,
         // The stored field "put" lists the items that pulumi-mke has created on the host.
-        ...omitUndefined({ operation: record, put: createdItems, environment, applied, maintenance }),
-        ...(keepsBaseline && omitUndefined({ baseline })),
+        ...omitUndefined({ operation: record, put: getCreatedItems(operation), environment, applied, maintenance }),
+        ...(record?.kind !== "add" && omitUndefined({ baseline })),
         ...(Object.keys(files).length === 0 ? {} : { files }),
         ...(flags.length === 0 ? {} : { flags }),
     };
 }
 
-function appliedSettings(operation: InstallContext): Pick<HostMarker, "flags" | "environment" | "applied"> {
-    return operation.progress.appliedSettings ?? findOwnedMarker(operation) ?? {};
+/** The host's marker, whoever owns it, with this operation's changes. */
+export function currentMarker({ hostFacts, progress }: HostContext): MarkerChanges {
+    return { ...ownershipMarkerOf(hostFacts), ...progress.marker };
 }
 
 /** The host's marker, unless it belongs to another resource or to an earlier node on this host. */
@@ -189,38 +186,27 @@ function findOwnedMarker({ hostFacts, token, inputs, progress }: InstallContext)
 
 /** The marker's entries for the `files` input, including those that this operation has written. */
 export function recordedFiles(operation: InstallContext): NonNullable<HostMarker["files"]> {
-    return operation.progress.files ?? findOwnedMarker(operation)?.files ?? {};
+    return operation.progress.marker.files ?? findOwnedMarker(operation)?.files ?? {};
 }
 
 /**
  * Reads which of the inputs `installFlags` and `environment` the k0s service now has. The next write of the marker
  * stores the result, so that a refresh can detect if someone removes these settings from the host.
  */
-export async function captureAppliedSettings(
-    { target, kind, inputs, progress }: InstallContext,
-    deadline: Deadline,
-): Promise<void> {
-    const { dataDir, k0s, installFlags } = inputs;
+export async function captureAppliedSettings(operation: InstallContext, deadline: Deadline): Promise<void> {
+    const { kind, inputs, progress } = operation;
     const environment = environmentHash(inputs.environment);
-    const applied = { ...joinSettingsOf(inputs), paths: Object.keys(inputs.files) };
-    if (installFlags.length === 0 && environment === undefined) {
-        progress.appliedSettings = { applied };
-        return;
-    }
-    const currentFacts = await target.probe({ dataDir, k0sPath: k0s.installPath }, deadline);
-    progress.appliedSettings = {
-        applied,
-        flags: managedServiceFlags(currentFacts.units[kind]?.args ?? [], installFlags),
-        // An adopted node may not have the program's environment yet.
-        ...omitUndefined({ environment: currentFacts.environment === environment ? environment : undefined }),
-    };
+    const hasSettings = inputs.installFlags.length > 0 || environment !== undefined;
+    const host = hasSettings ? await reprobe(operation, deadline) : undefined;
+    progress.marker.applied = { ...joinSettingsOf(inputs), paths: Object.keys(inputs.files) };
+    progress.marker.flags = host && managedServiceFlags(host.units[kind]?.args ?? [], inputs.installFlags);
+    // An adopted node may not have the program's environment yet.
+    progress.marker.environment = host?.environment === environment ? environment : undefined;
 }
 
 /** The files, directories and other items that pulumi-mke has created on the host, in this operation or earlier. */
-export function getCreatedItems({ progress, hostFacts }: HostContext): CreatedOnHost | undefined {
-    return progress.lastMarkerWrite === undefined
-        ? ownershipMarkerOf(hostFacts)?.put
-        : progress.lastMarkerWrite.createdItems;
+export function getCreatedItems(host: HostContext): CreatedOnHost | undefined {
+    return currentMarker(host).put;
 }
 
 /**
@@ -235,7 +221,7 @@ export async function recordCreatedItems(
     const existing = getCreatedItems(operation) ?? NOTHING_CREATED;
     const createdItems = mergeCreatedItems(existing, additions);
     if (JSON.stringify(createdItems) !== JSON.stringify(existing))
-        await rewriteMarker(operation, createdItems, deadline);
+        await updateMarker(operation, { put: createdItems }, deadline);
 }
 
 /**
@@ -249,29 +235,14 @@ export async function recordManagedFiles(
     deadline: Deadline,
 ): Promise<void> {
     const createdItems = mergeCreatedItems(getCreatedItems(operation) ?? NOTHING_CREATED, additions);
-    operation.progress.files = files;
-    await rewriteMarker(
-        operation,
-        { ...createdItems, files: createdItems.files.filter((path) => !deletedPaths.includes(path)) },
-        deadline,
-    );
+    const put = { ...createdItems, files: createdItems.files.filter((path) => !deletedPaths.includes(path)) };
+    await updateMarker(operation, { files, put }, deadline);
 }
 
-/**
- * Saves the node's health before the change (`progress.baseline`) and `progress.maintenance` in the marker. Keeps the
- * operation record.
- */
-export function saveProgressToMarker(operation: InstallContext, deadline: Deadline): Promise<void> {
-    return rewriteMarker(operation, getCreatedItems(operation), deadline);
-}
-
-export async function writeMaintenanceRecord(
-    operation: InstallContext,
-    record: MaintenanceRecord,
-    deadline: Deadline,
-): Promise<void> {
-    operation.progress.maintenance = record;
-    await saveProgressToMarker(operation, deadline);
+/** Saves these entries and the node's health before the change (`progress.baseline`). Keeps the operation record. */
+export function updateMarker(operation: InstallContext, changes: MarkerChanges, deadline: Deadline): Promise<void> {
+    Object.assign(operation.progress.marker, changes);
+    return writeHostMarker(operation, currentMarker(operation).operation, deadline);
 }
 
 function mergeCreatedItems(existing: CreatedOnHost, additions: Partial<CreatedOnHost>): CreatedOnHost {
@@ -281,21 +252,6 @@ function mergeCreatedItems(existing: CreatedOnHost, additions: Partial<CreatedOn
         selinux: union(existing.selinux, additions.selinux),
         units: union(existing.units, additions.units),
     };
-}
-
-/** Rewrites the marker with this list of created items, and keeps its operation record. */
-async function rewriteMarker(
-    operation: InstallContext,
-    createdItems: CreatedOnHost | undefined,
-    deadline: Deadline,
-): Promise<void> {
-    const { progress, hostFacts } = operation;
-    const record =
-        progress.lastMarkerWrite === undefined
-            ? ownershipMarkerOf(hostFacts)?.operation
-            : progress.lastMarkerWrite.record;
-    progress.lastMarkerWrite = { record, createdItems };
-    await writeHostMarker(operation, record, deadline);
 }
 
 const NOTHING_CREATED: CreatedOnHost = { files: [], directories: [], selinux: [], units: [] };

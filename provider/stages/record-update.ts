@@ -11,7 +11,7 @@ import { findNodeOrEtcdMember, unfinishedUpdatesOnNode } from "../decide/state/u
 import { parseOwner } from "../model/owner";
 import { TURN_ANNOTATIONS, type TurnKind } from "../model/rollout-turn";
 import { type HostOperation, nodeInCluster, runsWorkloads } from "./operation";
-import { saveProgressToMarker } from "./record-operation";
+import { updateMarker } from "./record-operation";
 import { stage } from "./stage";
 
 /**
@@ -30,7 +30,7 @@ export const recordRolloutTurn = stage(
         await operation.heldLock.assertHeld();
         // If the node has not been changed yet, it is still safe to abort for a cancelled Pulumi run.
         if (isFirstChange) operation.throwIfStopped?.();
-        await saveProgressToMarker(operation, deadline);
+        await updateMarker(operation, {}, deadline);
         const { k0s, owner } = operation.inputs;
         // An upgrade is annotated with its target version, and a restart with the stack that requested it.
         const annotationValues = { upgrade: k0s.version ?? "", maintenance: "true", restart: parseOwner(owner).stack };
@@ -48,7 +48,7 @@ export const releaseRolloutTurn = stage(
         const workToClear = [...work, ...unfinishedUpdatesOnNode(nodeInCluster(operation))];
         await setTurnAnnotations(operation, workToClear, () => null);
         // Makes the next write of the marker file drop the baseline.
-        operation.progress.isVerified = true;
+        operation.progress.marker.baseline = undefined;
     },
     { retriesApi: true },
 );

@@ -18,7 +18,7 @@ import {
     requestedMaintenanceHashes,
 } from "../../model/maintenance";
 import { type HostOperation, nodeInCluster } from "../operation";
-import { writeMaintenanceRecord } from "../record-operation";
+import { currentMarker, updateMarker } from "../record-operation";
 import { annotateNodeOrMember } from "../record-update";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
@@ -47,11 +47,8 @@ function recordCurrentMaintenance(
     deadline: Deadline,
 ): Promise<void> {
     const { done = [] } = ownershipMarkerOf(operation.hostFacts)?.maintenance ?? {};
-    return writeMaintenanceRecord(
-        operation,
-        { done, current: { id: operation.inputs.maintenance?.id ?? "", ...extraFields } },
-        deadline,
-    );
+    const current = { id: operation.inputs.maintenance?.id ?? "", ...extraFields };
+    return updateMarker(operation, { maintenance: { done, current } }, deadline);
 }
 
 /** Records `maintenance.id` as completed on the host, so that no later run repeats it. */
@@ -60,7 +57,7 @@ export const completeMaintenance = stage(
     COMMAND_SECONDS,
     async (operation: HostOperation, { completionRecord }: RemainingMaintenance, deadline: Deadline) => {
         await operation.heldLock.assertHeld();
-        await writeMaintenanceRecord(operation, completionRecord, deadline);
+        await updateMarker(operation, { maintenance: completionRecord }, deadline);
     },
 );
 
@@ -68,13 +65,10 @@ export const completeMaintenance = stage(
  * If the user has removed the `maintenance` input, marks its last ID as completed. Adding the input back with that ID
  * then triggers no maintenance. The next write of the marker saves this change.
  */
-export function recordRemovedMaintenanceId(
-    { inputs, hostFacts, progress }: HostOperation,
-    { maintenance: previousMaintenance }: NodeInputs,
-): void {
-    if (previousMaintenance === undefined || inputs.maintenance !== undefined) return;
-    const record = progress.maintenance ?? ownershipMarkerOf(hostFacts)?.maintenance;
-    progress.maintenance = { ...record, done: appendCompletedIds(record?.done ?? [], previousMaintenance.id) };
+export function recordRemovedMaintenanceId(operation: HostOperation, { maintenance: previous }: NodeInputs): void {
+    if (previous === undefined || operation.inputs.maintenance !== undefined) return;
+    const record = currentMarker(operation).maintenance;
+    operation.progress.marker.maintenance = { ...record, done: appendCompletedIds(record?.done ?? [], previous.id) };
 }
 
 /**

@@ -24,7 +24,7 @@ import { RESTORE_CLAIMS_DIRECTORY, RESTORED_OWNER } from "../../model/restore";
 import { parentDirectories, isManagedFile } from "../files/copy-files";
 import { refuseUnknownOwners } from "../files/owners";
 import type { HostContext } from "../operation";
-import { writeHostMarker, recordCreatedItems } from "../record-operation";
+import { getCreatedItems, writeHostMarker, recordCreatedItems } from "../record-operation";
 import { runK0sInstall, writeBlankToken, writeJoinGuard } from "../service/install-service";
 import { loggedStage, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
@@ -213,8 +213,8 @@ export const chownArchivedFiles = stage(
     "setting file ownership",
     COMMAND_SECONDS,
     async (restoration: RestoreContext, deadline: Deadline) => {
-        const { target, progress } = restoration;
-        const { files = [], directories = [] } = progress.lastMarkerWrite?.createdItems ?? {};
+        const { target } = restoration;
+        const { files = [], directories = [] } = getCreatedItems(restoration) ?? {};
         const createdEntries = archivedFiles(restoration).filter(({ path }) =>
             [...files, ...directories].includes(path),
         );

@@ -122,7 +122,7 @@ async function removeManagedFiles(machine: HostContext, deadline: Deadline): Pro
         );
     }
     await target.removeMarker(deadline);
-    progress.lastMarkerWrite = { record: undefined, createdItems: undefined };
+    progress.marker.operation = progress.marker.put = undefined;
     return leftoverPaths;
 }
 

@@ -35,7 +35,7 @@ export async function planResetScope(machine: HostContext, deadline: Deadline): 
     const args = k0sUnitOf(hostFacts)?.args ?? inputs.installFlags;
     // The operation in progress, from pulumi-mke's state file on the host (the marker). A record that this operation
     // has written is newer than the record in `hostFacts`.
-    const record = progress.lastMarkerWrite?.record ?? ownershipMarkerOf(hostFacts)?.operation;
+    const record = progress.marker.operation ?? ownershipMarkerOf(hostFacts)?.operation;
     const configPath = lastFlagValue(args, "--config", "-c") ?? CONFIG_PATH;
     return {
         dataDir,

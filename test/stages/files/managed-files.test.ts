@@ -118,6 +118,6 @@ describe("the program's files", () => {
         // That one was there before us.
         await removeObsoleteFiles(operation, { "/opt/theirs": file("b") });
         assert.deepEqual(callsStartingWith(calls, "w1 material remove"), [`w1 material remove ${PATH} /srv/app /srv`]);
-        assert.deepEqual([operation.progress.files, operation.progress.lastMarkerWrite?.createdItems?.files], [{}, []]);
+        assert.deepEqual([operation.progress.marker.files, operation.progress.marker.put?.files], [{}, []]);
     });
 });

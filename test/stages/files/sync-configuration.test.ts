@@ -113,7 +113,7 @@ describe("the files a joining controller needs", () => {
             `c3 writeFile ${ENCRYPTION} 640`,
         ]);
         assert.equal(given.files.get(ENCRYPTION), SECRET);
-        assert.deepEqual(given.operation.progress.lastMarkerWrite?.createdItems?.files, [POLICY, ENCRYPTION]);
+        assert.deepEqual(given.operation.progress.marker.put?.files, [POLICY, ENCRYPTION]);
         await setFileOwners(given.operation, planned);
         assert.equal(given.assetState.owners.get(ENCRYPTION)?.user, "kube-apiserver");
         assert.equal(given.assetState.owners.get("/var/log/k0s/audit")?.user, "kube-apiserver");

@@ -100,7 +100,7 @@ describe("the etcd maintenance service", () => {
         assert.equal(given.assetState.units.get(NAME), "up");
         await removeEtcdMaintenance(given.operation);
         assert.equal(given.assetState.units.get(NAME), "up");
-        assert.deepEqual(given.operation.progress.lastMarkerWrite?.createdItems?.units, []);
+        assert.deepEqual(given.operation.progress.marker.put?.units, []);
     });
 
     it("is stopped, disabled and removed, with its files, by a removal", async () => {

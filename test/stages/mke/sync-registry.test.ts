@@ -43,7 +43,7 @@ describe("registry settings", () => {
             `${DROP_IN} 644`,
             "/etc/ssl/m.pem 644",
         ]);
-        assert.equal(given.operation.progress.lastMarkerWrite?.createdItems?.files.length, 4);
+        assert.equal(given.operation.progress.marker.put?.files.length, 4);
         assert.ok(
             given.calls.indexOf("w1 writeMarker worker settled") <
                 given.calls.findIndex((call) => /File/.test(call) && call.startsWith("w1 write")),
@@ -121,7 +121,7 @@ describe("the CA of the registry input", () => {
         const made = given(artifact);
         assert.equal(await sync(made), `4 files copied from 10.0.0.1, ${path} written`);
         assert.equal(made.files.get(path), CA);
-        assert.ok(made.operation.progress.lastMarkerWrite?.createdItems?.files.includes(path));
+        assert.ok(made.operation.progress.marker.put?.files.includes(path));
     });
 
     it("never overwrites an existing CA, and is skipped if no registry is specified", async () => {

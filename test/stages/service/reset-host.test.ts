@@ -121,7 +121,7 @@ describe("cleaning the folders", () => {
             units: [],
         };
         const given = world();
-        given.operation.progress.lastMarkerWrite = { record: undefined, createdItems };
+        given.operation.progress.marker.put = createdItems;
         assert.equal(await stageOutcome(given, cleanFolders), "clean");
         assert.deepEqual(given.calls, [
             READ_CONFIG,
@@ -132,7 +132,7 @@ describe("cleaning the folders", () => {
         ]);
         assert.deepEqual(given.operation.progress, {
             ...given.operation.progress,
-            lastMarkerWrite: { record: undefined, createdItems: undefined },
+            marker: { operation: undefined, put: undefined },
         });
     });
 
