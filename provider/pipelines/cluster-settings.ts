@@ -24,8 +24,7 @@ import { requireReferencedFiles } from "../stages/files/files-in-use";
 import { writeManagedFiles } from "../stages/files/managed-files";
 import { waitForWorkingCluster, endTrialIfNodeIsDown } from "../stages/health/cluster-trial";
 import { waitForProcesses } from "../stages/health/processes";
-import { extendLockLease } from "../stages/hold-lock";
-import { runAfterStart, runBeforeStop, runLeaveBalancer } from "../stages/hooks";
+import { runBeforeStop, runLeaveBalancer } from "../stages/hooks";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import { reconcileControlPlaneTaint } from "../stages/node/mark-node";
 import { clearPendingSettings, markPendingSettings, unmarkPendingSettings } from "../stages/node/pending-settings";
@@ -36,15 +35,18 @@ import { buildOperationRecord, captureAppliedSettings, writeHostMarker } from ".
 import { annotateNodeOrMember } from "../stages/record-update";
 import { compareSettings } from "../stages/service/dry-run-reconfigure";
 import { describeKeptRelease, listProtectedCharts } from "../stages/service/helm-takeovers";
-import {
-    requireRestartable,
-    restartWithNewSettings,
-    rewriteDynamicConfig,
-} from "../stages/service/reconfigure-service";
+import { requireRestartable, rewriteDynamicConfig } from "../stages/service/reconfigure-service";
 import { commandDeadline } from "../stages/timing";
 import { type Steps, runSteps, step } from "./pipeline";
-import { ENCRYPTION_STAYS, mayBeCausedBySettings, writeSettings } from "./reconfigure-node";
-import { verifyAfterRestart, waitForK0sAfterRestart } from "./restart";
+import {
+    ENCRYPTION_STAYS,
+    RESTART_ONLY_PLAN,
+    mayBeCausedBySettings,
+    restartOrRollBack,
+    writeSettings,
+} from "./reconfigure-node";
+import { returnToService } from "./return-to-service";
+import { type PhaseFailure, runChangePhases } from "./run-phases";
 import { prepareToStop } from "./switch-version";
 import type { UpdateContext } from "./update-checks";
 import { reprobe } from "../stages/reprobe";
@@ -93,17 +95,14 @@ async function restartController(controller: HostOperation, verify?: Steps<HostO
     const baseline = await measureBalancerRotation(controller);
     const operation = { ...controller, progress: { ...newProgress(), baseline } };
     throwIfNodeRenamed(operation);
-    try {
-        await runSteps(operation, [
-            [runLeaveBalancer, runBeforeStop, prepareToStop, extendLockLease],
-            step(restartWithNewSettings, { stopped: false }, () => undefined),
-            [waitForK0sAfterRestart, verifyAfterRestart, waitForProcesses, waitForKubelet, verify],
-        ]);
-    } catch (error) {
-        await bestEffort(runAfterStart(operation));
-        throw error;
-    }
-    await runSteps(operation, [runAfterStart, waitForBalancerRotation]);
+    const restart = step(restartOrRollBack, RESTART_ONLY_PLAN, { stopped: false, awaitsNode: false });
+    const phases = {
+        changing: [runLeaveBalancer, runBeforeStop, prepareToStop, restart, waitForProcesses, waitForKubelet, verify],
+        returning: step(returnToService, { stoppedHost: operation, isDrained: false }),
+        verifying: waitForBalancerRotation,
+    };
+    const failure = await runChangePhases(operation, phases, { stopsK0s: true, uncordons: false });
+    if (failure !== undefined) throw failure.error;
 }
 
 async function withFreshHostFacts(operation: HostOperation): Promise<HostOperation> {
@@ -111,16 +110,17 @@ async function withFreshHostFacts(operation: HostOperation): Promise<HostOperati
 }
 
 /**
- * Handles the failure of this controller's own checks. The cause may be a setting that its restart has brought into
- * effect through another controller. Returns the error to throw.
+ * Handles a failed phase. Even if only this controller's own checks have failed, the cause may be a setting that its
+ * restart has brought into effect through another controller. Returns the error to throw.
  */
 export async function revertIfClusterIsHarmed(
     operation: HostOperation,
     update: UpdateContext,
-    error: unknown,
+    { phase, error }: PhaseFailure,
 ): Promise<unknown> {
     const { value: trial } = update.trial;
-    if (trial === undefined || !(error instanceof MkeError)) return error;
+    if (phase === "checkingCluster") return revertHarmfulSettings(operation, update, error);
+    if (trial === undefined || !(error instanceof MkeError) || !["changing", "verifying"].includes(phase)) return error;
     // A Node that is still drained keeps system pods from rolling out, whatever the settings.
     if (update.drain) return error;
     // Without the API, nothing can be checked or restarted.
@@ -139,11 +139,7 @@ export async function revertIfClusterIsHarmed(
  * Undoes the edit on every controller that has it, because any of them may lead later. Returns `harm`, with advice on
  * the outcome.
  */
-export async function revertHarmfulSettings(
-    operation: HostOperation,
-    update: UpdateContext,
-    harm: unknown,
-): Promise<unknown> {
+async function revertHarmfulSettings(operation: HostOperation, update: UpdateContext, harm: unknown): Promise<unknown> {
     const {
         trial: { value: trial },
         changes: { settings, previous },

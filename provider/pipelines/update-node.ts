@@ -3,27 +3,24 @@
  *
  * check → prepare → record → drain → change → return to service → verify the node → check the cluster → finish
  *
- * update-phases.ts has the steps of each phase. The phase in which a failure occurs determines what is undone.
+ * update-phases.ts has the steps of each phase, and run-phases.ts runs them.
  */
 import { MkeError } from "../basics/errors";
-import { bestEffort } from "../basics/best-effort";
 import { causesDisruption, withoutRepairs } from "../decide/plans/change-sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { acceptDegradedAdvice } from "../model/health";
 import { checkVersions, refuseDuringVersionChange } from "../stages/checks/check-versions";
 import { checkExternalAddress } from "../stages/checks/external-address";
-import { runAfterStart } from "../stages/hooks";
 import { completeMaintenance, recordRemovedMaintenanceId } from "../stages/maintenance/progress";
-import { cordonNode } from "../stages/node/drain-node";
 import type { HostOperation } from "../stages/operation";
 import { action } from "../stages/stage";
-import { revertHarmfulSettings, revertIfClusterIsHarmed } from "./cluster-settings";
+import { revertIfClusterIsHarmed } from "./cluster-settings";
 import { runUpdateChecks, updateContextOf } from "./update-checks";
 import { holdPoolSlot } from "./drain";
 import { around, pipeline, step, runSteps, titlesOf } from "./pipeline";
 import { registerExistingNode } from "./reconcile-node";
-import { returnToServiceOnError } from "./return-to-service";
-import { type CheckedUpdate, type UpdatePhases, checkedUpdateOf, phasesOf } from "./update-phases";
+import { CHANGE_PHASES, runChangePhases } from "./run-phases";
+import { type CheckedUpdate, checkedUpdateOf, phasesOf } from "./update-phases";
 
 export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) => {
     const context = updateContextOf(plan);
@@ -59,56 +56,15 @@ async function runPhases(unchanged: HostOperation, update: CheckedUpdate): Promi
     // From here on, errors must not say "nothing was changed".
     const wasAlreadyChanged = unchanged.wasAlreadyChanged || update.needsTurn || update.changes.files;
     const operation = { ...unchanged, wasAlreadyChanged };
-    for (const phase of CHANGE_PHASES) {
-        try {
-            await runSteps(operation, steps[phase]);
-        } catch (error) {
-            throw withResumeAdvice(operation, update, await rollBackUpdate(operation, update, phase, error));
-        }
-    }
+    const uncordons = update.drain || update.repair.uncordon;
+    const failure = await runChangePhases(operation, steps, { stopsK0s: update.stopsK0s, uncordons });
+    if (failure !== undefined)
+        throw withResumeAdvice(operation, update, await revertIfClusterIsHarmed(operation, update, failure));
 }
-
-const CHANGE_PHASES = [
-    "recording",
-    "draining",
-    "changing",
-    "returning",
-    "verifying",
-    "checkingCluster",
-    "finishing",
-] as const;
 
 function listTitles(operation: HostOperation, update: CheckedUpdate): string[] {
     const steps = phasesOf(operation, update);
     return titlesOf(operation, [steps.preparing, CHANGE_PHASES.map((phase) => steps[phase])]);
-}
-
-/** Undoes what the failed phase has left behind, and returns the error to throw. */
-async function rollBackUpdate(
-    operation: HostOperation,
-    update: CheckedUpdate,
-    phase: keyof UpdatePhases,
-    error: unknown,
-): Promise<unknown> {
-    switch (phase) {
-        case "draining":
-            return returnToServiceOnError(operation, error, { stoppedHost: undefined, isDrained: true });
-        case "changing":
-            // The node may still be serving, for example with its old settings, so undo `hooks.beforeStop`.
-            if (update.stopsK0s) await bestEffort(runAfterStart(operation));
-            return revertIfClusterIsHarmed(operation, update, error);
-        case "verifying": {
-            // Cordon the Node again if its system pods fail, so that no further pods are scheduled on it.
-            const wasUncordoned = update.drain || update.repair.uncordon;
-            if (wasUncordoned && error instanceof MkeError && error.topic === "system-pods")
-                await bestEffort(operation.heldLock.assertHeld().then(() => cordonNode(operation)));
-            return revertIfClusterIsHarmed(operation, update, error);
-        }
-        case "checkingCluster":
-            return revertHarmfulSettings(operation, update, error);
-        default:
-            return error;
-    }
 }
 
 const UNDO_MAINTENANCE_ADVICE =

@@ -38,26 +38,8 @@ import { pipeline, step, type Steps } from "./pipeline";
 import { startsK0s } from "./reconcile-node";
 import { awaitWorkloadsAfterStart, awaitWorkloadsAfterRevert } from "../stages/workloads/recovery";
 import { recordWorkloads } from "../stages/workloads/record-workloads";
+import type { UpdatePhases } from "./run-phases";
 import { returnToService } from "./return-to-service";
-
-/** The phases, in order. */
-export interface UpdatePhases {
-    /** Notes which health checks pass before the change (the "baseline"), and takes a backup if needed. */
-    readonly preparing: Steps<HostOperation>;
-    /** Records the turn on the host and in annotations, so that a later run can resume it. */
-    readonly recording: Steps<HostOperation>;
-    readonly draining: Steps<HostOperation>;
-    /** Runs `hooks.leaveBalancer` and `hooks.beforeStop`, and applies the changes that the plan lists in `sequence`. */
-    readonly changing: Steps<HostOperation>;
-    /** Updates labels and taints, runs `hooks.afterStart` and uncordons the Node. */
-    readonly returning: Steps<HostOperation>;
-    /** Repeats the health checks that could not pass on a cordoned Node. */
-    readonly verifying: Steps<HostOperation>;
-    /** Checks that the cluster works with a controller's new settings. */
-    readonly checkingCluster: Steps<HostOperation>;
-    /** Waits for the workloads to recover, and clears the record of the turn. */
-    readonly finishing: Steps<HostOperation>;
-}
 
 /** An update whose checks have passed, and which therefore knows whether its new settings need a restart. */
 export interface CheckedUpdate extends UpdateContext {
