@@ -10,6 +10,7 @@ import { bestEffort } from "../basics/best-effort";
 import { MkeError, RefusedError, reasonOf, withAdvice } from "../basics/errors";
 import { shortList } from "../basics/text";
 import { namesWithEffect, refuseFixedSettings } from "../model/settings/changes";
+import { isOutage } from "../decide/settings/cluster-checks";
 import { inputsBeforeEdit, inputsWithSettings } from "../decide/settings/revert";
 import { listPendingSettings, listSettingsToLoad } from "../decide/settings/workers";
 import { ownershipMarkerOf } from "../decide/state/identity";
@@ -22,22 +23,26 @@ import { measureBalancerRotation, waitForBalancerRotation } from "../stages/chec
 import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { requireReferencedFiles } from "../stages/files/files-in-use";
 import { writeManagedFiles } from "../stages/files/managed-files";
-import { waitForWorkingCluster, endTrialIfNodeIsDown } from "../stages/health/cluster-trial";
+import { waitForWorkingCluster, endTrialIfNodeIsDown, observeHarm } from "../stages/health/cluster-trial";
 import { waitForProcesses } from "../stages/health/processes";
-import { runBeforeStop, runLeaveBalancer } from "../stages/hooks";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import { reconcileControlPlaneTaint } from "../stages/node/mark-node";
 import { clearPendingSettings, markPendingSettings, unmarkPendingSettings } from "../stages/node/pending-settings";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { throwIfNodeRenamed, waitForNode } from "../stages/node/wait-for-node";
 import { type HostOperation, newProgress, runsWorkloads } from "../stages/operation";
-import { buildOperationRecord, captureAppliedSettings, writeHostMarker } from "../stages/record-operation";
+import {
+    buildOperationRecord,
+    captureAppliedSettings,
+    recordReconfigure,
+    writeHostMarker,
+} from "../stages/record-operation";
 import { annotateNodeOrMember } from "../stages/record-update";
 import { compareSettings } from "../stages/service/dry-run-reconfigure";
 import { describeKeptRelease, listProtectedCharts } from "../stages/service/helm-takeovers";
 import { requireRestartable, rewriteDynamicConfig } from "../stages/service/reconfigure-service";
 import { commandDeadline } from "../stages/timing";
-import { type Steps, runSteps, step } from "./pipeline";
+import { runSteps, step } from "./pipeline";
 import {
     ENCRYPTION_STAYS,
     RESTART_ONLY_PLAN,
@@ -45,6 +50,7 @@ import {
     restartOrRollBack,
     writeSettings,
 } from "./reconfigure-node";
+import { runStopHooks } from "./restart";
 import { returnToService } from "./return-to-service";
 import { type PhaseFailure, runChangePhases } from "./run-phases";
 import { prepareToStop } from "./switch-version";
@@ -85,19 +91,25 @@ export async function spreadToKubelets(
         const opened = await controller.open();
         if (listSettingsToLoad(node, inputs, opened.hostFacts.units.controller?.args ?? []).length === 0) continue;
         await checkWorkerProfile(opened);
-        await restartController(opened, waitForNode);
+        await restartController(opened, { isOutage: false, awaitsNode: true });
         await clearPendingSettings(opened, node);
     }
 }
 
-/** Restarts a controller outside its own turn, with the same precautions. */
-async function restartController(controller: HostOperation, verify?: Steps<HostOperation>): Promise<void> {
-    const baseline = await measureBalancerRotation(controller);
+/** Restarts a controller outside its own turn, with the same precautions. An outage skips the waits for the load balancer. */
+async function restartController(
+    controller: HostOperation,
+    options: { readonly isOutage: boolean; readonly awaitsNode: boolean },
+): Promise<void> {
+    const baseline = options.isOutage ? {} : await measureBalancerRotation(controller);
     const operation = { ...controller, progress: { ...newProgress(), baseline } };
     throwIfNodeRenamed(operation);
-    const restart = step(restartOrRollBack, RESTART_ONLY_PLAN, { stopped: false, awaitsNode: false });
     const phases = {
-        changing: [runLeaveBalancer, runBeforeStop, prepareToStop, restart, waitForProcesses, waitForKubelet, verify],
+        changing: [
+            [step(runStopHooks, options), prepareToStop],
+            step(restartOrRollBack, RESTART_ONLY_PLAN, { stopped: false, awaitsNode: false }),
+            [waitForProcesses, waitForKubelet, options.awaitsNode && waitForNode],
+        ],
         returning: step(returnToService, { stoppedHost: operation, isDrained: false }),
         verifying: waitForBalancerRotation,
     };
@@ -152,7 +164,8 @@ async function revertHarmfulSettings(operation: HostOperation, update: UpdateCon
     // The next run starts at the first controller, which this annotation would block.
     const releaseTurn = (): Promise<void> => annotateNodeOrMember(operation, { [TURN_ANNOTATIONS.restart]: null });
     // The old settings are the ones that have broken the cluster.
-    if (trial.inherited.length > 0) {
+    if (trial.inherited.length > 0 || trial.isUndo) {
+        if (trial.isUndo) await bestEffort(endTrialIfNodeIsDown(operation, trial));
         await bestEffort(releaseTurn());
         return withAdvice(
             harm,
@@ -166,13 +179,17 @@ async function revertHarmfulSettings(operation: HostOperation, update: UpdateCon
     );
     const reverted: string[] = [];
     try {
-        await revertController(await withFreshHostFacts(operation), ownInputs);
+        const isUrgent = isOutage((await bestEffort(observeHarm(operation, trial))) ?? {}, trial.nodeNames);
+        await revertController(await withFreshHostFacts(operation), ownInputs, isUrgent);
         reverted.push(operation.nodeName);
         await releaseTurn();
         for (const peer of controllers) {
             const inputs = inputsBeforeEdit(peer, { ...operation, previousInputs: ownInputs });
             if (isDeepStrictEqual(settingsOf(inputs), settingsOf(peer.inputs))) continue;
-            await revertController(await peer.open(), inputs);
+            // The load balancer must not lose its last target, so the first controller must be back in it by now.
+            if (isUrgent && reverted.length === operation.clusterFacts.members.length - 1)
+                await bestEffort(waitForBalancerRotation(operation));
+            await revertController(await peer.open(), inputs, isUrgent);
             reverted.push(peer.nodeName);
         }
         await unmarkPendingSettings(operation, namesWithEffect(reconfigure.value?.changes ?? [], "workers"));
@@ -194,8 +211,8 @@ async function revertHarmfulSettings(operation: HostOperation, update: UpdateCon
     );
 }
 
-/** The record stays in the marker, so that a refresh reports drift, and a later update knows which settings worked. */
-async function revertController(changed: HostOperation, inputs: NodeInputs): Promise<void> {
+/** The record stays in the lock and the marker, so that the next run updates the controller, and knows which settings worked. */
+async function revertController(changed: HostOperation, inputs: NodeInputs, isUrgent: boolean): Promise<void> {
     const operation = { ...changed, inputs };
     const harmful = settingsWithVariables(changed.inputs);
     const plan = await compareSettings(operation, harmful);
@@ -210,12 +227,12 @@ async function revertController(changed: HostOperation, inputs: NodeInputs): Pro
     const hasDroppedFiles = Object.keys(inputs.files).some((path) => !(path in changed.inputs.files));
     await runSteps(operation, [
         requireRestartable,
-        () => writeHostMarker(operation, { ...record, restart: plan.restart }, commandDeadline()),
+        step(recordReconfigure, { ...record, restart: plan.restart }),
         hasDroppedFiles && writeManagedFiles,
         plan.config && (() => requireReferencedFiles(operation, plan.config, commandDeadline())),
         plan.dynamicConfig && step(rewriteDynamicConfig, plan.dynamicConfig),
         step(writeSettings, plan),
-        plan.restart && restartController,
+        plan.restart && step(restartController, { isOutage: isUrgent, awaitsNode: false }),
         step(reconcileControlPlaneTaint, harmful),
         () => captureAppliedSettings(operation, commandDeadline()),
         () => writeHostMarker(operation, { ...record, restart: false, isRolledBack: true }, commandDeadline()),

@@ -6,6 +6,7 @@ import { isWorker } from "../decide/state/other-nodes";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
 import { waitForProcesses } from "../stages/health/processes";
 import { requireLockHeld, shortenLockLease } from "../stages/hold-lock";
+import { runBeforeStop, runLeaveBalancer } from "../stages/hooks";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import { findNodeMember } from "../stages/service/reconfigure-service";
@@ -34,6 +35,12 @@ function ignoredNodes({ nodeName, clusterFacts }: HostOperation): string[] {
     const workers = clusterFacts.nodes.filter((node) => isWorker(node, clusterFacts));
     return [nodeName, ...workers.map(({ name }) => name)];
 }
+
+/** A restart that is meant to end an outage does not wait for the load balancer to drain the controller. */
+export const runStopHooks = pipeline((_: HostOperation, cluster: { readonly isOutage: boolean } | undefined) => [
+    cluster?.isOutage !== true && runLeaveBalancer,
+    runBeforeStop,
+]);
 
 /**
  * Waits for k0s after a restart.

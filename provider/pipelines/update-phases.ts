@@ -18,7 +18,7 @@ import { requireNoRevertedPeer } from "../stages/checks/setting-effects";
 import { takeBaseline, tolerateSystemPods } from "../stages/health/baseline";
 import { beginClusterTrial, waitForWorkingCluster } from "../stages/health/cluster-trial";
 import { hasUpgradeHooks } from "../stages/health/node-pods";
-import { hasHook, runAfterUpgrade, runBeforeUpgrade, runBeforeStop, runLeaveBalancer } from "../stages/hooks";
+import { hasHook, runAfterUpgrade, runBeforeUpgrade } from "../stages/hooks";
 import { runVerification, waitForCommands } from "../stages/maintenance/commands";
 import { completeMaintenance, recordMaintenance } from "../stages/maintenance/progress";
 import { backUpBefore, backUpBeforeUpgrade } from "../stages/membership/backup";
@@ -39,6 +39,7 @@ import { startsK0s } from "./reconcile-node";
 import { awaitWorkloadsAfterStart, awaitWorkloadsAfterRevert } from "../stages/workloads/recovery";
 import { recordWorkloads } from "../stages/workloads/record-workloads";
 import type { UpdatePhases } from "./run-phases";
+import { runStopHooks } from "./restart";
 import { returnToService } from "./return-to-service";
 
 /** An update whose checks have passed, and which therefore knows whether its new settings need a restart. */
@@ -82,10 +83,10 @@ export function phasesOf(operation: HostOperation, update: CheckedUpdate): Updat
         recording: [
             needsTurn && step(beginTurn, update, blockingWork),
             step(protectReleases, reconfigure.value?.charts ?? []),
-            isOnTrial && trial.captureFrom(beginClusterTrial, reconfigure.value?.changes ?? []),
+            isOnTrial && trial.captureFrom(beginClusterTrial, reconfigure.value),
         ],
         draining: needsTurn && drain && step(drainInSlot, { isUpdate: true }),
-        changing: [update.stopsK0s && [runLeaveBalancer, runBeforeStop], step(changeNode, update, verification)],
+        changing: [update.stopsK0s && step(runStopHooks, trial), step(changeNode, update, verification)],
         returning: step(relabelAndUncordon, update),
         verifying: endsTurn && step(verifyInService, update),
         checkingCluster: isOnTrial && [

@@ -6,7 +6,7 @@
 import { type CheckOutcome, type NodeHealth, PASSED, filterHealth } from "../../model/health";
 import { parseJsonObject } from "../../model/raw-object";
 import type { SystemRollout } from "../../model/system-pods";
-import { nonPassingChecks } from "../state/health";
+import { failingChecks, nonPassingChecks } from "../state/health";
 import type { SettingChange } from "../../model/settings/changes";
 import { AGENT_PORT, LOCAL_BALANCER, isBelowAny } from "../../model/settings/table";
 
@@ -102,4 +102,12 @@ export function parseClusterBaseline(annotation: string | undefined): ClusterBas
 
 export function findHarm(health: NodeHealth, tolerated: readonly string[]): NodeHealth {
     return filterHealth(nonPassingChecks(health), (check) => !tolerated.includes(check));
+}
+
+/** Whether users are affected. One silent Node among several is no evidence of that, because its machine may be gone. */
+export function isOutage(harm: NodeHealth, nodeNames: readonly string[]): boolean {
+    const failing = Object.keys(failingChecks(harm));
+    const silent = nodeNames.filter((name) => failing.includes(`Node/${name}`));
+    const lostNodes = silent.length === 1 && nodeNames.length > 1 ? silent : [];
+    return failing.some((check) => !lostNodes.some((name) => [`Node/${name}`, `DNS/${name}`].includes(check)));
 }

@@ -9,7 +9,7 @@ import { redactComponentMessage } from "../../adapters/k0s/redact-values";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
-import { type SettingChange, namesWithEffect } from "../../model/settings/changes";
+import { namesWithEffect } from "../../model/settings/changes";
 import {
     CLUSTER_BASELINE_ANNOTATION,
     type ClusterBaseline,
@@ -18,15 +18,19 @@ import {
     clusterHealthOf,
     findHarm,
     findUnsteadyChecks,
+    isOutage,
     listExemptChecks,
     parseClusterBaseline,
 } from "../../decide/settings/cluster-checks";
 import { collectReasons, failingChecks, nonPassingChecks } from "../../decide/state/health";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { ACCEPT_DEGRADED_ENV, type NodeHealth, filterHealth } from "../../model/health";
+import { RECONFIGURE } from "../../model/host";
+import { parseAllRecords } from "../../lock/records";
 import { isHealthWaived } from "../node/node-host";
 import type { HostOperation } from "../operation";
 import { stopDroppedTakeovers } from "../service/helm-takeovers";
+import type { ReconfigurePlan } from "../service/plan-reconfigure";
 import { loggedStage, nothingToDo, stage, stageValue, withWarning } from "../stage";
 import type { ObservationScope } from "./observe-cluster";
 import { observeTrial } from "./observe-trial";
@@ -50,6 +54,12 @@ export interface ClusterTrial extends ObservationScope, ClusterBaseline {
     readonly inherited: readonly string[];
     /** An earlier run applied the same settings to this controller, and did not finish their trial. */
     readonly isRetry: boolean;
+    /** The update returns from an unfinished trial to this controller's last good settings, so it cannot be rolled back. */
+    readonly isUndo: boolean;
+    /** The update retries an edit whose rollback was interrupted. Only the run's last controller can reach all that still have it. */
+    readonly followsRollback: boolean;
+    /** An earlier run's settings have caused an outage, which still lasts. */
+    readonly isOutage: boolean;
 }
 
 /** The trial that an earlier update has left unfinished, if any. */
@@ -72,18 +82,34 @@ export async function readOpenTrial({
 export const beginClusterTrial = stage(
     "measuring the cluster's health",
     ({ timeouts }) => timeouts.api,
-    async (operation: HostOperation, changes: readonly SettingChange[]) => {
-        const { cluster, id, log } = operation;
-        const scope = await selectScope(operation);
-        const { dnsConfigVersion, problems } = await findLastingProblems(operation, scope);
+    async (operation: HostOperation, plan: ReconfigurePlan | undefined) => {
+        const { cluster, hostFacts, id, log } = operation;
         const { baseline: recorded, isRetry = false } = (await readOpenTrial(operation)) ?? {};
+        // After a completed rollback, for example, k0s runs with settings that have passed their trial.
+        if (plan === undefined || (recorded === undefined && !plan.restart && plan.dynamicConfig === undefined))
+            return stageValue<ClusterTrial | undefined>(undefined, nothingToDo("k0s already has these settings"));
+        const { changes } = plan;
+        const scope = await selectScope(operation);
+        const { dnsConfigVersion, problems } = await findLastingProblems(operation, scope, recorded);
         const before = recorded ?? { tolerated: Object.keys(problems), dnsConfigVersion, operationId: id };
         // A check that has recovered since it was recorded must pass from now on.
         const tolerated = [
             ...new Set([...before.tolerated.filter((check) => check in problems), ...listExemptChecks(changes)]),
         ];
-        const inherited = isRetry ? [] : Object.keys(findHarm(problems, tolerated));
-        const baseline = { ...before, tolerated, ...(inherited.length === 0 && { operationId: id }) };
+        const harm = findHarm(problems, tolerated);
+        // CoreDNS may have yet to load the Corefile of the unfinished change.
+        const lookupsAtRisk =
+            dnsConfigVersion !== before.dnsConfigVersion && hasSuccessor(operation) ? [...scope.sources.keys()] : [];
+        const inherited = isRetry
+            ? []
+            : [...new Set([...Object.keys(harm), ...lookupsAtRisk.map((name) => `DNS/${name}`)])];
+        const followsRollback =
+            isRetry && ownershipMarkerOf(hostFacts)?.operation?.isReverted === true && hasSuccessor(operation);
+        const baseline = {
+            ...before,
+            tolerated,
+            ...(inherited.length === 0 && !followsRollback && { operationId: id }),
+        };
         await operation.heldLock.assertHeld();
         await cluster.kube.annotateCluster({ [CLUSTER_BASELINE_ANNOTATION]: JSON.stringify(baseline) });
         if (namesWithEffect(changes, "cluster", "workers").length > 0) {
@@ -95,10 +121,30 @@ export const beginClusterTrial = stage(
             if (unchecked.length > 0)
                 log.warn(`not checked after the change, because it already fails: ${describe(operation, unchecked)}`);
         }
-        return stageValue<ClusterTrial | undefined>({ ...scope, ...baseline, inherited, isRetry });
+        return stageValue<ClusterTrial | undefined>({
+            ...scope,
+            ...baseline,
+            inherited,
+            isRetry,
+            followsRollback,
+            isUndo: recorded !== undefined && plan.isLastGood === true,
+            isOutage: isOutage(harm, scope.nodeNames),
+        });
     },
     { retriesApi: true },
 );
+
+/**
+ * Whether another controller's update follows, and can end the trial. Pulumi shows the other controllers only after the
+ * first one, so the first goes by their unfinished operations.
+ */
+function hasSuccessor({ peers, heldLock, inputs }: HostOperation): boolean {
+    if (peers?.hasPendingControllers() !== true) return false;
+    return (
+        peers.listControllers().length > 0 ||
+        parseAllRecords(heldLock.lease).some(({ kind, owner }) => kind === RECONFIGURE && owner !== inputs.owner)
+    );
+}
 
 async function selectScope(operation: HostOperation): Promise<ObservationScope> {
     const { clusterFacts, peers, departures, nodeName, target } = operation;
@@ -120,13 +166,15 @@ async function selectScope(operation: HostOperation): Promise<ObservationScope> 
 async function findLastingProblems(
     operation: HostOperation,
     scope: ObservationScope,
+    recorded: ClusterBaseline | undefined,
 ): Promise<Pick<ClusterBaseline, "dnsConfigVersion"> & { readonly problems: NodeHealth }> {
     const first = await observeTrial(operation, scope);
     const initial = nonPassingChecks(clusterHealthOf(first));
     const samples = [initial];
     const isWatched =
         `Lease/${LEADER_LEASE}` in first.leases || Object.keys(initial).some((check) => !check.startsWith("Node/"));
-    let watch = Deadline.after(isWatched ? SETTLE_TIME : 0);
+    // The watch only determines which checks are tolerated, and cannot add any to a recorded baseline.
+    let watch = Deadline.after(isWatched && recorded?.tolerated.length !== 0 ? SETTLE_TIME : 0);
     const longWatch = Deadline.after(UNSTEADY_WATCH_TIME);
     while (!watch.expired) {
         await sleep(POLL_INTERVAL);
@@ -147,17 +195,20 @@ export const waitForWorkingCluster = loggedStage(
         { isRecovery }: { readonly isRecovery: boolean },
         deadline: Deadline,
     ) => {
-        if (trial === undefined) return nothingToDo("no settings are on trial");
-        const { cluster, peers } = operation;
+        const { cluster } = operation;
         // A controller that still has such a chart applies it again when it becomes the leader.
         const dropped = (await stopDroppedTakeovers(operation)).map((name) => `Chart/${name}`);
+        if (trial === undefined) return nothingToDo("no settings are on trial");
         // The controller that leads with the harmful settings may be one that this run has yet to correct.
-        const postponed = peers?.hasPendingControllers() === true ? trial.inherited : [];
+        const mayPostpone = !isRecovery && hasSuccessor(operation);
+        if (mayPostpone && (trial.isUndo || trial.followsRollback))
+            return nothingToDo("left to the next controller's update");
+        const postponed = mayPostpone ? trial.inherited : [];
         if (!isHealthWaived(operation))
             await watchCluster(
                 operation,
                 { ...trial, tolerated: [...trial.tolerated, ...postponed, ...dropped] },
-                isRecovery,
+                isRecovery || trial.isUndo,
                 deadline,
             );
         if (postponed.length > 0) return withWarning(`left to the next controller's update: ${shortList(postponed)}`);
@@ -167,13 +218,16 @@ export const waitForWorkingCluster = loggedStage(
     { retriesApi: true },
 );
 
+export async function observeHarm(operation: HostOperation, trial: ClusterTrial): Promise<NodeHealth> {
+    return findHarm(clusterHealthOf(await observeTrial(operation, trial)), trial.tolerated);
+}
+
 /**
  * A Node that stays down under the old settings has died of another cause. An open trial would blame every later update
  * for it, including the run that replaces the node.
  */
 export async function endTrialIfNodeIsDown(operation: HostOperation, trial: ClusterTrial): Promise<void> {
-    const harm = findHarm(clusterHealthOf(await observeTrial(operation, trial)), trial.tolerated);
-    if (Object.keys(harm).some((check) => check.startsWith("Node/")))
+    if (Object.keys(await observeHarm(operation, trial)).some((check) => check.startsWith("Node/")))
         await operation.cluster.kube.annotateCluster({ [CLUSTER_BASELINE_ANNOTATION]: null });
 }
 
@@ -185,6 +239,7 @@ function watchCluster(
 ): Promise<void> {
     const { clusterFacts, inputs, target } = operation;
     const timeout = inputs.timeouts.ready * 1000;
+    const isDnsPostponed = trial.inherited.some((check) => check.startsWith("DNS/") && trial.tolerated.includes(check));
     const seenStates = new Set<string>();
     const chartDeadlines = new Map<string, Deadline>();
     let first: ClusterObservation | undefined;
@@ -195,7 +250,7 @@ function watchCluster(
         const observed = await observeTrial(operation, trial);
         first ??= observed;
         if (dnsReload === undefined && observed.dnsConfigVersion !== trial.dnsConfigVersion) {
-            dnsReload = Deadline.after(isRecovery ? 0 : DNS_RELOAD_TIME);
+            dnsReload = Deadline.after(isRecovery || isDnsPostponed ? 0 : DNS_RELOAD_TIME);
             deadline.extendTo(DNS_RELOAD_TIME + timeout);
         }
         // Nothing can roll out before the first Node has joined.
@@ -217,8 +272,8 @@ function watchCluster(
         }
 
         const what = describe(operation, collectReasons(harm));
-        const isOutage = !isRecovery && Object.keys(findHarm(failingChecks(harm), trial.inherited)).length > 0;
-        outage = isOutage ? (outage ?? Deadline.after(OUTAGE_LIMIT)) : undefined;
+        const isFailing = !isRecovery && Object.keys(findHarm(failingChecks(harm), trial.inherited)).length > 0;
+        outage = isFailing ? (outage ?? Deadline.after(OUTAGE_LIMIT)) : undefined;
         if (outage?.expired === true)
             throw new CommandError({ stage: STAGE, host: target.address, what, topic: "k0s-settings" });
         const hasLeader = `Lease/${LEADER_LEASE}` in observed.leases;

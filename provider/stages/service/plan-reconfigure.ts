@@ -59,6 +59,8 @@ export interface ReconfigurePlan {
     readonly restart: boolean;
     /** How the host's k0s.yaml and flags will differ from the last ones that worked. */
     readonly changes: readonly SettingChange[];
+    /** The desired settings are the last ones that worked. */
+    readonly isLastGood?: boolean;
     /** The Helm releases that this change, or its rollback, could make k0s uninstall unintentionally. */
     readonly charts?: readonly ChartEdit[];
     /** The change to the node's entry in the host list of MKE's MkeConfig object, if any. */
@@ -155,6 +157,7 @@ export async function planReconfigure(
         mkeHostChange,
         restart: isRestartPending || changesFile || changesEnvironment || unit.needsRestart,
         changes,
+        isLastGood: changes.length === 0 && lastGood.environment === desiredSettings.environment,
         charts,
         rollbackFiles:
             (isServing ? filesWithEncryptionOf(config.before, rollback) : undefined) ??
