@@ -4,7 +4,7 @@ import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { DaemonSet, SystemPod, SystemRollout } from "../../model/system-pods";
 import { shouldRunOnNode } from "../state/system-pods";
 import type { SettingChange } from "../../model/settings/changes";
-import { isBelowAny } from "../../model/settings/table";
+import { DAEMON_SET_SETTINGS, isBelowAny } from "../../model/settings/table";
 import { hasHeartbeat } from "../state/liveness";
 import { unmanagedWorkers } from "../state/other-nodes";
 
@@ -34,15 +34,6 @@ export function withoutAbsentPods(rollout: SystemRollout, { nodes, pods, daemonS
     const hint = `NotReady Nodes hold it up (${names}): if their machines are gone, run \`kubectl delete node\``;
     return { ...rollout, waitsFor: `${rollout.waitsFor}; ${hint}` };
 }
-
-/** The settings from which k0s builds its DaemonSets. */
-const DAEMON_SET_SETTINGS = [
-    "spec.network.kubeProxy",
-    "spec.network.kuberouter",
-    "spec.network.calico",
-    "spec.konnectivity",
-    "spec.images",
-];
 
 /** Only a warning, because not every value changes a pod template, and a cloud controller manager may delete the Nodes. */
 export function forecastStalledRollout(changes: readonly SettingChange[], cluster: ClusterFacts): string[] {

@@ -56,6 +56,12 @@ export const SHARED_FIXED_SETTINGS = [
     ENCRYPTION,
 ];
 
+/** The settings from which k0s builds its DaemonSets. */
+export const DAEMON_SET_SETTINGS = below(
+    "spec.",
+    "network.kubeProxy network.kuberouter network.calico konnectivity images",
+);
+
 /** The first matching row decides. */
 const ROWS: readonly SettingRow[] = [
     {

@@ -203,9 +203,13 @@ export async function checkJoinerSettings(operation: HostOperation): Promise<voi
     });
     const listChanges = (config: unknown): SettingChange[] =>
         compareSettingValues(inherit(config), inherit(config, inputs.k0sConfig, declarerOf(operation)));
+    const shared = await readClusterWideConfig(cluster);
+    const fileChanges = listChanges(cluster.config);
     const changes = [
-        ...listChanges(cluster.config).filter(({ name }) => !isClusterWideField(name)),
-        ...listChanges(await readClusterWideConfig(cluster)).filter(({ name }) => isClusterWideField(name)),
+        ...fileChanges.filter(({ name }) => !isClusterWideField(name)),
+        ...(shared === cluster.config ? fileChanges : listChanges(shared)).filter(({ name }) =>
+            isClusterWideField(name),
+        ),
     ];
     requireNoFixedChange(
         operation,

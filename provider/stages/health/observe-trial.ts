@@ -1,7 +1,7 @@
 import { renewTimesOf } from "../../cluster/heartbeats";
 import { withoutAbsentPods } from "../../decide/settings/absent-nodes";
 import type { ClusterObservation } from "../../decide/settings/cluster-checks";
-import { nodesThatCount } from "../../decide/state/other-nodes";
+import { nodesThatCount, unmanagedWorkers } from "../../decide/state/other-nodes";
 import type { Operation } from "../operation";
 import { type ObservationScope, observeCluster } from "./observe-cluster";
 
@@ -14,7 +14,11 @@ export async function observeTrial(
     { tolerated, ...scope }: ObservationScope & { readonly tolerated?: readonly string[] },
 ): Promise<ClusterObservation> {
     const { kube } = cluster;
-    const [{ heartbeats, ...observed }, nodes] = await Promise.all([observeCluster(cluster, scope), kube.nodes()]);
+    const { heartbeats, ...observed } = await observeCluster(cluster, scope);
+    // Every managed Node counts, and a Node that has joined since can only hold up a rollout.
+    const isRolledOut = observed.rollouts.every(({ waitsFor }) => waitsFor === undefined);
+    if (isRolledOut && unmanagedWorkers(clusterFacts).length === 0) return observed;
+    const nodes = await kube.nodes();
     const { checkedHeartbeats: _, ...planned } = clusterFacts;
     const current = { ...planned, nodes, heartbeats: renewTimesOf(heartbeats), now: observed.now };
     const aliveBefore = scope.nodeNames.filter((name) => tolerated?.includes(`Node/${name}`) === false);
