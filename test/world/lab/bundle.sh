@@ -2,9 +2,10 @@
 # Builds FILE, an uncompressed image bundle for the default cluster, with the names and tags that the binary K0S expects:
 #   bundle.sh K0S FILE [IMAGE...]      IMAGE: an image to omit, e.g. traefik
 # Takes kube-router from KUBE_ROUTER_BINARY and the other binaries from LAB_BIN (components.sh). Layers are cached in LAB_DIR.
+# The node-local load balancer is Envoy from ENVOY_BINARY, or Traefik if that is not set.
 # The bundle also contains lab-tools:1, which has a shell and busybox.
 set -euo pipefail
-[ $# -ge 2 ] || { sed -n 2,5p "$0"; exit 2; }
+[ $# -ge 2 ] || { sed -n 2,6p "$0"; exit 2; }
 K0S=$1 OUT=$(realpath -m "$2") OMITTED=" ${*:3} " BASE=${LAB_DIR:-/tmp/mke-lab}/image-base.tar
 : "${LAB_BIN:?directory with the components}" "${KUBE_ROUTER_BINARY:?path of a kube-router binary}"
 W=$(mktemp -d)
@@ -55,7 +56,11 @@ image kube-proxy 0 /usr/local/bin/kube-proxy "$LAB_BIN/kube-proxy"
 image kube-router 0 /usr/local/bin/kube-router "$KUBE_ROUTER_BINARY"
 image coredns 65532 /coredns "$LAB_BIN/coredns"
 image apiserver-network-proxy-agent 65532 /proxy-agent "$LAB_BIN/konnectivity-agent"
-image traefik 65532 /traefik "$LAB_BIN/traefik"
+if [ -n "${ENVOY_BINARY:-}" ]; then
+  image envoy-distroless 65532 /usr/local/bin/envoy "$ENVOY_BINARY"
+else
+  image traefik 65532 /traefik "$LAB_BIN/traefik"
+fi
 
 (IFS=,; echo "[${manifest[*]}]") > "$W/bundle/manifest.json"
 (cd "$W/bundle" && tar -cf "$OUT" -- *)

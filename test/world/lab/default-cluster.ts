@@ -31,8 +31,16 @@ import {
 /** The directory for image bundles. */
 export const BUNDLES = join(LAB_DIR, "bundles");
 
+/** The node-local load balancer whose image bundle.sh builds, and the settings that select it. */
+export const NODE_BALANCER =
+    (process.env["ENVOY_BINARY"] ?? "") === ""
+        ? { image: "traefik", settings: { type: "Traefik", traefik: { imagePullPolicy: "Never" } } }
+        : { image: "envoy-distroless", settings: { envoyProxy: { imagePullPolicy: "Never" } } };
+
 /** The install flags of the controllers. */
 export const DEFAULT_FLAGS = [...WORKER_FLAGS, "--disable-components=metrics-server,update-prober"];
+
+export const V1 = { defaults: "v1" } as const;
 
 /** Six controllers that also run pods overload two cores, and requests then time out. */
 export const WITHOUT_PODS = {
@@ -129,7 +137,7 @@ export function defaultProgram({ controllers, workers, release, ...overrides }: 
 }
 
 /**
- * The defaults of k0s, except that no image is pulled, Traefik replaces Envoy as the node-local load balancer,
+ * The defaults of k0s, except that no image is pulled, Traefik replaces Envoy unless ENVOY_BINARY is set,
  * kube-proxy keeps the host's conntrack limit, and CoreDNS exits gracefully.
  */
 export async function offlineConfig(
@@ -143,11 +151,7 @@ export async function offlineConfig(
     config.setIn(["spec", "network"], {
         coreDNS: { patches: [GRACEFUL_COREDNS] },
         kubeProxy: { conntrack: { maxPerCore: 0 } },
-        nodeLocalLoadBalancing: {
-            enabled: nodeLocal,
-            type: "Traefik",
-            traefik: { imagePullPolicy: "Never" },
-        },
+        nodeLocalLoadBalancing: { enabled: nodeLocal, ...NODE_BALANCER.settings },
     });
     if (externalAddress !== undefined) config.setIn(["spec", "api"], { externalAddress });
     return config.toJS() as K0sConfig;

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster, assertK0sVersion, eventually } from "./checks";
-import { addMachine, type DefaultCluster, defaultProgram, releaseOf, timed } from "./default-cluster";
+import { addMachine, type DefaultCluster, defaultProgram, NODE_BALANCER, releaseOf, timed } from "./default-cluster";
 import { describeOnDefaultCluster, timedUp } from "./default-suite";
 import { jsonPath, readyNodes } from "./inspect";
 import { k0sUnderTest, k0sUpgradeOrSkip } from "./lab";
@@ -10,8 +10,8 @@ import { c1, type Machine, runOn, w1, w2 } from "./machines";
 
 /** A run that is bound to fail must do so within this time. */
 const LIMIT_SECONDS = 60;
-/** The error if a worker lacks the image of Traefik, which is its node-local load balancer (nllb). */
-const MISSING_BALANCER = /error: .*pod nllb-w\d: ErrImageNeverPull: .*traefik/;
+/** The error if a worker lacks the image of its node-local load balancer (nllb). */
+const MISSING_BALANCER = new RegExp(`error: .*pod nllb-w\\d: ErrImageNeverPull: .*${NODE_BALANCER.image}`);
 
 /** Returns values that change if k0s restarts or the Node is cordoned. */
 async function stateOf(worker: Machine): Promise<string> {
@@ -52,7 +52,7 @@ describeOnDefaultCluster("failures on a default cluster", [c1], (lab) => {
 
     it("fails the join of a worker whose bundle lacks the balancer's image", async () => {
         await addMachine(w2);
-        const { files } = await releaseOf(k0s, "traefik");
+        const { files } = await releaseOf(k0s, NODE_BALANCER.image);
         const hosts = { w1: w1.address, w2: { host: w2.address, files } };
         assert.deepEqual(await workersUntouchedByFailure({ pool: { hosts } }, MISSING_BALANCER), [w1]);
     });

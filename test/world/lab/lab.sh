@@ -101,6 +101,20 @@ EOF
   systemctl --root="$1" -q enable lab-image
 }
 
+# The machines have no udev to give bridges a fixed MAC address, so a bridge that loses its last port has none.
+# Debian's CNI plugin then fails every new pod with "could not set bridge's mac". This service assigns an address.
+bridge_address() {
+  cat > "$1/usr/local/share/lab/bridges" <<'EOF'
+ip -o monitor link | while read -r _ name details; do
+  case "$name $details" in
+    kube-bridge:*'ether 00:00:00:00:00:00'* | cni0:*'ether 00:00:00:00:00:00'*) ip link set "${name%:}" address 02:00:00:00:00:01 ;;
+  esac
+done
+EOF
+  printf '[Service]\nExecStart=/bin/sh /usr/local/share/lab/bridges\nRestart=always\n[Install]\nWantedBy=multi-user.target\n' > "$1/etc/systemd/system/lab-bridges.service"
+  systemctl --root="$1" -q enable lab-bridges
+}
+
 # Without kube-router, machine x.x.x.N gets the pod range 10.245.N.0/24 and static routes to the other machines' ranges.
 pod_network() {
   local n config=$1/etc/cni/net.d/10-lab.conflist
@@ -129,6 +143,7 @@ up() {
   [ -e "$h/root/etc/ssh/.lab" ] || { rm -f "$h"/root/etc/ssh/ssh_host_*; ssh-keygen -A -f "$h/root" >/dev/null; touch "$h/root/etc/ssh/.lab"; }
   mkdir -p "$h/root/var/lib/k0s"
   locked pause_image "$h/root"
+  bridge_address "$h/root"
   [ -z "$setup" ] || chroot "$h/root" sh -ec "$setup"
   # The kernel may not yet have removed the interface of an earlier machine with this name.
   ip link del "vb-$name" 2>/dev/null || true

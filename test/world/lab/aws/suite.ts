@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before } from "mocha";
 import { skipWithout } from "../../support/prerequisites";
 import { repeatInBackground } from "../background";
-import { bundleOf, DEFAULT_FLAGS, offlineConfig, removeBundles } from "../default-cluster";
+import { bundleOf, NODE_BALANCER, DEFAULT_FLAGS, offlineConfig, removeBundles } from "../default-cluster";
 import { describeWithoutLab, k0sUnderTest } from "../lab";
 import { createNetwork, labKey, PREFLIGHT, WORKER_FLAGS } from "../machines";
 import { Account } from "./account";
@@ -63,7 +63,7 @@ async function startLab(
     defer(() => mirror.close());
     const balancer = await startLoadBalancer(account);
     defer(() => balancer.close());
-    const bundle = await bundleOf(k0sUnderTest(), ...(nodeLocal ? [] : ["traefik"]));
+    const bundle = await bundleOf(k0sUnderTest(), ...(nodeLocal ? [] : [NODE_BALANCER.image]));
     const fleet = new Fleet(account, { bundle, setup: mirror.machineSetup });
     defer(removeBundles);
     for (const emulator of [fleet, balancer]) {
