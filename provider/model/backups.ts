@@ -11,6 +11,8 @@ export interface RunBackups {
     firstArchive?: HostedArchive | undefined;
     /** The latest backup, if it was taken after an etcd membership change. The next change may reuse it. */
     reusableBackup?: ReusableBackup | undefined;
+    /** Waits for the image imports that k0s works on during an upgrade's backup. They must pass before a restart. */
+    pendingImports?: (() => Promise<void>)[];
 }
 
 export interface StoredArchive {

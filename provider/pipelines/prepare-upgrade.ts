@@ -19,12 +19,13 @@ import type { NodeUpdate } from "../decide/tasks/update";
 import { checkVersionsToInstall, refuseDuringVersionChange } from "../stages/checks/check-versions";
 import { checkFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { hasExplicitSource, helperBinary, PARALLEL_COPIES } from "../stages/files/stage-binary";
+import { hasHook } from "../stages/hooks";
 import type { HostOperation, InstallContext, HostContext } from "../stages/operation";
-import { action } from "../stages/stage";
+import { type Action, action } from "../stages/stage";
 import { stageUpgradeBinary } from "../stages/upgrade/binary";
 import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
 import { buildBundleUploadContext, waitForImageImport } from "../stages/upgrade/image-bundles";
-import { warnAboutCluster, warnOfMissingImages } from "../stages/upgrade/warnings";
+import { findRequiredImageVersion, warnAboutCluster, warnOfMissingImages } from "../stages/upgrade/warnings";
 import { UPGRADE_CHECKS } from "./update-checks";
 import { around, concurrently, runOn, pipeline, StepResult, step, type Steps } from "./pipeline";
 
@@ -76,6 +77,9 @@ export const prepareUpgrade = pipeline(
             // For the etcd version check. Only the first upgraded controller warns about members that it cannot check.
             etcd: { hosts: etcdHosts, isFirst: upgrade.isFirstController },
         };
+        // `hooks.beforeUpgrade` runs before the backup, and must not run for an upgrade that a failed import refuses.
+        const precedesBackup =
+            upgrade.isFirstController && !operation.inputs.backup.skip && !hasHook(operation, "beforeUpgrade");
         return [
             refuseDuringVersionChange,
             UPGRADE_CHECKS.compatibility.steps(operation, context),
@@ -87,9 +91,8 @@ export const prepareUpgrade = pipeline(
                 runOnDependents(nodesWithSource, stageAndValidate),
             ),
             runOnDependents(nodesWithoutSource, stageAndValidate),
-            step(distributeImageBundles, machines),
+            step(distributeImageBundles, machines, upgrade.to, precedesBackup),
             upgrade.isFirstController && step(warnAboutCluster, upgrade),
-            () => warnOfMissingImages(cluster, machines, upgrade.to),
         ];
     },
 );
@@ -112,30 +115,38 @@ export const prepareDependents = pipeline(
                 step(stageUpgradeBinary, dependentChange, helperBinary(operation)),
                 step(validateSettings, dependentChange),
             ]),
-            step(distributeImageBundles, machines),
+            step(distributeImageBundles, machines, change.to, false),
             step(warnAboutCluster, change),
-            () => warnOfMissingImages(cluster, machines, change.to),
         ];
     },
 );
 
 /**
  * Copies image bundles to all nodes now, because the first upgraded controller rolls k0s's DaemonSets to the new images
- * on every node.
+ * on every node. If a backup follows, k0s imports the bundles meanwhile, and the wait for that comes after the backup.
  */
-const distributeImageBundles = pipeline((_: HostContext, machines: readonly HostContext[]) => {
-    const queue = new Queue(PARALLEL_COPIES);
-    const queuedCopy = action(
-        (receiver: InstallContext) => queue.run(() => writeManagedFiles(receiver)),
-        writeManagedFiles.titles,
-    );
-    const copyAndImport = (machine: HostContext): Steps<unknown> =>
-        runOn(
-            buildBundleUploadContext(machine),
-            around<InstallContext>(rethrowAsRefusal, [queuedCopy, waitForImageImport]),
+const distributeImageBundles = pipeline(
+    ({ cluster, backups }: HostOperation, machines: readonly HostContext[], to: string, precedesBackup: boolean) => {
+        const queue = new Queue(PARALLEL_COPIES);
+        const queuedCopy = action(
+            (receiver: InstallContext) => queue.run(() => writeManagedFiles(receiver)),
+            writeManagedFiles.titles,
         );
-    return concurrently<unknown>(...machines.map(copyAndImport));
-});
+        const receivers = machines.flatMap((machine) => buildBundleUploadContext(machine) ?? []);
+        const onReceivers = (steps: Steps<InstallContext>): Action<unknown> =>
+            concurrently<unknown>(
+                ...receivers.map((receiver) => runOn(receiver, around<InstallContext>(rethrowAsRefusal, steps))),
+            );
+        const waitForImports = onReceivers(waitForImageImport);
+        const checkOrPostpone = async (): Promise<void> => {
+            const version = await findRequiredImageVersion(cluster, to);
+            const check = (): Promise<void> => waitForImports({}).then(() => warnOfMissingImages(machines, version));
+            if (precedesBackup && receivers.length > 0) (backups.pendingImports ??= []).push(check);
+            else await check();
+        };
+        return [onReceivers(queuedCopy), action<unknown, [], void>(checkOrPostpone, waitForImports.titles)];
+    },
+);
 
 /** Rethrows a failure as a `RefusedError`, which callers neither retry nor mistake for an unreachable cluster. */
 async function rethrowAsRefusal({ target }: HostContext, run: () => Promise<void>): Promise<void> {

@@ -14,6 +14,7 @@ import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import type { HostOperation } from "../stages/operation";
 import { extendLockLease } from "../stages/hold-lock";
 import { findNodeMember, requireRestartable, restartWithNewSettings } from "../stages/service/reconfigure-service";
+import { waitForPendingImports } from "../stages/upgrade/image-bundles";
 import { verifyVersion } from "../stages/upgrade/progress";
 import { rollBackBinary, verifyAndStopForRollback } from "../stages/upgrade/rollback";
 import { runOn, pipeline, step, type Steps } from "./pipeline";
@@ -52,6 +53,8 @@ export const prepareToStop = pipeline((_: HostOperation) => [requireRestartable,
 /** Restarts k0s with another binary. */
 export const switchVersion = pipeline(
     (operation: HostOperation, { changes, replaceBinary, isStopped }: VersionSwitch) => [
+        // No backup has waited for them if another controller has joined at the new version since the preparation.
+        operation.kind === "controller" && waitForPendingImports,
         prepareToStop,
         operation.kind === "controller" && extendLockLease,
         // Write files as late as possible: the running k0s reloads containerd drop-ins, and may not understand those

@@ -126,6 +126,26 @@ describe("image bundles in an upgrade", function () {
         });
     }
 
+    for (const [title, extra, expected] of [
+        ["takes the backup while the nodes import their bundles", {}, ["backup", "imports", "restart"]],
+        [
+            "waits for the imports before `beforeUpgrade`",
+            { hooks: { beforeUpgrade: ["true"] } },
+            ["imports", "backup", "restart"],
+        ],
+    ] as const)
+        it(title, async () => {
+            const inputs = { ...(await start()), ...bundle("b.tar", "new"), ...extra };
+            const steps = new Set<string>();
+            world.sim.onEvent((event) => {
+                if (event.values?.["NAME"] === "c1-before-upgrade") steps.add("backup");
+                if (event.host === "w1" && event.detail === "list-images") steps.add("imports");
+                if (isRestart(event)) steps.add("restart");
+            });
+            await updateController(inputs);
+            assert.deepEqual([...steps], expected);
+        });
+
     it("keeps a bundle in the backup that the upgrade only renames", async () => {
         await updateController({ ...(await start()), ...bundle("b.tar", "old") });
         assert.deepEqual(

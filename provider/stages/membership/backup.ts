@@ -15,6 +15,7 @@ import { newBundleChecksums } from "../../model/image-bundles";
 import type { NodeInputs } from "../../model/inputs";
 import type { Operation } from "../operation";
 import { action, loggedStage, onlyIf } from "../stage";
+import { waitForPendingImports } from "../upgrade/image-bundles";
 import {
     type BackupTrigger,
     backUpOnHelper,
@@ -47,7 +48,7 @@ export const backUpBefore = onlyIf(
  * Backs up the cluster before a k0s upgrade. Restoring this backup returns the cluster to the old version, so the
  * backup needs only the old airgap image bundles. `newBundles` identifies the upgrade's bundles, which are left out.
  */
-export const backUpBeforeUpgrade = onlyIf(
+const takeUpgradeBackup = onlyIf(
     (operation: Operation, _: NodeInputs) => isBackupEnabled(operation, "upgrade"),
     loggedStage(
         PRE_BACKUP_STAGE,
@@ -60,6 +61,11 @@ export const backUpBeforeUpgrade = onlyIf(
             ),
     ),
 );
+
+export const backUpBeforeUpgrade = action(async (operation: Operation, previous: NodeInputs) => {
+    await takeUpgradeBackup(operation, previous);
+    await waitForPendingImports(operation);
+}, takeUpgradeBackup.titles);
 
 const takePostOperationBackup = onlyIf(
     isBackupEnabled,

@@ -1,11 +1,12 @@
 /** An image bundle is an archive of container images on the host, which k0s imports into containerd. */
 import { type Deadline, waitFor } from "../../basics/deadline";
+import { settleAll } from "../../basics/settle-all";
 import { formatCount } from "../../basics/text";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
 import { lastFlagValue } from "../../model/flags";
 import { imageBundlesOf } from "../../model/image-bundles";
-import { type InstallContext, type HostContext, newProgress, runsWorkloads } from "../operation";
+import { type InstallContext, type HostContext, newProgress, type Operation, runsWorkloads } from "../operation";
 import { loggedStage, nothingToDo } from "../stage";
 
 const STAGE = "waiting for the image import";
@@ -77,3 +78,9 @@ export const waitForImageImport = loggedStage(
         });
     },
 );
+
+/** Completes the waits that the preparation of an upgrade has postponed until after the backup. */
+export async function waitForPendingImports({ backups }: Pick<Operation, "backups">): Promise<void> {
+    await settleAll(...(backups.pendingImports ?? []).map((wait) => wait()));
+    backups.pendingImports = [];
+}

@@ -41,16 +41,20 @@ function kubeletSkewWarning(
     );
 }
 
-/** Called once the nodes have imported their bundles. */
-export async function warnOfMissingImages(
-    cluster: ClusterConnection,
-    machines: readonly HostContext[],
-    to: string,
-): Promise<void> {
-    if (!expectsKubeProxyImage(await readImageSettings(cluster))) return;
+/** The version whose images the nodes must hold for an upgrade to `to`. Undefined if they need none in advance. */
+export async function findRequiredImageVersion(cluster: ClusterConnection, to: string): Promise<string | undefined> {
+    if (!expectsKubeProxyImage(await readImageSettings(cluster))) return undefined;
     // kube-proxy has the controllers' version, even on a worker that runs an older k0s.
     const { k0sVersion } = cluster.helperControllerFacts;
-    const version = isOlder(to, k0sVersion) ? k0sVersion : to;
+    return isOlder(to, k0sVersion) ? k0sVersion : to;
+}
+
+/** Called once the nodes have imported their bundles. */
+export async function warnOfMissingImages(
+    machines: readonly HostContext[],
+    version: string | undefined,
+): Promise<void> {
+    if (version === undefined) return;
     await Promise.all(machines.map(async (machine) => warnIfDefined(machine, await imagesWarning(machine, version))));
 }
 
