@@ -14,6 +14,7 @@ import {
     type Release,
     releaseOf,
     removeBundles,
+    V1,
 } from "../lab/default-cluster";
 import { clusterConfig, clusterProgram, type K0sBinary, type Layout } from "../lab/from-blank";
 import {
@@ -63,7 +64,7 @@ export async function minimalCluster(folder: string, { nodeLocal }: { nodeLocal:
         layout,
         boot: (machine) => bootWithImage(machine, image),
         releaseOf: (k0s) => Promise.resolve({ k0s, files: {} }),
-        program: ({ k0s }) => clusterProgram(layout, k0s),
+        program: ({ k0s }) => clusterProgram(layout, k0s, V1),
         k0sConfig: config.toJS(),
         controllerFlags: CONTROLLER_FLAGS,
         podsPerNode: nodeLocal ? 1 : 0,
@@ -78,7 +79,7 @@ export async function defaultCluster(): Promise<BenchCluster> {
         layout: MACHINES,
         boot: addMachine,
         releaseOf,
-        program: (release) => defaultProgram({ ...MACHINES, release }),
+        program: (release) => defaultProgram({ ...MACHINES, release, controlPlane: V1, pool: V1 }),
         k0sConfig: await defaultConfig(),
         controllerFlags: DEFAULT_FLAGS,
         podsPerNode: ["nllb", "kube-proxy", "kube-router", "konnectivity-agent"].length,

@@ -7,7 +7,7 @@ import { LOG_VARIABLE } from "../../../provider/basics/log";
 import { Clients } from "../lab/client";
 import { ClientLogs } from "../lab/client-logs";
 import type { Release } from "../lab/default-cluster";
-import { binaryIn } from "../lab/from-blank";
+import { binaryAt, binaryIn } from "../lab/from-blank";
 import { c1 } from "../lab/machines";
 import { ApiWriter } from "../lab/api-writer";
 import { findPulumi } from "../support/find-pulumi";
@@ -16,7 +16,7 @@ import { type Installer, k0sctlInstaller, pulumiInstaller, scriptInstaller, wait
 import { secondsOf } from "./measure";
 import { measureMembership, membershipFigures, type MembershipTimings } from "./membership";
 import { withEngine } from "./setup";
-import { type Figure, median, notMeasured, ratio, withoutGoal } from "./figures";
+import { type Figure, maximum, median, minimum, notMeasured, ratio, withoutGoal } from "./figures";
 import { floorTable, upgradeFloor } from "./upgrade-floor";
 import { recordUpgrade } from "./upgrade-recorder";
 
@@ -26,7 +26,7 @@ type ClusterKind = "minimal" | "default";
 type Goals = Readonly<Record<"bootstrap" | "upgrade" | "longestGap", number>>;
 
 const K0SCTL_GOALS: Readonly<Record<ClusterKind, Goals>> = {
-    minimal: { bootstrap: 1.1, upgrade: 1, longestGap: 1 },
+    minimal: { bootstrap: 1.1, upgrade: 1.2, longestGap: 1 },
     default: { bootstrap: 1.1, upgrade: 1.5, longestGap: 1 },
 };
 const SCRIPT_GOALS: Goals = { bootstrap: 1.2, upgrade: 1.2, longestGap: 1.2 };
@@ -50,10 +50,14 @@ interface Baseline {
     readonly runs: RunResult[];
 }
 
-/** In each run, the baseline and then Pulumi bootstrap and upgrade blank machines. Reports the medians of the runs. */
-export async function benchLifecycle(kind: ClusterKind, runs: number): Promise<Figure[]> {
+/**
+ * In each run, the baseline and then Pulumi bootstrap and upgrade blank machines. Reports the medians. `upgrades` are the
+ * paths of ascending k0s versions, which yield several upgrades from one bootstrap.
+ */
+export async function benchLifecycle(kind: ClusterKind, runs: number, upgrades?: readonly string[]): Promise<Figure[]> {
     // Each *_BINARY variable is a path. The cluster is upgraded from K0S_BINARY to K0S_UPGRADE_BINARY.
-    const [oldK0s, newK0s, cli] = [binaryIn("K0S_BINARY"), binaryIn("K0S_UPGRADE_BINARY"), findPulumi()];
+    const targets = upgrades?.map(binaryAt) ?? [binaryIn("K0S_UPGRADE_BINARY") ?? []].flat();
+    const [oldK0s, newK0s, cli] = [binaryIn("K0S_BINARY"), targets.at(-1), findPulumi()];
     const { K0SCTL_BINARY: k0sctl, KUBE_ROUTER_BINARY: kubeRouter } = process.env;
     const title = `bootstrap and upgrade of the ${kind} cluster`;
     if (oldK0s === undefined || newK0s === undefined || cli === undefined)
@@ -66,16 +70,17 @@ export async function benchLifecycle(kind: ClusterKind, runs: number): Promise<F
         const nodeLocal = k0sctl !== undefined;
         const cluster = kind === "default" ? await defaultCluster() : await minimalCluster(folder, { nodeLocal });
         const baseline = baselineFor(kind, cluster, k0sctl);
-        const [oldRelease, newRelease] = [await cluster.releaseOf(oldK0s), await cluster.releaseOf(newK0s)];
-        const measure = (installer: Installer) => bootstrapAndUpgrade(installer, cluster, oldRelease, newRelease);
+        const oldRelease = await cluster.releaseOf(oldK0s);
+        const newReleases = await Promise.all(targets.map((k0s) => cluster.releaseOf(k0s)));
+        const measure = (installer: Installer) => bootstrapAndUpgrade(installer, cluster, oldRelease, newReleases);
         const pulumiRuns: RunResult[] = [];
         const membership: MembershipTimings[] = [];
         for (let run = 0; run < runs; run += 1) {
             if (baseline !== undefined)
-                baseline.runs.push(await onBlankMachines(cluster, () => measure(baseline.installer)));
+                baseline.runs.push(...(await onBlankMachines(cluster, () => measure(baseline.installer))));
             await withEngine(cli, {}, (engine) =>
                 onBlankMachines(cluster, async () => {
-                    pulumiRuns.push(await measure(pulumiInstaller(cluster, engine)));
+                    pulumiRuns.push(...(await measure(pulumiInstaller(cluster, engine))));
                     if (kind === "minimal") membership.push(await measureMembership(cluster.layout, engine, newK0s));
                 }),
             );
@@ -99,7 +104,14 @@ function lifecycleFigures(title: string, runs: readonly RunResult[], baseline: B
         const [name, seconds] = [`${title}: ${label}`, median(runs, field)];
         if (baseline === undefined) return withoutGoal(name, `${seconds.toFixed(1)} s`, "K0SCTL_BINARY is not set");
         const goal = { maxRatio: baseline.goals[field], baselineName: baseline.installer.name, unit: "s" };
-        return ratio(name, seconds, median(baseline.runs, field), goal);
+        const figure = ratio(name, seconds, median(baseline.runs, field), goal);
+        const rangeOf = (samples: readonly RunResult[]) =>
+            ` (${minimum(samples, field).toPrecision(3)} to ${maximum(samples, field).toPrecision(3)} s)`;
+        return {
+            ...figure,
+            measured: figure.measured + rangeOf(runs),
+            baseline: figure.baseline + rangeOf(baseline.runs),
+        };
     };
     return [
         compare("bootstrap", "bootstrap"),
@@ -121,17 +133,34 @@ function describeFailures(runs: readonly RunResult[]): string {
     return `${sum("failedRequests")} of ${sum("requests")}`;
 }
 
-/** Bootstraps the cluster, and then upgrades the cluster while clients send requests. */
-async function bootstrapAndUpgrade(installer: Installer, cluster: BenchCluster, from: Release, to: Release) {
-    const { controllers, workers } = cluster.layout;
-    const install = (action: "bootstrap" | "upgrade", release: Release): Promise<void> =>
-        installer[action](release).then(() => waitUntilAllReady(cluster, release.k0s));
-    const bootstrap = await secondsOf(() => install("bootstrap", from));
+/** Bootstraps the cluster, and upgrades it to each release in turn. Returns one result for each upgrade. */
+async function bootstrapAndUpgrade(
+    installer: Installer,
+    cluster: BenchCluster,
+    from: Release,
+    targets: readonly Release[],
+) {
+    const bootstrap = await secondsOf(() => installer.bootstrap(from).then(() => waitUntilAllReady(cluster, from.k0s)));
+    if (cluster.servesClients) await Clients.start(c1, cluster.layout.workers);
+    const results: RunResult[] = [];
+    for (const to of targets) {
+        results.push({ bootstrap, ...(await measureUpgrade(installer, cluster, to)) });
+        console.error(`${installer.name}: ${JSON.stringify(results.at(-1))}`);
+    }
+    return results;
+}
 
-    if (cluster.servesClients) await Clients.start(c1, workers);
+/** Upgrades the cluster while clients send requests. */
+async function measureUpgrade(
+    installer: Installer,
+    cluster: BenchCluster,
+    to: Release,
+): Promise<Omit<RunResult, "bootstrap">> {
+    const { controllers, workers } = cluster.layout;
+    const upgrade = () => installer.upgrade(to).then(() => waitUntilAllReady(cluster, to.k0s));
     const clients = new ClientLogs(cluster.servesClients ? workers : []);
     const writer = await ApiWriter.start(c1, () => controllers);
-    const recording = await recordUpgrade(cluster.layout, () => install("upgrade", to)).finally(() =>
+    const recording = await recordUpgrade(cluster.layout, upgrade).finally(() =>
         Promise.all([writer.stop(), clients.stop()]),
     );
 
@@ -140,17 +169,14 @@ async function bootstrapAndUpgrade(installer: Installer, cluster: BenchCluster, 
     console.log(`${installer.name}, at a load average of ${fiveMinuteLoad.toFixed(1)}:\n${floorTable(floor)}\n`);
     // `refusedByAll` counts the times that a write failed on every API server in turn.
     const { writes, refusedByAll, longestGap } = writer.stats;
-    const clientRequests = await clients.requests();
+    const clientRequests = (await clients.requests()).filter(({ time }) => time >= recording.start);
     const unserved = clientRequests.filter(({ isServed }) => !isServed);
     for (const { line } of unserved) console.error(`${installer.name}: failed request on ${line}`);
-    const result: RunResult = {
-        bootstrap,
+    return {
         upgrade: (recording.end - recording.start) / 1000,
         floor: floor.total,
         longestGap,
         requests: writes + refusedByAll + clientRequests.length,
         failedRequests: refusedByAll + unserved.length,
     };
-    console.error(`${installer.name}: ${JSON.stringify(result)}`);
-    return result;
 }

@@ -1,7 +1,7 @@
 /**
- * The entry point of `npm run bench [-- PART... --workers 300,1000 --rounds N --runs N --hosts N --report]`. It compares
- * the provider with baselines from the same run, and fails if a goal is missed. docs/development/benchmarks.md
- * describes the parts.
+ * The entry point of `npm run bench [-- PART... --workers 300,1000 --rounds N --runs N --hosts N --upgrades K0S,...
+ * --report]`. It compares the provider with baselines from the same run, and fails if a goal is missed.
+ * docs/development/benchmarks.md describes the parts.
  */
 import { parseArgs } from "node:util";
 import { messageOf } from "../../../provider/basics/errors";
@@ -26,6 +26,8 @@ interface Options {
     readonly maxWorkers: number;
     readonly rounds: number;
     readonly runs: number;
+    /** The paths of the k0s binaries from `--upgrades`. */
+    readonly upgrades: readonly string[] | undefined;
 }
 
 const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> = {
@@ -38,8 +40,8 @@ const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> =
     move: ({ runs, maxWorkers }) => benchMoveVolume(runs, maxWorkers === Infinity ? 1 : 1 / 32),
     dead: benchDeadController,
     files: async () => benchHostsFiles(),
-    lifecycle: ({ runs }) => benchLifecycle("minimal", runs),
-    default: ({ runs }) => benchLifecycle("default", runs),
+    lifecycle: ({ runs, upgrades }) => benchLifecycle("minimal", runs, upgrades),
+    default: ({ runs, upgrades }) => benchLifecycle("default", runs, upgrades),
     replace: ({ runs }) => benchReplacement(runs),
     overlap: ({ runs }) => benchOverlap(runs),
     real: ({ runs }) => benchRealHosts(runs),
@@ -73,6 +75,7 @@ async function main(): Promise<void> {
             hosts: { type: "string" },
             rounds: { type: "string", default: "4" },
             runs: { type: "string", default: "3" },
+            upgrades: { type: "string" },
             report: { type: "boolean", default: false },
         },
     });
@@ -84,6 +87,7 @@ async function main(): Promise<void> {
         maxWorkers: values.hosts === undefined ? Infinity : parseCount("hosts", values.hosts, 2),
         rounds: parseCount("rounds", values.rounds, 1),
         runs: parseCount("runs", values.runs, 1),
+        upgrades: values.upgrades?.split(","),
     };
     const figures: Figure[] = [];
     for (const [name, measure] of Object.entries(PARTS)) {

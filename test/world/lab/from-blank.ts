@@ -29,7 +29,10 @@ export interface K0sBinary {
 /** The binary that this environment variable names, if it is set. */
 export function binaryIn(variable: "K0S_BINARY" | "K0S_UPGRADE_BINARY"): K0sBinary | undefined {
     const localPath = process.env[variable];
-    if (localPath === undefined) return undefined;
+    return localPath === undefined ? undefined : binaryAt(localPath);
+}
+
+export function binaryAt(localPath: string): K0sBinary {
     return { localPath, version: execFileSync(localPath, ["version"], { encoding: "utf8" }).trim() };
 }
 
@@ -77,7 +80,10 @@ export function bootstrapProgram(k0s: K0sBinary, components: Components, nodeLoc
 export function clusterProgram(
     { controllers, workers, nodeLocal, isKeyedByPosition = false }: Layout,
     k0s: K0sBinary,
-    { backup = {}, ...inputs }: Pick<MkeControlPlaneArgs, "onUnreachable" | "timeouts" | "hooks" | "backup"> = {},
+    {
+        backup = {},
+        ...inputs
+    }: Pick<MkeControlPlaneArgs, "onUnreachable" | "timeouts" | "hooks" | "backup" | "defaults"> = {},
 ): PulumiFn {
     const hostsOf = (machines: readonly Machine[]): Record<string, string> =>
         Object.fromEntries(
