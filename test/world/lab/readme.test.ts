@@ -12,24 +12,56 @@ import { findPulumi } from "../support/find-pulumi";
 import { publishWorkingTree } from "../support/git-repository";
 import { skipWithout } from "../support/prerequisites";
 import { assertCluster } from "./checks";
-import { DEFAULT_FLAGS, defaultConfig, releaseOf } from "./default-cluster";
+import { DEFAULT_FLAGS, defaultConfig, NODE_BALANCER, releaseOf } from "./default-cluster";
 import { describeOnDefaultCluster } from "./default-suite";
 import type { K0sBinary } from "./from-blank";
 import { k0sInvocationIds } from "./inspect";
 import { describeOnOwnLab, folderOfSuite, k0sUnderTest } from "./lab";
-import { c1, c2, c3, GATEWAY, hostKeyOf, labKey, w1, WORKER_FLAGS } from "./machines";
+import { c1, c2, c3, CONTROLLER_FLAGS, GATEWAY, hostKeyOf, labKey, w1, WORKER_FLAGS } from "./machines";
 import { joinManually } from "./manual-join";
 
 const MACHINES = [c1, c2, c3, w1];
 
-/** Returns the README's program with every substitution that the lab needs. Each must match. */
-async function adaptToLab(program: string, k0s: K0sBinary): Promise<string> {
+type Substitutions = Record<string, readonly [pattern: RegExp, replacement: string]>;
+
+/** Returns the README's first program or commands that contain these words, without the shell prompts. */
+function readmeBlock(words: string): string {
+    const block = blocksOf("README.md", /^(console|ts)$/).find((code) => code.includes(words)) ?? assert.fail(words);
+    return block.replace(/^\$ /gm, "");
+}
+
+/** Returns a command that saves the program with every substitution that the lab needs. Each must match. */
+function saveProgram(program: string, specific: Substitutions): string {
+    const substitutions: Substitutions = {
+        "the machines' addresses": [/10\.77\.0\./g, GATEWAY.replace(/\d+$/, "")],
+        ...specific,
+    };
+    for (const [name, [pattern, replacement]] of Object.entries(substitutions)) {
+        assert.match(program, pattern, name);
+        console.log(`lab: substituted ${name}`);
+        program = program.replace(pattern, replacement);
+    }
+    return `cat > index.ts <<'EOF'\n${program}EOF\n`;
+}
+
+function saveNodesProgram(): string {
+    const withFlags = (installFlags: readonly string[]) =>
+        `$& ...${JSON.stringify({ installFlags, preflight: { cgroupV2: false } })},`;
+    return saveProgram(readmeBlock("MkeControllerNode"), {
+        "the controllers' disabled components and cgroup v1 settings": [
+            /MkeControllerNode\(name, \{/,
+            withFlags(CONTROLLER_FLAGS),
+        ],
+        "the worker's cgroup v1 settings": [/MkeWorkerNode\("w1", \{/, withFlags(WORKER_FLAGS)],
+    });
+}
+
+async function saveBootstrapProgram(k0s: K0sBinary): Promise<string> {
     const { files } = await releaseOf(k0s);
     const shared = { files, preflight: { cgroupV2: false } };
     const controller = { ...shared, installFlags: DEFAULT_FLAGS, k0sConfig: await defaultConfig() };
     const worker = { ...shared, installFlags: WORKER_FLAGS };
-    const substitutions: Record<string, readonly [pattern: RegExp, replacement: string]> = {
-        "the machines' addresses": [/10\.77\.0\./g, GATEWAY.replace(/\d+$/, "")],
+    return saveProgram(readmeBlock("bootstrap: true"), {
         "a local k0s binary instead of the release on GitHub": [/k0s: \{.*?\}/, `k0s: ${JSON.stringify(k0s)}`],
         // Lab machines lack two of the README's requirements: internet access and, on many hosts, cgroup v2.
         "the controllers' offline images and cgroup v1 settings": [
@@ -40,13 +72,7 @@ async function adaptToLab(program: string, k0s: K0sBinary): Promise<string> {
             /MkeWorkerPool\("worker", \{/,
             `$& ...${JSON.stringify(worker)},`,
         ],
-    };
-    for (const [name, [pattern, replacement]] of Object.entries(substitutions)) {
-        assert.match(program, pattern, name);
-        console.log(`lab: substituted ${name}`);
-        program = program.replace(pattern, replacement);
-    }
-    return program;
+    });
 }
 
 /**
@@ -85,17 +111,42 @@ describeOnDefaultCluster("the README, followed from an empty folder", [c1, c2, c
 
     it("creates a cluster on blank machines, whose Nodes kubectl lists as Ready", async function () {
         skipWithout(this, "pulumi-language-nodejs");
-        const k0s = k0sUnderTest();
-        // The first block runs the demo and the tests.
-        const [, createProject, program = "", deploy, ...others] = blocksOf("README.md", /^(console|ts)$/);
-        assert.deepEqual(others, []);
-        const saveProgram = `cat > index.ts <<'EOF'\n${await adaptToLab(program, k0s)}EOF\n`;
+        if (NODE_BALANCER.image === "traefik") console.log("lab: substituted Traefik, because ENVOY_BINARY is not set");
+        const script = [
+            readmeBlock("mkdir my-cluster"),
+            await saveBootstrapProgram(k0sUnderTest()),
+            readmeBlock("pulumi stack init"),
+        ];
 
-        const output = await runAsNewUser(folder, [createProject, saveProgram, deploy].join("").replace(/^\$ /gm, ""));
+        const output = await runAsNewUser(folder, script.join(""));
 
         const readyNodes = [...output.matchAll(/^(\S+) +Ready /gm)].map(([, name]) => name);
         assert.deepEqual(readyNodes, ["c1", "c2", "c3", "w1"]);
         await assertCluster({ controllers: [c1, c2, c3], workers: [w1] });
+    });
+});
+
+describeOnOwnLab("the README's nodes, on an existing cluster", { controllers: [c1, c2, c3] }, (lab) => {
+    const folder = folderOfSuite("pulumi-mke-readme");
+
+    it("joins the hosts, rebuilds a wiped controller after a refresh, and removes a deleted one", async function () {
+        skipWithout(this, "pulumi-language-nodejs");
+        await lab().placeImage(...MACHINES);
+        const script = [
+            readmeBlock("mkdir my-cluster"),
+            saveNodesProgram(),
+            // The commands after `pulumi up` use the other program's kubeconfig.
+            /^[^]*?pulumi up.*/.exec(readmeBlock("pulumi stack init"))?.[0] ?? assert.fail("no `pulumi up`"),
+            `ssh -n root@${c2.address} 'systemctl disable --now k0scontroller && k0s reset && rm -rf /etc/k0s /etc/pulumi-mke'`,
+            "pulumi refresh",
+            "pulumi up",
+            `sed -i 's/, c3: "[^"]*"//' index.ts`,
+            "pulumi up",
+        ];
+
+        assert.match(await runAsNewUser(folder, script.join("\n")), /Refreshing[^]*warning: .*c2/);
+
+        await assertCluster({ controllers: [c1, c2], workers: [w1], blank: [c3] });
     });
 });
 
