@@ -102,8 +102,7 @@ describe("a node that is what it should be", () => {
         await reconcileLabels(node.operation, { disk: "ssd" });
         assert.deepEqual(node.calls, [
             "kube node c3",
-            'kube labelNode c3 {"disk":null,"zone":"b"}',
-            'kube annotateNode c3 {"pulumi-mke/labels":"zone"}',
+            'kube labelNode c3 {"disk":null,"zone":"b"} {"pulumi-mke/labels":"zone"}',
         ]);
     });
 

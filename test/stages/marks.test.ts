@@ -201,9 +201,8 @@ describe("marking a Node", () => {
     it("applies the program's labels", async () => {
         const world = buildOperation({ inputs: { labels: { "node-role.kubernetes.io/infra": "" } } });
         await markAdopted(world.operation, undefined);
-        assert.deepEqual(changes(world).slice(0, 2), [
-            'kube labelNode c3 {"node-role.kubernetes.io/infra":""}',
-            annotated("c3", { "pulumi-mke/labels": "node-role.kubernetes.io/infra" }),
+        assert.deepEqual(changes(world).slice(0, 1), [
+            'kube labelNode c3 {"node-role.kubernetes.io/infra":""} {"pulumi-mke/labels":"node-role.kubernetes.io/infra"}',
         ]);
     });
 
@@ -216,10 +215,7 @@ describe("marking a Node", () => {
     it("drops the labels that the program no longer has, and only those", async () => {
         const world = buildOperation({ inputs: { labels: { zone: "b" } } });
         await reconcileLabels(world.operation, { zone: "a", disk: "ssd" });
-        assert.deepEqual(changes(world), [
-            'kube labelNode c3 {"disk":null,"zone":"b"}',
-            annotated("c3", { "pulumi-mke/labels": "zone" }),
-        ]);
+        assert.deepEqual(changes(world), ['kube labelNode c3 {"disk":null,"zone":"b"} {"pulumi-mke/labels":"zone"}']);
         assert.deepEqual(
             await stageOutcome(buildOperation(), (operation) => reconcileLabels(operation, {})),
             nothingToDo("no labels"),
@@ -233,7 +229,7 @@ describe("marking a Node", () => {
         );
         const world = buildOperation({ cluster: { ...facts, nodes }, inputs: { labels: { zone: "b" } } });
         await reconcileLabels(world.operation, {});
-        assert.equal(changes(world)[0], 'kube labelNode c3 {"disk":null,"zone":"b"}');
+        assert.equal(changes(world)[0], 'kube labelNode c3 {"disk":null,"zone":"b"} {"pulumi-mke/labels":"zone"}');
     });
 });
 

@@ -178,12 +178,21 @@ class KubeClient implements Kube {
         await this.patchNode(name, { metadata: { annotations } });
     }
 
-    async labelNode(name: string, labels: Readonly<Record<string, string | null>>): Promise<void> {
-        await this.patchNode(name, { metadata: { labels } });
+    async labelNode(
+        name: string,
+        labels: Readonly<Record<string, string | null>>,
+        annotations?: Annotations,
+    ): Promise<void> {
+        await this.patchNode(name, { metadata: { labels, annotations } });
     }
 
     /** Existing taints are written back from the raw JSON, because `NodeTaint` omits some of their fields. */
-    async taintNode(name: string, taints: readonly NodeTaint[], resourceVersion: string): Promise<boolean> {
+    async taintNode(
+        name: string,
+        taints: readonly NodeTaint[],
+        resourceVersion: string,
+        annotations?: Annotations,
+    ): Promise<boolean> {
         const { spec } = await this.requester.request(async ({ core }) => {
             const { body } = await core.readNodeWithHttpInfo({ name });
             return JSON.parse(await body.text()) as { readonly spec?: { readonly taints?: readonly NodeTaint[] } };
@@ -191,7 +200,10 @@ class KubeClient implements Kube {
         const newTaints = taints.map(
             (taint) => spec?.taints?.find((existing) => isSameTaint(existing, taint)) ?? taint,
         );
-        const patch = { metadata: { resourceVersion }, spec: { taints: newTaints.length === 0 ? null : newTaints } };
+        const patch = {
+            metadata: { resourceVersion, annotations },
+            spec: { taints: newTaints.length === 0 ? null : newTaints },
+        };
         const patched = this.patchNode(name, patch).then(() => true);
         return (await ignoringStatuses([CONFLICT], patched)) ?? false;
     }

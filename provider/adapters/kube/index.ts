@@ -60,9 +60,14 @@ export interface Kube {
     setUnschedulable(name: string, unschedulable: boolean, annotations: Annotations): Promise<void>;
     /** `null` removes a key. */
     annotateNode(name: string, annotations: Annotations): Promise<void>;
-    labelNode(name: string, labels: Readonly<Record<string, string | null>>): Promise<void>;
+    labelNode(name: string, labels: Readonly<Record<string, string | null>>, annotations?: Annotations): Promise<void>;
     /** Replaces all taints. Returns false if the resourceVersion has changed. */
-    taintNode(name: string, taints: readonly NodeTaint[], resourceVersion: string): Promise<boolean>;
+    taintNode(
+        name: string,
+        taints: readonly NodeTaint[],
+        resourceVersion: string,
+        annotations?: Annotations,
+    ): Promise<boolean>;
 
     podsOn(nodeName: string): Promise<readonly PodObject[]>;
     /** Uses the Eviction API, which respects disruption budgets. */

@@ -50,14 +50,15 @@ export function planTaintsChange(
     };
 }
 
-/** Describes each managed taint that was removed from the Node or given another value. */
+/** Describes each managed taint that was removed from the Node, was given another value, or is not wanted. */
 export function taintDrift(node: NodeObject | undefined, wanted: readonly string[]): string[] {
     if (node === undefined) return [];
-    const recordedIds = parseManagedTaintIds(node.annotations);
-    return wanted
+    const presentIds = wanted
         .map(parseTaint)
-        .filter((taint) => recordedIds.includes(taintId(taint)) && !includesTaint(node.taints, taint))
-        .map((taint) => `taint ${taintId(taint)} of Node ${node.name} differs from the program`);
+        .flatMap((taint) => (includesTaint(node.taints, taint) ? taintId(taint) : []));
+    return parseManagedTaintIds(node.annotations)
+        .filter((id) => !presentIds.includes(id))
+        .map((id) => `taint ${id} of Node ${node.name} differs from the program`);
 }
 
 function parseManagedTaintIds(annotations: NodeObject["annotations"]): string[] {

@@ -3,7 +3,7 @@ import type { NodeObject } from "../../model/cluster";
 import { ownershipMarkerOf, determineOwnership } from "../state/identity";
 import { isWithdrawn } from "../state/withdrawn-controllers";
 import type { Scenario } from "../tables/matrix";
-import { CORDON_ANNOTATION, BALANCER_EXCLUSION_ANNOTATION } from "../host/names";
+import { CORDON_ANNOTATION, BALANCER_EXCLUSION_ANNOTATION, LABELS_ANNOTATION } from "../host/names";
 import { ownershipAnnotationsOf } from "./plan-common";
 import { otherDrift } from "../../model/drift";
 import { unrepairableDrift, REPAIR_DEFAULTS, type Repair, type RepairSituation } from "./repair-plan";
@@ -86,11 +86,13 @@ function exclusionDrift(node: NodeObject | undefined): string[] {
 /** A missing Node is reported separately. */
 function labelDrift(node: NodeObject | undefined, desiredLabels: RepairSituation["labels"]): string[] {
     if (node === undefined) return [];
-    const differing = Object.entries(desiredLabels).filter(([key, value]) => node.labels[key] !== value);
-    return differing.map(([key, value]) => {
-        const actualValue = node.labels[key];
+    const managedKeys = node.annotations[LABELS_ANNOTATION]?.split(",") ?? [];
+    return [...new Set([...Object.keys(desiredLabels), ...managedKeys])].flatMap((key) => {
+        const [actual, desired] = [node.labels[key], desiredLabels[key]];
+        if (actual === desired) return [];
+        if (desired === undefined) return `label ${key} of Node ${node.name} is not in the program`;
         const difference =
-            actualValue === undefined ? "missing" : `${JSON.stringify(actualValue)}, not ${JSON.stringify(value)}`;
+            actual === undefined ? "missing" : `${JSON.stringify(actual)}, not ${JSON.stringify(desired)}`;
         return `label ${key} of Node ${node.name} is ${difference}`;
     });
 }

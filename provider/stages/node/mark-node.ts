@@ -133,13 +133,9 @@ async function applyLabels(
     );
     const desiredKeys = Object.keys(inputs.labels);
     if (keysToRemove.length + desiredKeys.length === 0) return nothingToDo("no labels");
-    await cluster.kube.labelNode(nodeName, {
-        ...Object.fromEntries(keysToRemove.map((key) => [key, null])),
-        ...inputs.labels,
-    });
-    await cluster.kube.annotateNode(nodeName, {
-        [LABELS_ANNOTATION]: desiredKeys.length === 0 ? null : desiredKeys.join(","),
-    });
+    const labels = { ...Object.fromEntries(keysToRemove.map((key) => [key, null])), ...inputs.labels };
+    // One write, so that a killed run leaves no label that the annotation omits.
+    await cluster.kube.labelNode(nodeName, labels, { [LABELS_ANNOTATION]: desiredKeys.join(",") || null });
 }
 
 /**
@@ -182,10 +178,10 @@ async function changeTaints(
         const node = await cluster.kube.node(nodeName);
         if (node === undefined) return nothingToDo("there is no Node");
         const { taints, annotation } = plan(node);
+        if (taints === undefined && annotation === undefined) return nothingToDo("up to date");
+        const annotations = omitUndefined({ [TAINTS_ANNOTATION]: annotation });
         // Kubernetes changes taints concurrently, so a conflict is retried.
-        if (taints !== undefined && !(await cluster.kube.taintNode(nodeName, taints, node.resourceVersion))) continue;
-        if (annotation !== undefined) await cluster.kube.annotateNode(nodeName, { [TAINTS_ANNOTATION]: annotation });
-        return taints === undefined && annotation === undefined ? nothingToDo("up to date") : undefined;
+        if (await cluster.kube.taintNode(nodeName, taints ?? node.taints, node.resourceVersion, annotations)) return;
     }
     throw new ApiError({
         stage: "reconciling taints",

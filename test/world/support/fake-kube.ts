@@ -48,9 +48,10 @@ export function fakeKube(calls: Calls, objects: KubeObjects, overrides: Partial<
             changeNode(name, (node) => ({ unschedulable, annotations: annotated(node, annotations) })),
         annotateNode: async (name, annotations) =>
             changeNode(name, (node) => ({ annotations: annotated(node, annotations) })),
-        labelNode: noop,
-        taintNode: async (name, taints) => {
-            changeNode(name, () => ({ taints }));
+        labelNode: async (name, _, annotations = {}) =>
+            changeNode(name, (node) => ({ annotations: annotated(node, annotations) })),
+        taintNode: async (name, taints, _, annotations = {}) => {
+            changeNode(name, (node) => ({ taints, annotations: annotated(node, annotations) }));
             return true;
         },
         podsOn: async () => objects.pods,
