@@ -23,6 +23,8 @@ export interface SelectedOptions {
     readonly failsOnObstacles: boolean;
     /** An unreachable worker defers only its own change. */
     readonly skipsUnreachableWorkers: boolean;
+    /** An interrupted turn does not hold up its revert, if its node passes the health checks. */
+    readonly revertsInOneRun: boolean;
 }
 
 export function optionsOf({ defaults }: { readonly defaults?: unknown }): SelectedOptions {
@@ -38,6 +40,7 @@ export function optionsOf({ defaults }: { readonly defaults?: unknown }): Select
         previewsLive: isV1,
         failsOnObstacles: isV1,
         skipsUnreachableWorkers: isV1,
+        revertsInOneRun: isV1,
     };
 }
 

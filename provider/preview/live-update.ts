@@ -6,6 +6,7 @@ import { shortList } from "../basics/text";
 import { predictCluster } from "../decide/plans/live-preview";
 import { findTurnObstacles } from "../decide/plans/obstacles";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
+import { findNodesToVerify } from "../decide/plans/rollout-blockers";
 import { causesDisruption } from "../decide/plans/change-sequence";
 import type { Facts } from "../decide/tasks/facts";
 import { expandControllers } from "../inputs/controllers";
@@ -146,6 +147,9 @@ function describeUpdate(check: LivePreviewContext, plan: AcceptedUpdatePlan, fac
             const order = forecastTiming(check, facts, plan);
             if (order !== undefined) return `${workDescription} ${order}`;
             if (plan.blockers.length === 0) return workDescription;
+            const restarted = findNodesToVerify(facts, plan.blockers).map((node) => node.nodeName);
+            if (restarted.length > 0)
+                return `${workDescription} once the health checks pass on ${shortList(restarted)}`;
             const timing =
                 unpredictedResources.length === 0
                     ? "in a later run, because of"

@@ -59,10 +59,13 @@ export class Rollout {
     private readonly queues = new NamedQueues();
     /** The groups in which a node has passed its health checks after the change. */
     private readonly groupsPastCanary = new Set<string>();
+    /** Whether a node has passed another node's check of its unfinished restart. Its own update voids the result. */
+    private readonly verified = new Map<string, boolean>();
     private controllerRemoval: Promise<void> | undefined;
 
     /** Registers the node for the duration of `action`, which is the node's whole update. */
     async participate<T>(node: Participant, action: () => Promise<T>): Promise<T> {
+        this.verified.set(node.nodeName, false);
         try {
             return await this.runInPhase(node, "queued", action);
         } finally {
@@ -105,6 +108,15 @@ export class Rollout {
         return canaryTurn === undefined ? run() : canaryTurn.result;
     }
 
+    /** Lets `node` check a node whose update Pulumi has not started. If the check passes, the blocked nodes retry. */
+    async verifyOnce(node: Participant, nodeName: string, check: () => Promise<boolean>): Promise<void> {
+        if (this.verified.has(nodeName)) return;
+        this.verified.set(nodeName, false);
+        if (!(await this.prepare(node, check))) return;
+        this.verified.set(nodeName, ![...this.phases.keys()].some((other) => other.nodeName === nodeName));
+        this.recordCompletedUpdate();
+    }
+
     /** True if no update is running or queued. Pulumi may still start more. */
     get isIdle(): boolean {
         return this.phases.size === 0;
@@ -126,10 +138,11 @@ export class Rollout {
     /**
      * The nodes in a turn that began in this run. The checks before another node's turn tolerate these nodes being
      * down, because the queues already limit their number. Nodes that resume an earlier run's turn are left out, so
-     * that their unfinished updates keep blocking new turns.
+     * that their unfinished updates keep blocking new turns, unless `verifyOnce` has found them healthy.
      */
     listChangingNodes(): string[] {
-        return this.nodeNamesInPhases(["changing"]);
+        const recovered = [...this.verified].filter(([, hasPassed]) => hasPassed).map(([nodeName]) => nodeName);
+        return [...this.nodeNamesInPhases(["changing"]), ...recovered];
     }
 
     /** Records that a node's update has completed, which lets the blocked nodes retry. */

@@ -84,7 +84,7 @@ export function upgradeRefusedError(
     fix?: string,
 ): RefusedError {
     const rollForwardAdvice = isOlder(to, from)
-        ? ` Set \`k0s.version\` to ${from} again, which also finishes a rollout that has stopped.`
+        ? ` Set \`k0s.version\` to ${from} again, which also finishes a rollout that has stopped. To only return a drained node to service, remove \`upgrade\`.`
         : "";
     return new RefusedError({
         stage: "planning the upgrade",

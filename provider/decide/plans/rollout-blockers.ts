@@ -11,6 +11,7 @@
  */
 import { findMemberByAddress } from "../../model/addresses";
 import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
+import { optionsOf } from "../../model/defaults";
 import type { NodeInputs } from "../../model/inputs";
 import { isOlder, minorsBehind } from "../../model/k0s-version";
 import { isControllerNode } from "../../model/node-identity";
@@ -26,6 +27,7 @@ import {
 import { controllerVersions, versionOfMember } from "../state/controller-versions";
 import { unavailablePoolNodes, unavailableLimitFor } from "../state/pool";
 import { type NodeInCluster, unfinishedUpdatesOnNode } from "../state/unfinished-update";
+import { recordedControllers, type RecordedNode, recordedWorkers } from "../state/recorded-nodes";
 
 export interface RolloutSituation extends NodeInCluster {
     /** The version that the node should run. Undefined if this update keeps its version. */
@@ -57,6 +59,17 @@ export function failureBlockers(situation: RolloutSituation): Problem[] {
     const what = describeRolloutStop(situation.stoppedAt, situation.nodeName);
     if (what !== undefined) return [{ what, transient: false }];
     return unfinishedUpdatesOnNode(situation).length > 0 ? [] : unfinishedUpdateBlockers(situation);
+}
+
+/** The nodes whose unfinished restarts are all that blocks a turn. With "v1", it is enough that they pass their checks. */
+export function findNodesToVerify(
+    { cluster, inputs }: Pick<RolloutSituation, "cluster" | "inputs">,
+    blockers: readonly Problem[],
+): RecordedNode[] {
+    const names = blockers.map(({ restartedNode }) => restartedNode);
+    if (!optionsOf(inputs).revertsInOneRun || names.includes(undefined)) return [];
+    const nodes = inputs.role === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, []);
+    return nodes.filter(({ nodeName }) => names.includes(nodeName));
 }
 
 /** Only the failure of a different node prevents the turn of `nodeName`. */
@@ -122,6 +135,7 @@ function unfinishedUpdateBlockers({ cluster, inputs, nodeName, inProgress, depar
             transient: false,
             advice: [INTERRUPTED_RUN_ADVICE],
             obstacle: { nodes: [object.name], tolerated: 0 },
+            ...(update === "restart" && { restartedNode: object.name }),
         }));
     };
     const nodes = cluster.nodes.filter((node) => inputs.role === "worker" || isControllerNode(node, cluster));

@@ -69,6 +69,8 @@ export interface Problem {
     readonly advice?: readonly string[];
     /** Set if only a change to certain nodes can end the problem. */
     readonly obstacle?: Obstacle;
+    /** The node whose unfinished restart is the problem. */
+    readonly restartedNode?: string;
 }
 
 /** The runbook section of the first problem that has one. */

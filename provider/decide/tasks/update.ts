@@ -6,6 +6,7 @@
 import { nothingChangedNote } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { firstLine } from "../../basics/text";
+import { optionsOf } from "../../model/defaults";
 import { otherDrift, summarizeDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
@@ -158,8 +159,12 @@ function planUpdateInPlace(facts: Facts, host: HostFacts, repair: Repair, edit?:
     const { inputs, requested, run } = facts;
     const edited = computeChanges(inputs, host, edit);
     const changes = { ...edited, restart: edited.restart || repair.loadsSettings === true };
-    const rollback = planRollback(host, requested);
-    if (rollback?.kind === "refuse") return rollback;
+    const wayBack = planRollback(host, requested);
+    const rollback = wayBack?.kind === "rollback" ? wayBack : undefined;
+    // A node that cannot go back still returns to service, unless it would get the old version's files or settings.
+    const mayStay =
+        optionsOf(inputs).revertsInOneRun && host.status.state === "responding" && !changes.files && !changes.settings;
+    if (wayBack?.kind === "refuse" && !mayStay) return wayBack;
     const { work = "prepared" } = edit ?? {};
     const update = { host, repair, changes, rollback };
     const turnPlan = planTurn({
@@ -181,7 +186,8 @@ function planUpdateInPlace(facts: Facts, host: HostFacts, repair: Repair, edit?:
     // A recheck gives a starting k0s time to come up. A rollback skips that wait, because a crash-looping k0s also
     // appears to be starting.
     const recheck = rollback ? { shouldRecheck: false } : recheckOf(repair);
-    return { kind: "update-in-place", ...update, ...turnPlan, drift: repair.drift, ...recheck };
+    const warnings = turnPlan.warnings.concat(wayBack?.kind === "refuse" ? `no rollback: ${wayBack.what}` : []);
+    return { kind: "update-in-place", ...update, ...turnPlan, warnings, drift: repair.drift, ...recheck };
 }
 
 /**

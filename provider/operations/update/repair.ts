@@ -14,7 +14,6 @@
  */
 import { MkeError, RefusedError } from "../../basics/errors";
 import { CORDON_ANNOTATION } from "../../decide/host/names";
-import { findTurnObstacles } from "../../decide/plans/obstacles";
 import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
 import type { RebuildRemoval } from "../../decide/plans/rebuild";
 import type { Refusal } from "../../decide/plans/refusal";
@@ -161,10 +160,8 @@ function planAttempt(
     const replacementContext = facts.inputs.role === "worker" ? undefined : replacementContextOf(run, facts);
     const plan = decideUpdate(facts, inputChanges, replacementContext);
     if (plan.kind === "refuse" || !hasTurn) return plan;
-    if (plan.kind === "update-in-place" && (!runsPreparedWork || hasUpgradeOrMaintenance(plan))) {
-        const blocked = blockedTurnOf(plan);
-        return blocked ? { ...blocked, obstacles: findTurnObstacles(facts, plan) } : plan;
-    }
+    if (plan.kind === "update-in-place" && (!runsPreparedWork || hasUpgradeOrMaintenance(plan)))
+        return blockedTurnOf(facts, plan) ?? plan;
     // The plan may no longer include the prepared upgrade or maintenance, for example because the node broke while it
     // was queued. The caller would take a successful attempt to mean that the work is done, so defer instead.
     const reason = summarizeDrift(plan.drift) || "the node changed while it was queued";

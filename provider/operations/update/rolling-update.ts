@@ -30,6 +30,7 @@ import { newNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import { prepareForRollout } from "../upgrade/prepare";
 import { type AttemptResult, storeInputs, type UpdateResult, updateOnHost, type UpdateRequest } from "./update-attempt";
+import { hasRecovered } from "./interrupted-restart";
 import { inputChangesOf } from "./repair";
 import type { BlockedTurn, QueuedTurn } from "./rollout-turn";
 import { requireOtherWorkerChanges } from "./skipped-worker";
@@ -178,8 +179,11 @@ async function takeTurn(
     if (previous.kind !== "queued") return previous;
     const completedBefore = rollout.completedCount;
     const result = await rollout.runTurn(participant, previous.queue, () => attemptInTurn(update, work));
-    const shouldQueueAgain = result.kind === "blocked" && (await rollout.awaitProgress(participant, completedBefore));
-    return takeTurn(update, work, shouldQueueAgain ? previous : result);
+    if (result.kind !== "blocked") return takeTurn(update, work, result);
+    if (!(await rollout.awaitProgress(participant, completedBefore)))
+        for (const other of result.nodesToVerify ?? [])
+            await rollout.verifyOnce(participant, other.nodeName, () => hasRecovered(update, other));
+    return (await rollout.awaitProgress(participant, completedBefore)) ? takeTurn(update, work, previous) : result;
 }
 
 async function attemptInTurn(update: UpdateRequest, work: UpdateWork): Promise<AttemptResult> {

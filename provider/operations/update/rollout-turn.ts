@@ -14,13 +14,14 @@ import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
 import { type Refusal, refuse } from "../../decide/plans/refusal";
 import { causesDisruption, withoutRepairs } from "../../decide/plans/change-sequence";
 import { isNodeWorking } from "../../decide/plans/repair-plan";
-import type { RefusedObstacle } from "../../decide/plans/obstacles";
-import { describeRolloutStop } from "../../decide/plans/rollout-blockers";
+import { findTurnObstacles, type RefusedObstacle } from "../../decide/plans/obstacles";
+import { describeRolloutStop, findNodesToVerify } from "../../decide/plans/rollout-blockers";
 import { describeAbandonedUpgrade } from "../../decide/state/abandoned-upgrade";
 import { collectAdvice, NOT_READY_GRACE_MS } from "../../decide/state/cluster-health";
 import { unavailableLimitFor } from "../../decide/state/pool";
 import { isHealthyBaseline } from "../../decide/state/system-pods";
-import type { Plan } from "../../decide/tasks/facts";
+import type { RecordedNode } from "../../decide/state/recorded-nodes";
+import type { Facts, Plan } from "../../decide/tasks/facts";
 import { departingNodes, type NodeUpdate } from "../../decide/tasks/update";
 import { DEFAULT_POOL, poolOf } from "../../model/defaults";
 import { driftOf, otherDrift } from "../../model/drift";
@@ -51,6 +52,7 @@ export interface BlockedTurn extends Plan {
     /** True if the join of another controller would unblock the change. */
     readonly awaitsControllerJoin?: true | undefined;
     readonly obstacles?: readonly RefusedObstacle[];
+    readonly nodesToVerify?: readonly RecordedNode[];
 }
 
 /** The update would disrupt a healthy node, so it must wait for its turn in this queue. */
@@ -62,7 +64,8 @@ export interface QueuedTurn {
 /** One attempt at an update: the open connections, the facts read from the host and cluster, and the plan. */
 export type TurnRound = ReconcileRound<NodeUpdate & { readonly host: HostFacts }>;
 
-export function blockedTurnOf({ blockers, awaitsControllerJoin }: NodeUpdate): BlockedTurn | undefined {
+export function blockedTurnOf(facts: Facts, plan: NodeUpdate): BlockedTurn | undefined {
+    const { blockers, awaitsControllerJoin } = plan;
     if (blockers.length === 0) return undefined;
     const reasons = blockers.map(({ what }) => what).join("; ");
     const advice = collectAdvice(blockers).join(" ");
@@ -73,6 +76,8 @@ export function blockedTurnOf({ blockers, awaitsControllerJoin }: NodeUpdate): B
         kind: "blocked",
         what: [reasons, advice].filter(Boolean).join(". "),
         awaitsControllerJoin,
+        obstacles: findTurnObstacles(facts, plan),
+        nodesToVerify: findNodesToVerify(facts, blockers),
         // With `shouldRecheck`, the caller keeps planning from fresh facts for up to `recheckSeconds`, before it
         // accepts that the update is blocked.
         shouldRecheck: mayAllClear,
