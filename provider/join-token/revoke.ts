@@ -15,7 +15,7 @@ const STAGE = "revoking the join token";
 export async function revoke(run: Run, state: JoinTokenState): Promise<void> {
     const { tokenId, clusterId, joinAddress } = state;
     const log = logOf(state);
-    if (run.destroyedClusters.has(clusterId)) {
+    if (run.clusterOf(clusterId).isDestroyed) {
         log.line(`token ${tokenId} was destroyed with its cluster`, "quiet");
         return;
     }

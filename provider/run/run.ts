@@ -3,7 +3,7 @@ import type { DrainMemory } from "../model/drain-memory";
 import type { RemovalContext } from "../model/manifest";
 import type { KnownNode } from "../model/outputs";
 import { isMissing, type RawObject } from "../model/raw-object";
-import type { WithdrawalReceipt, WithdrawalReceipts } from "../model/withdrawal";
+import type { WithdrawalReceipts } from "../model/withdrawal";
 import { mergeDrainSettings, withRemainingSettings } from "./drain-settings";
 import { FailureLog } from "./failures";
 import { InFlightOperations } from "./in-flight";
@@ -25,6 +25,22 @@ interface PrefetchedBinary {
     readonly machineId: string;
     readonly k0s: NodeInputs["k0s"];
     readonly remove: () => Promise<void>;
+}
+
+export interface PrefetchedFiles {
+    binary?: PrefetchedBinary;
+    removeBundles?: () => Promise<unknown>;
+}
+
+/** What a run's operations in one cluster share. */
+class ClusterMemory {
+    /** The state of the rolling update. */
+    readonly rollout = new Rollout();
+    readonly drains: DrainMemory = { baselines: new Map(), cordonedNames: new Set(), runningDrains: new Map() };
+    readonly withdrawals: WithdrawalReceipts = new Map();
+    readonly backups: RunBackups = {};
+    /** This process has removed the cluster's last controller. */
+    isDestroyed = false;
 }
 
 /**
@@ -66,23 +82,15 @@ export class Run {
     readonly replacementTurns = new ReplacementTurns(this.failures);
     /** The nodes that Pulumi processes only after a controller. The controller prepares their hosts in advance. */
     readonly dependents = new KnownDependents();
-    /** The k0s binaries that were copied ahead of a join, keyed by the resource that will install each. */
-    readonly prefetchedBinaries = new Map<string, PrefetchedBinary>();
-    /** Callbacks that remove the image bundles copied ahead of a join, keyed by the resource that will install them. */
-    readonly prefetchedBundles = new Map<string, () => Promise<unknown>>();
+    /** The files that were copied ahead of a join, keyed by the resource that will install them. */
+    readonly prefetched = new Map<string, PrefetchedFiles>();
     /** The checks of a whole cluster that one node has already run for all others. */
     readonly clusterChecks = new Set<string>();
     /** The resources (`nodeKey`) whose create waits for a machine from the `machine` callback. */
     readonly awaitedMachines = new Set<string>();
     readonly unresponsiveHosts = new UnresponsiveHosts();
     readonly inFlight = new InFlightOperations();
-    /** IDs of the clusters whose last controller this process has removed. */
-    readonly destroyedClusters = new Set<string>();
-    /** By cluster ID: the state of the rolling update. */
-    private readonly rollouts = new Map<string | undefined, Rollout>();
-    private readonly drainMemories = new Map<string, DrainMemory>();
-    private readonly withdrawals = new Map<string | undefined, WithdrawalReceipts>();
-    private readonly backups = new Map<string, RunBackups>();
+    private readonly clusters = new Map<string | undefined, ClusterMemory>();
 
     /**
      * Returns the inputs for removing a node. Pulumi passes only the stored state to `delete`. But the user may have
@@ -137,14 +145,14 @@ export class Run {
         return isStored || !isMissing(this.program.explicitDrain(node)?.["timeout"]);
     }
 
-    drainMemoryOf(clusterId: string): DrainMemory {
-        const memory = this.drainMemories.get(clusterId) ?? {
-            baselines: new Map(),
-            cordonedNames: new Set(),
-            runningDrains: new Map(),
-        };
-        this.drainMemories.set(clusterId, memory);
+    clusterOf(clusterId: string | undefined): ClusterMemory {
+        const memory = this.clusters.get(clusterId) ?? new ClusterMemory();
+        this.clusters.set(clusterId, memory);
         return memory;
+    }
+
+    drainMemoryOf(clusterId: string): DrainMemory {
+        return this.clusterOf(clusterId).drains;
     }
 
     /** The facts that show which nodes are leaving the cluster. Health checks ignore those nodes. */
@@ -176,21 +184,11 @@ export class Run {
     }
 
     rolloutOf(clusterId: string | undefined): Rollout {
-        const rollout = this.rollouts.get(clusterId) ?? new Rollout();
-        this.rollouts.set(clusterId, rollout);
-        return rollout;
-    }
-
-    backupsOf(clusterId: string): RunBackups {
-        const backups = this.backups.get(clusterId) ?? {};
-        this.backups.set(clusterId, backups);
-        return backups;
+        return this.clusterOf(clusterId).rollout;
     }
 
     withdrawalsOf(clusterId: string | undefined): WithdrawalReceipts {
-        const receipts = this.withdrawals.get(clusterId) ?? new Map<string, WithdrawalReceipt | undefined>();
-        this.withdrawals.set(clusterId, receipts);
-        return receipts;
+        return this.clusterOf(clusterId).withdrawals;
     }
 
     /** Indexes the inputs or outputs that Pulumi passes to this process. */

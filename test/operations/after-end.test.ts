@@ -28,7 +28,7 @@ describe("deleting a dead host whose cluster may have been destroyed", function 
         const connection = { ...world.sim.connectionArgs("w1"), dialErrorLimit: 0 };
         const { id, outs } = await world.create("w1", { connection });
         const address = await powerOff("w1");
-        newRun().destroyedClusters.add(outs["clusterId"] as string);
+        newRun().clusterOf(outs["clusterId"] as string).isDestroyed = true;
         await assert.rejects(worker.delete(id, outs), { message: /its cluster was destroyed/ });
         process.env[REMOVE_UNREACHABLE_ENV] = address;
         await assert.doesNotReject(worker.delete(id, outs));

@@ -10,6 +10,7 @@ import { imageBundlesOf } from "../../model/image-bundles";
 import type { NodeInputs } from "../../model/inputs";
 import { resourceKeyOf } from "../../run/program";
 import { withJoinVersion } from "../../model/upgrade";
+import type { PrefetchedFiles } from "../../run/run";
 import { prefetchBinary, type PrefetchOperation } from "../../stages/files/prefetch-binary";
 import { prefetchBundles, type PrefetchedPaths } from "../../stages/files/prefetch-bundles";
 import { type BinarySource, helperBinary, PARALLEL_COPIES } from "../../stages/files/stage-binary";
@@ -51,7 +52,7 @@ export class Prefetch {
         try {
             const result = await action(prefetch);
             // The join has moved the bundles into place, so cancel their cleanup. An unused binary is still removed.
-            run.prefetchedBundles.delete(resourceKeyOf(inputs));
+            delete prefetch.filesOf(inputs).removeBundles;
             return result;
         } catch (error) {
             // Pulumi will not start the dependents after this failure, so remove their files too.
@@ -73,7 +74,7 @@ export class Prefetch {
      * since the copy.
      */
     binaryPathFor({ inputs, hostFacts }: Pick<HostContext, "inputs" | "hostFacts">): string | undefined {
-        const file = this.node.run.prefetchedBinaries.get(resourceKeyOf(inputs));
+        const file = this.filesOf(inputs).binary;
         const isStillValid = file?.machineId === hostFacts.machineId && isDeepStrictEqual(file.k0s, inputs.k0s);
         return isStillValid ? file.path : undefined;
     }
@@ -96,9 +97,7 @@ export class Prefetch {
         const access = { cluster, clusterFacts: facts.cluster };
         const target = session.target.bindToMachine({ machineId: hostFacts.machineId });
         const receiver = { ...access, inputs, log, target, hostFacts };
-        const wantsBinary =
-            !run.prefetchedBinaries.has(resourceKeyOf(inputs)) &&
-            shouldCopyBinaryEarly(hostFacts, inputs, source.version);
+        const wantsBinary = !this.filesOf(inputs).binary && shouldCopyBinaryEarly(hostFacts, inputs, source.version);
         const dependentCount = wantsBinary ? this.copyToDependents(source, access) : 0;
         const isOtherControllerJoining = run.inFlight.isAddingController(inputs);
         const isOtherNodeJoining = dependentCount > 0 || isOtherControllerJoining;
@@ -158,33 +157,35 @@ export class Prefetch {
                 .bindToMachine({ machineId })
                 .removeFiles([path], commandDeadline())
                 .catch((error: unknown) => log.line(`could not remove ${path}: ${reasonOf(error)}`));
-        this.node.run.prefetchedBinaries.set(resourceKeyOf(inputs), { path, machineId, k0s: inputs.k0s, remove });
+        this.filesOf(inputs).binary = { path, machineId, k0s: inputs.k0s, remove };
     }
 
     private async copyBundles(receiver: PrefetchOperation): Promise<void> {
         const { inputs, log, target } = receiver;
-        const { prefetchedBundles } = this.node.run;
-        if (this.isFinished || prefetchedBundles.has(resourceKeyOf(inputs))) return;
+        if (this.isFinished || this.filesOf(inputs).removeBundles) return;
         if (Object.keys(imageBundlesOf(inputs)).length === 0) return;
         const createdPaths: PrefetchedPaths = { files: [], directories: [] };
         // Verify only the machine ID before deleting, for the same reason as in `copyBinary`.
         const { assets } = target.bindToMachine({ machineId: receiver.hostFacts.machineId });
-        prefetchedBundles.set(resourceKeyOf(inputs), () =>
+        this.filesOf(inputs).removeBundles = () =>
             assets
                 .remove(createdPaths.files, createdPaths.directories, commandDeadline())
                 .catch((error: unknown) =>
                     log.line(`could not remove ${createdPaths.files.join(", ")}: ${reasonOf(error)}`),
-                ),
-        );
+                );
         await prefetchBundles(receiver, createdPaths);
     }
 
+    private filesOf(inputs: NodeInputs): PrefetchedFiles {
+        const files = this.node.run.prefetched.get(resourceKeyOf(inputs)) ?? {};
+        this.node.run.prefetched.set(resourceKeyOf(inputs), files);
+        return files;
+    }
+
     private async discardFiles(key: string): Promise<void> {
-        const { prefetchedBinaries, prefetchedBundles } = this.node.run;
-        const binary = prefetchedBinaries.get(key);
-        const removeBundles = prefetchedBundles.get(key);
-        prefetchedBinaries.delete(key);
-        prefetchedBundles.delete(key);
+        const { prefetched } = this.node.run;
+        const { binary, removeBundles } = prefetched.get(key) ?? {};
+        prefetched.delete(key);
         await removeBundles?.();
         await binary?.remove();
     }

@@ -30,7 +30,7 @@ const TYPE_PREFIX = "pulumi-nodejs:dynamic/mke:";
  */
 export async function deleteIfClusterDestroyed(node: StoredNode): Promise<boolean> {
     const { inputs, run, state } = node;
-    const wasDestroyedInRun = state.clusterId !== undefined && run.destroyedClusters.has(state.clusterId);
+    const wasDestroyedInRun = state.clusterId !== undefined && run.clusterOf(state.clusterId).isDestroyed;
     // Only a controller that was allowed to destroy the cluster can have such a marker.
     if (!wasDestroyedInRun && !mayDestroyCluster(inputs)) return false;
     const target = openTarget(node);
@@ -71,7 +71,7 @@ export async function resetSoleController(node: StoredNode, error: MkeError): Pr
         `${reasonOf(error)}: removing this controller destroys the cluster; could not check for remaining Nodes`,
     );
     await resetIfOwned(node, target, hostFacts);
-    node.run.destroyedClusters.add(node.state.clusterId ?? "");
+    node.run.clusterOf(node.state.clusterId).isDestroyed = true;
 }
 
 /** Resets the host if it provably still belongs to this Pulumi resource. Otherwise logs why the host is left alone. */

@@ -214,7 +214,7 @@ async function destroyCluster(round: ReconcileRound): Promise<void> {
     const operation = hostOperationOf({ ...round, plan: { host } });
     await refuseDuringVersionChange(operation);
     operation.progress.hasStartedChanges = true;
-    await removeLastController(operation, () => round.session.run.destroyedClusters.add(state.clusterId ?? ""));
+    await removeLastController(operation, () => (round.session.run.clusterOf(state.clusterId).isDestroyed = true));
 }
 
 /**

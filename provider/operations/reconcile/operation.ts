@@ -97,7 +97,7 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
         peerAddress: facts.peerAddress,
         machineFacts: ownHostOf(facts),
         wasAlreadyChanged: hasStartedChanges || hasPartialChanges(facts),
-        backups: run.backupsOf(clusterId),
+        backups: run.clusterOf(clusterId).backups,
         withDrainSlot: (action, concurrency = inputs.drain.concurrency) => {
             const hasBegun = hasStartedChanges || node.progress.hostChanged;
             return withSlot(session, { drain: concurrency }, hasBegun, (slot) =>
