@@ -11,6 +11,7 @@ import { bestEffort } from "../basics/best-effort";
 import { throwIfCancelled } from "../basics/cancel-scope";
 import { ownershipMarkerOf } from "../decide/state/identity";
 import { protectsWorkloads } from "../decide/workloads/protection";
+import type { DrainRecord } from "../model/workloads";
 import { runAfterStart, runBeforeStop, hasHook, runLeaveBalancer } from "../stages/hooks";
 import { leaveBalancer } from "../stages/membership/leave-balancer";
 import { liftDepartingTaints } from "../stages/node/departing-taint";
@@ -22,8 +23,8 @@ import { settleMovesBeforeRemoval } from "../stages/volumes/settle-moves";
 import { deleteDrainRecord } from "../stages/workloads/drain-records";
 import { awaitWorkloadsAfterDrain, awaitWorkloadsAfterRemoval } from "../stages/workloads/recovery";
 import { awaitSynced } from "../stages/workloads/synced";
-import { evictPods, listDrainTitles } from "./drain";
-import { runOn, runSteps, step, type Steps, titlesOf } from "./pipeline";
+import { evictionSteps } from "./drain";
+import { runOn, runSteps, step, type Steps, titlesOf, StepResult } from "./pipeline";
 import { type Removal, runRemovalPhaseChecks } from "./removal-checks";
 import { RemovalSlots } from "./removal-slots";
 import { type OutOfServiceState, returnToServiceOnError } from "./return-to-service";
@@ -75,9 +76,11 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
         // The balancer's delay passes during the drain. A failure of the hook is thrown after the drain.
         if (hostToStop && hasHook(hostToStop, "leaveBalancer")) withdrawal = leaveBalancer(operation, hostToStop);
         withdrawal?.catch(() => undefined);
-        const recorded = drainSlot && (await evictPods(operation, { drainSlot, watch }, isProtected));
+        const record = new StepResult<DrainRecord | undefined>(undefined);
+        const purpose = isProtected ? "handover" : "unprotected";
+        if (drainSlot) await runSteps(operation, evictionSteps(operation, { drainSlot, watch }, purpose, record));
         // Nothing can be awaited if the kubelet stopped during the drain, or if the successor has yet to join.
-        const drainRecord = watch?.hasStopped === true || handover?.kind === "delete-first" ? undefined : recorded;
+        const drainRecord = watch?.hasStopped === true || handover?.kind === "delete-first" ? undefined : record.value;
         // Some workloads can recover only after the Node is deleted, for example under a topology spread constraint. The
         // removal then keeps its slots to the end, so that the next node's drain waits for those workloads.
         const needsNodeDeletion = drainRecord !== undefined && (await awaitWorkloadsAfterDrain(operation, drainRecord));
@@ -88,7 +91,7 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
         phase = "stopping";
         await withdrawal;
         await runSteps(operation, runOn(hostToStop, runBeforeStop));
-        await runRemovalPhaseChecks(operation, { ...removal, drainRecord }, "erase");
+        await runRemovalPhaseChecks(operation, { ...removal, drainRecord, isDrained: Boolean(drainSlot) }, "erase");
         if (isProtected) throwIfCancelled("removing the node", { isReversible: true });
         if (drainRecord !== undefined && !needsNodeDeletion) await deleteDrainRecord(cluster.kube, drainRecord);
         if (!needsNodeDeletion) await slots.releaseDrainSlot();
@@ -116,21 +119,17 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
 /** The stages of `removeNode` that run whatever pods the Node has, for the dry run. */
 function listTitles(operation: Operation, removal: Removal, sequence: RemovalSequence): string[] {
     const drains = sequence.shouldDrain && operation.inputs.drain.enabled;
-    return [
-        ...titlesOf(operation, [
-            step(runRemovalPhaseChecks, removal, "cluster"),
-            step(runRemovalPhaseChecks, removal, "drain"),
-            sequence.begin,
-            runOn(sequence.hostToStop, runLeaveBalancer),
-        ]),
-        ...(drains ? listDrainTitles(operation, { drainSlot: operation.heldLock }, { isRemoval: true }) : []),
-        ...titlesOf(operation, [
-            runOn(sequence.hostToStop, runBeforeStop),
-            step(runRemovalPhaseChecks, removal, "erase"),
-            sequence.leave,
-            sequence.finish,
-        ]),
-    ];
+    return titlesOf(operation, [
+        step(runRemovalPhaseChecks, removal, "cluster"),
+        step(runRemovalPhaseChecks, removal, "drain"),
+        sequence.begin,
+        runOn(sequence.hostToStop, runLeaveBalancer),
+        drains && evictionSteps(operation, { drainSlot: operation.heldLock }, "handover"),
+        runOn(sequence.hostToStop, runBeforeStop),
+        step(runRemovalPhaseChecks, removal, "erase"),
+        sequence.leave,
+        sequence.finish,
+    ]);
 }
 
 /** Undoes what is still reversible in the phase that failed, and returns the error to throw. */

@@ -12,16 +12,14 @@ import { cordonNode, drainNode, type DrainConditions } from "../stages/node/drai
 import { applyEvictTaint } from "../stages/node/evict-taint";
 import { taintDepartingNodes } from "../stages/node/departing-taint";
 import type { Operation } from "../stages/operation";
-import { around, runSteps, pipeline, step, type Steps, titlesOf } from "./pipeline";
-import { copyVolumes, verifyCopies } from "../stages/volumes/copy-volumes";
-import { switchVolumes } from "../stages/volumes/switch-volumes";
+import { around, runSteps, pipeline, step, type Steps, titlesOf, StepResult } from "./pipeline";
 import { awaitSynced } from "../stages/workloads/synced";
 import { action } from "../stages/stage";
 import { checkLossesOfUpdate } from "../stages/workloads/check-losses";
 import { deleteClaims } from "../stages/workloads/recreate-claims";
 import { moveReplicas } from "../stages/workloads/move-replicas";
 import { recordWorkloads, waitForStartingPods, forgetSucceeded } from "../stages/workloads/record-workloads";
-import { copyVolumesAhead, relocateReplicas } from "./relocate-replicas";
+import { copyVolumesAhead, relocateReplicas, ANY_MOVE, switchToCopies } from "./relocate-replicas";
 import { returnToServiceOnError } from "./return-to-service";
 import { optionsOf } from "../model/defaults";
 
@@ -30,53 +28,51 @@ export function holdPoolSlot(operation: Operation, run: () => Promise<void>): Pr
     return operation.withPoolSlot(run);
 }
 
-/**
- * Cordons the Node and evicts its pods. With `awaitsWorkloads`, first saves the Node's workloads in the cluster, and
- * returns that "drain record" so that the caller can wait for their recovery.
- */
-export const evictPods = action(
-    async (operation: Operation, conditions: DrainConditions, awaitsWorkloads: boolean) => {
-        const { handover, inputs, progress } = operation;
-        if (awaitsWorkloads && handover) {
-            await copyVolumesAhead(operation);
-            await waitForStartingPods(operation);
-        }
-        const recorded = await recordWorkloads(operation, awaitsWorkloads);
-        await awaitSynced(operation, recorded, { isBeforeDrain: true });
-        const taintsOthers = handover
-            ? recorded && handover.kind !== "delete-first"
-            : awaitsWorkloads && optionsOf(inputs).taintsPendingNodes;
-        if (taintsOthers) await taintDepartingNodes(operation);
-        await cordonNode(operation);
-        const drainRecord = await evictInOrder(operation, conditions, recorded);
-        await waitForVolumeDetach(operation, conditions);
-        // Before `drain.evictTaint`, which may remove the provisioner's pod.
-        if (progress.claimsToRecreate?.length) await deleteClaims(operation, progress.claimsToRecreate, conditions);
-        await applyEvictTaint(operation);
-        progress.isDrained = true;
-        return drainRecord;
-    },
-    (operation, conditions) => listDrainTitles(operation, conditions, { isRemoval: false }),
-);
+/** `handover` is a removal that protects its workloads. An `unprotected` removal waits for none. */
+type DrainPurpose = "update" | "handover" | "unprotected";
 
-/** The stages of `evictPods` for a dry run, including those that the rules permit for a removal's volumes. */
-export function listDrainTitles(
+/**
+ * Cordons the Node and evicts its pods. Unless `unprotected`, first saves the Node's workloads in the cluster, and
+ * leaves that "drain record" in `record`, so that the caller can wait for their recovery. A dry run does not list the
+ * plain functions, which depend on the Node's pods.
+ */
+export function evictionSteps(
     operation: Operation,
     conditions: DrainConditions,
-    { isRemoval }: { readonly isRemoval: boolean },
-): string[] {
-    const { drain } = operation.inputs;
-    const move = { source: operation.nodeName, target: "", phase: "switching", volumes: [], claims: [] } as const;
-    const moves = isRemoval && hasVolumeRule(drain, "move");
-    return titlesOf(operation, [
-        moves && step(copyVolumes, move),
-        [step(recordWorkloads, false), cordonNode, step(drainNode, conditions)],
-        moves && [step(verifyCopies, move), step(switchVolumes, move)],
+    purpose: DrainPurpose,
+    record = new StepResult<DrainRecord | undefined>(undefined),
+): Steps<Operation> {
+    const { handover, inputs } = operation;
+    const isHandover = purpose === "handover";
+    const taintsOthers = (): boolean =>
+        handover
+            ? record.value !== undefined && handover.kind !== "delete-first"
+            : purpose === "update" && optionsOf(inputs).taintsPendingNodes;
+    const mayMove = isHandover && hasVolumeRule(inputs.drain, "move");
+    const evict = action(
+        (_: Operation) => evictInOrder(operation, conditions, record.value),
+        () => titlesOf(operation, [step(drainNode, conditions), mayMove && step(switchToCopies, ANY_MOVE, conditions)]),
+    );
+    return [
+        isHandover && [copyVolumesAhead, () => waitForStartingPods(operation)],
+        record.captureFrom(recordWorkloads, purpose !== "unprotected"),
+        () => awaitSynced(operation, record.value, { isBeforeDrain: true }),
+        () => taintsOthers() && taintDepartingNodes(operation),
+        cordonNode,
+        record.captureFrom(evict),
         step(waitForVolumeDetach, conditions),
-        isRemoval && hasVolumeRule(drain, "recreate", "discard") && step(deleteClaims, [], conditions),
+        // Before `drain.evictTaint`, which may remove the provisioner's pod.
+        isHandover && step(deletePlannedClaims, conditions),
         applyEvictTaint,
-    ]);
+    ];
 }
+
+/** Until the claims are planned, a dry run lists the stage if a rule permits it. */
+const deletePlannedClaims = pipeline(({ inputs, progress }: Operation, conditions: DrainConditions) => {
+    const claims = progress.claimsToRecreate;
+    const mayDelete = claims ? claims.length > 0 : hasVolumeRule(inputs.drain, "recreate", "discard");
+    return mayDelete && step(deleteClaims, claims ?? [], conditions);
+});
 
 /** Evicts the pods in groups of ascending `order`. Returns the record without the workloads that have finished. */
 async function evictInOrder(
@@ -101,16 +97,16 @@ async function evictInOrder(
 }
 
 /** Drains the Node while holding a drain slot, unless `drain.enabled` is false. */
-export const drainInSlot = pipeline(({ inputs, heldLock }: Operation, { isUpdate }: { readonly isUpdate: boolean }) => {
+export const drainInSlot = pipeline((operation: Operation, { isUpdate }: { readonly isUpdate: boolean }) => {
     const steps = (drainSlot: DrainConditions["drainSlot"]): Steps<Operation> => [
         isUpdate && checkLossesOfUpdate,
-        step(evictPods, { drainSlot }, isUpdate),
+        evictionSteps(operation, { drainSlot }, isUpdate ? "update" : "unprotected"),
     ];
     const drain = action(
-        (operation: Operation) => operation.withDrainSlot((drainSlot) => runSteps(operation, steps(drainSlot))),
-        (operation) => titlesOf(operation, steps(heldLock)),
+        (_: Operation) => operation.withDrainSlot((drainSlot) => runSteps(operation, steps(drainSlot))),
+        () => titlesOf(operation, steps(operation.heldLock)),
     );
-    return inputs.drain.enabled && drain;
+    return operation.inputs.drain.enabled && drain;
 });
 
 /**

@@ -8,13 +8,14 @@
  */
 import { byOrdinal } from "../decide/workloads/recovery";
 import { belongsTo } from "../decide/workloads/replicas";
-import { treatmentOf } from "../decide/workloads/rules";
+import { treatmentOf, hasVolumeRule } from "../decide/workloads/rules";
 import type { PodObject } from "../adapters/kube";
 import type { MoveRecord, PlannedMove } from "../model/volume-moves";
 import type { DrainRecord, ReplicaClaim } from "../model/workloads";
 import { findBlockingBudgets } from "../decide/workloads/budgets";
 import { type DrainConditions, drainNode } from "../stages/node/drain-node";
 import type { Operation } from "../stages/operation";
+import { action } from "../stages/stage";
 import { copyVolumes, verifyCopies } from "../stages/volumes/copy-volumes";
 import { recordNameOf } from "../stages/volumes/move-records";
 import { discardCopy, finishMove, readMovesOf } from "../stages/volumes/settle-moves";
@@ -30,17 +31,23 @@ interface Replica {
     readonly move?: PlannedMove;
 }
 
+/** For a dry run, which lists the stages of a move if a rule permits one. */
+export const ANY_MOVE = { source: "", target: "", phase: "switching", volumes: [], claims: [] } as const;
+
 /** Copies the volumes before the drain. Deletes the copies of an earlier attempt that this one does not continue. */
-export async function copyVolumesAhead(operation: Operation): Promise<void> {
-    const moves = plannedMovesOf(operation);
-    for (const record of await readMovesOf(operation, ["source"]))
-        if (record.phase === "copying" && !moves.map(recordNameOf).includes(recordNameOf(record)))
-            await discardCopy(operation, record);
-    for (const move of moves) {
-        await recordMove(operation, move, "copying");
-        await copyVolumes(operation, move);
-    }
-}
+export const copyVolumesAhead = action(
+    async (operation: Operation) => {
+        const moves = plannedMovesOf(operation);
+        for (const record of await readMovesOf(operation, ["source"]))
+            if (record.phase === "copying" && !moves.map(recordNameOf).includes(recordNameOf(record)))
+                await discardCopy(operation, record);
+        for (const move of moves) {
+            await recordMove(operation, move, "copying");
+            await copyVolumes(operation, move);
+        }
+    },
+    (operation) => (hasVolumeRule(operation.inputs.drain, "move") ? copyVolumes.titles(operation, ANY_MOVE) : []),
+);
 
 /** Relocates the replicas whose rules have this `order`. `currentRecord` reflects the pods that have finished meanwhile. */
 export async function relocateReplicas(
@@ -87,17 +94,16 @@ async function evict(operation: Operation, replica: Replica, conditions: DrainCo
 }
 
 /** The pods must have stopped. */
-export async function switchToCopies(
-    operation: Operation,
-    move: PlannedMove,
-    { drainSlot }: DrainConditions,
-): Promise<MoveRecord> {
-    await verifyCopies(operation, move);
-    await drainSlot.assertHeld();
-    const record = await recordMove(operation, move, "switching");
-    await switchVolumes(operation, record);
-    return record;
-}
+export const switchToCopies = action(
+    async (operation: Operation, move: PlannedMove, { drainSlot }: DrainConditions): Promise<MoveRecord> => {
+        await verifyCopies(operation, move);
+        await drainSlot.assertHeld();
+        const record = await recordMove(operation, move, "switching");
+        await switchVolumes(operation, record);
+        return record;
+    },
+    (operation) => [verifyCopies, switchVolumes].flatMap(({ titles }) => titles(operation, ANY_MOVE)),
+);
 
 async function completeMove(
     operation: Operation,

@@ -42,6 +42,8 @@ export interface Removal
      * host joins again right after the removal, so the checks that concern a permanent removal are skipped.
      */
     readonly recordAs?: OperationRecord["kind"];
+    /** This operation has cordoned the Node and evicted its pods. */
+    readonly isDrained?: boolean;
     /** After the drain: the workloads that must still have their Ready pods. */
     readonly drainRecord?: DrainRecord | undefined;
 }
@@ -127,11 +129,11 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
         name: "what would be lost after the drain",
         requiredAccess: "cluster",
         phases: ["erase"],
-        steps: (operation, { node, drainRecord }) =>
+        steps: (operation, { node, drainRecord, isDrained = false }) =>
             node &&
             operation.isDryRun !== true &&
             erasurePolicyOf(operation).protection !== "none" &&
-            step(checkLossesBeforeErasure, node, drainRecord),
+            step(checkLossesBeforeErasure, node, drainRecord, isDrained),
     },
 ];
 

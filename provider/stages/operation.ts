@@ -183,8 +183,6 @@ export interface Progress {
     unreportedMoves?: FinishedMove[];
     /** The Node object must outlive this removal, because its deletion could delete volumes that the successor needs. */
     keepsNode?: boolean;
-    /** This operation has cordoned the Node and evicted its pods. */
-    isDrained?: true;
     /** The removal has failed and was undone completely. */
     isBackInService?: true;
 }

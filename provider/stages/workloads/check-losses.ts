@@ -154,14 +154,13 @@ export const checkLossesOfRebuild = lossCheck(async (operation: Subject, node: N
 
 /** Asks again after the drain and `hooks.beforeStop`, which may have taken long. */
 export const checkLossesBeforeErasure = lossCheck(
-    async (operation: Subject, node: NodeObject, drainRecord: DrainRecord | undefined) => {
-        const { cluster, inputs, nodeName, progress } = operation;
+    async (operation: Subject, node: NodeObject, drainRecord: DrainRecord | undefined, isDrained: boolean) => {
+        const { cluster, inputs, nodeName } = operation;
         const policy = erasurePolicyOf(operation);
         await requireNoStoppingLoss(operation, policy, async () => {
             const observed = await new WorkloadReader(cluster.kube.workloads).observe(drainRecord?.workloads ?? []);
             const workloads = observed.map((workload) => applyMinReadyTime(workload, cluster.kube.now()));
-            const wasUncordoned =
-                progress.isDrained === true && (await cluster.kube.node(nodeName))?.unschedulable === false;
+            const wasUncordoned = isDrained && (await cluster.kube.node(nodeName))?.unschedulable === false;
             const evidence: Evidence = {
                 nodeName,
                 ...(await readVolumes(operation, node)),
