@@ -1,5 +1,3 @@
-import type { PlannedMove } from "./volume-moves";
-
 /** What the drains of one run share. */
 export interface DrainMemory {
     /** The Ready pods that each drained workload is expected to have, by `workloadName`. */
@@ -10,8 +8,6 @@ export interface DrainMemory {
     readonly cordonedNames: Set<string>;
     /** The drains that are running under `defaults: "v1"`, by the name of their Node. */
     readonly runningDrains: Map<string, readonly DrainShare[]>;
-    /** The moves that the check before a removal has planned, by the name of the leaving Node. */
-    plannedMoves?: Map<string, readonly PlannedMove[]>;
 }
 
 /** A drain evicts `count` pods of the workload or disruption budget `name`. Concurrent drains may evict `limit` in all. */

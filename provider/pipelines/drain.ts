@@ -69,7 +69,7 @@ export function evictionSteps(
 
 /** Until the claims are planned, a dry run lists the stage if a rule permits it. */
 const deletePlannedClaims = pipeline(({ inputs, progress }: Operation, conditions: DrainConditions) => {
-    const claims = progress.claimsToRecreate;
+    const claims = progress.volumePlan?.claimsToRecreate;
     const mayDelete = claims ? claims.length > 0 : hasVolumeRule(inputs.drain, "recreate", "discard");
     return mayDelete && step(deleteClaims, claims ?? [], conditions);
 });

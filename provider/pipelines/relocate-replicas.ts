@@ -120,7 +120,7 @@ async function completeMove(
 
 function listReplicas(operation: Operation, record: DrainRecord): Replica[] {
     const deletions = new Map<string, ReplicaClaim[]>();
-    for (const claim of operation.progress.claimsToRecreate ?? []) {
+    for (const claim of operation.progress.volumePlan?.claimsToRecreate ?? []) {
         const pod = `${claim.namespace}/${claim.podName}`;
         deletions.set(pod, [...(deletions.get(pod) ?? []), claim]);
     }

@@ -153,5 +153,5 @@ export const runRemovalPhaseChecks = pipeline((_: Operation, removal: Removal, p
 
 export async function dryRunRemoval(operation: Operation, removal: Removal): Promise<Findings> {
     const findings = await dryRunChecks(REMOVE_CHECKS, operation, removal);
-    return { ...findings, isUndecided: operation.progress.hasUndecidedLoss === true };
+    return { ...findings, isUndecided: operation.progress.volumePlan?.hasUndecidedLoss === true };
 }

@@ -14,7 +14,7 @@ import type { RemovalContext } from "../model/manifest";
 import type { HeldLock } from "../lock";
 import type { Log } from "../basics/log";
 import type { KnownNode } from "../model/outputs";
-import type { FinishedMove } from "../model/volume-moves";
+import type { FinishedMove, PlannedMove } from "../model/volume-moves";
 import type { WithdrawalReceipts } from "../model/withdrawal";
 import type { ClaimToRecreate } from "../model/workloads";
 import type { Handover } from "../model/handover";
@@ -173,12 +173,8 @@ export interface Progress {
     kubeletStart?: KubeletStartEvidence;
     /** When this node's replacement last passed its health checks, as a `performance.now()` value. */
     successorVerifiedAt?: number;
-    /** The PersistentVolumeClaims whose volumes no remaining Node can use after this removal. */
-    lostClaims?: readonly string[];
-    /** A dry run has found a loss that stops the removal, unless it goes away first. */
-    hasUndecidedLoss?: boolean;
-    /** The claims that `drain.rules` permit the drain to delete. */
-    claimsToRecreate?: readonly ClaimToRecreate[];
+    /** The result of the check before a removal's drain. */
+    volumePlan?: VolumePlan;
     /** Reported once their pods have recovered, because only then is the downtime known. */
     unreportedMoves?: FinishedMove[];
     /** The Node object must outlive this removal, because its deletion could delete volumes that the successor needs. */
@@ -188,6 +184,16 @@ export interface Progress {
 }
 
 export type MarkerChanges = { -readonly [Entry in keyof HostMarker]?: HostMarker[Entry] | undefined };
+
+export interface VolumePlan {
+    readonly moves: readonly PlannedMove[];
+    /** The PersistentVolumeClaims whose volumes no remaining Node can use after this removal. */
+    readonly lostClaims: readonly string[];
+    /** The claims that `drain.rules` permit the drain to delete. */
+    readonly claimsToRecreate: readonly ClaimToRecreate[];
+    /** A dry run has found a loss that stops the removal, unless it goes away first. */
+    readonly hasUndecidedLoss: boolean;
+}
 
 export function newProgress(installedBinary = false): Progress {
     return { hasStartedChanges: false, hostChanged: false, installedBinary, marker: {} };

@@ -4,7 +4,13 @@
  */
 import type { Kube } from "../../adapters/kube";
 import { formatMiB } from "../../basics/text";
-import { type Evidence, isVolumeLoss, losses, type VolumeEvidence } from "../../decide/workloads/losses";
+import {
+    type Evidence,
+    isVolumeLoss,
+    losses,
+    type VolumeEvidence,
+    type VolumeLoss,
+} from "../../decide/workloads/losses";
 import {
     awaitsNodeDeletion,
     type Loss,
@@ -34,6 +40,7 @@ import { leavingNamesOf, remainingOf } from "./leaving-nodes";
 import { erasurePolicyOf, policyOf, rescuePolicyOf } from "./overrides";
 import { type DeletionPlan, planDeletions } from "./plan-deletions";
 import { WorkloadReader } from "./reader";
+import { mergeClaims } from "./record-workloads";
 import { describeWarning, isUndecided, lossCheck, requireNoStoppingLoss, type Subject } from "./refuse-losses";
 import { describeUnmatchedRules } from "./unmatched-rules";
 import { findStrandedVolumes, readPeers } from "./volume-evidence";
@@ -49,42 +56,32 @@ const FATES: Partial<Record<LossKind, string>> = {
 
 /** Refuses a removal before its drain. Warns about the losses that do not stop it, and plans the moves and deletions. */
 export const checkLossesBeforeDrain = lossCheck(async (operation: Subject, node: NodeObject) => {
-    const { cluster, inputs, progress, log, isDryRun = false } = operation;
+    const { cluster, inputs, log, isDryRun = false } = operation;
     if (isDryRun) for (const warning of await describeUnmatchedRules(cluster.kube, inputs.drain)) log.warn(warning);
-    const {
-        losses: found,
-        moving: { sizes, warnings },
-        deletions,
-    } = await planVolumes(operation, node);
-    const handled = found
-        .filter(isVolumeLoss)
-        .filter(({ kind, volume }) => kind === "moved-volume" || (kind in FATES && deletions.has(volume.name)));
-    const accepted = found.filter((loss) => !(handled as Loss[]).includes(loss));
+    const { handled, accepted, moving, deletions } = await planVolumes(operation, node);
     for (const loss of accepted) log.warn(describeWarning(operation, loss));
     const stranded = accepted.filter(isVolumeLoss).map(({ volume }) => volume);
     if (isDryRun && rescuePolicyOf(operation)) for (const advice of moveAdvice(operation, stranded)) log.warn(advice);
     for (const { kind, volume } of isDryRun ? handled : []) {
-        const bytes = sizes.get(volume.name);
+        const bytes = moving.sizes.get(volume.name);
         const size = bytes === undefined ? "" : ` (${formatMiB(bytes)})`;
         for (const claim of deletions.get(volume.name)?.map(qualifiedName) ?? [volume.claim])
             log.warn(`claim ${claim} would be ${FATES[kind] ?? ""}${size}`);
     }
-    for (const warning of warnings) log.warn(warning);
-    progress.hasUndecidedLoss = accepted.some((loss) => isUndecided(operation, loss));
-    progress.lostClaims = stranded.map(({ claim }) => claim);
-    const claims = handled.flatMap(({ volume }) => deletions.get(volume.name) ?? []);
-    progress.claimsToRecreate = [...new Map(claims.map((claim) => [claim.uid, claim])).values()];
+    for (const warning of moving.warnings) log.warn(warning);
 });
 
-interface VolumePlan {
-    readonly losses: readonly Loss[];
+interface VolumeFindings {
+    /** The losses that a rule takes care of. */
+    readonly handled: readonly VolumeLoss[];
+    readonly accepted: readonly Loss[];
     readonly moving: MovePlan;
     readonly deletions: DeletionPlan["claims"];
 }
 
-/** Refuses if a loss stops the removal. Otherwise remembers the moves, for `plannedMovesOf`. */
-export async function planVolumes(operation: Subject, node: NodeObject): Promise<VolumePlan> {
-    const { cluster, handover, inputs, nodeName, drainMemory, isDryRun = false } = operation;
+/** Refuses if a loss stops the removal. Otherwise sets `progress.volumePlan`. */
+export async function planVolumes(operation: Subject, node: NodeObject): Promise<VolumeFindings> {
+    const { cluster, handover, inputs, nodeName, progress, isDryRun = false } = operation;
     const policy = rescuePolicyOf(operation) ?? erasurePolicyOf(operation);
     const { isRescue = false } = policy;
     const isProtected = policy.protection !== "none" && !isRescue;
@@ -95,12 +92,12 @@ export async function planVolumes(operation: Subject, node: NodeObject): Promise
     const plan = await requireNoStoppingLoss(operation, policy, async () => {
         const { volumes, unreachableVolumes, otherAffectedNodes } = await readVolumes(operation, node);
         const ruled = volumes.filter(({ isLocal }) => isLocal && appliesRules);
-        const moving = await planMoves(
+        const movePlan = await planMoves(
             operation,
             ruled.filter(({ subject }) => treatmentOf(inputs.drain, subject).volumes === "move"),
         );
         const deleting = await planDeletions(operation, isRescue ? [] : ruled);
-        const obstacles = new Map([...moving.obstacles, ...deleting.obstacles]);
+        const obstacles = new Map([...movePlan.obstacles, ...deleting.obstacles]);
         const evidence: Evidence = {
             nodeName,
             volumes: volumes.map((volume) => ({ ...volume, obstacle: obstacles.get(volume.name) })),
@@ -125,10 +122,28 @@ export async function planVolumes(operation: Subject, node: NodeObject): Promise
         const checksRoom =
             checksEvictions && policy.kind === "shrink" && (isDryRun || stops(policy, { kind: "no-room" }));
         const room = checksRoom ? await readRoom(operation, evidence) : undefined;
-        return { losses: losses({ ...evidence, room }), otherAffectedNodes, moving, deletions: deleting.claims };
+        return {
+            losses: losses({ ...evidence, room }),
+            otherAffectedNodes,
+            moving: movePlan,
+            deletions: deleting.claims,
+        };
     });
-    if (drainMemory && !isDryRun) (drainMemory.plannedMoves ??= new Map()).set(nodeName, plan.moving.moves);
-    return plan;
+    const { losses: found, moving, deletions } = plan;
+    const handled = found
+        .filter(isVolumeLoss)
+        .filter(({ kind, volume }) => kind === "moved-volume" || (kind in FATES && deletions.has(volume.name)));
+    const accepted = found.filter((loss) => !(handled as Loss[]).includes(loss));
+    progress.volumePlan = {
+        moves: moving.moves,
+        lostClaims: accepted.filter(isVolumeLoss).map(({ volume }) => volume.claim),
+        claimsToRecreate: mergeClaims(
+            [],
+            handled.flatMap(({ volume }) => deletions.get(volume.name) ?? []),
+        ),
+        hasUndecidedLoss: accepted.some((loss) => isUndecided(operation, loss)),
+    };
+    return { handled, accepted, moving, deletions };
 }
 
 /** A rebuild joins the same address again, so it loses only the volumes that go with the reset, the Node or the old machine. */

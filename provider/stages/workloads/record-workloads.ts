@@ -64,7 +64,7 @@ export const recordWorkloads = stage(
         const workloads = workloadsToRecord(snapshot, earlier).filter((workload) =>
             isStillAwaited(inputs.drain, workload),
         );
-        const { claimsToRecreate: plannedClaims = [], lostClaims = [] } = progress;
+        const { claimsToRecreate: plannedClaims = [], lostClaims = [] } = progress.volumePlan ?? {};
         // An earlier attempt may have deleted a claim and left its pod Pending.
         const attempt = findEarlierAttempt(nodeName, snapshot.writtenAt, earlier);
         const claimsToRecreate = mergeClaims(attempt?.claimsToRecreate, plannedClaims);
@@ -96,11 +96,11 @@ export const recordWorkloads = stage(
 );
 
 /** The moves that `checkLossesBeforeDrain` has planned for this removal. */
-export function plannedMovesOf({ drainMemory, handover, nodeName }: Operation): readonly PlannedMove[] {
-    return (handover && drainMemory?.plannedMoves?.get(nodeName)) ?? [];
+export function plannedMovesOf({ handover, progress }: Operation): readonly PlannedMove[] {
+    return (handover && progress.volumePlan?.moves) ?? [];
 }
 
-function mergeClaims<Claim extends ReplicaClaim>(
+export function mergeClaims<Claim extends ReplicaClaim>(
     earlier: readonly Claim[] | undefined,
     planned: readonly Claim[],
 ): Claim[] {

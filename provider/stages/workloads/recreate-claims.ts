@@ -122,7 +122,7 @@ async function findObstacle(
         .flatMap(({ pods }) => pods)
         .find((pod) => pod.nodeName === nodeName && pod.claims.includes(claim.name));
     if (user !== undefined) return `is still in use${user.awaitsFinalizers ? ` (${describePod(user)})` : ""}`;
-    const lost = [...existing, ...(await readExistingClaims(kube, progress.claimsToRecreate ?? []))];
+    const lost = [...existing, ...(await readExistingClaims(kube, progress.volumePlan?.claimsToRecreate ?? []))];
     const lostClaims = lost.map((other) => ({ ...other, claim: qualifiedName(other) }));
     const hasSyncCommands = treatmentOf(inputs.drain, claim).syncCommands.length > 0;
     if (peerStatus(group, lostClaims, { ...claim, hasSyncCommands }) !== "ready")
