@@ -1,5 +1,5 @@
 /** Makes verified copies the volumes of their claims. After a failure, settle-moves.ts decides which copy stays. */
-import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { afterMoves } from "../../decide/workloads/placement";
 import { causeOf, describePod } from "../../decide/workloads/recovery";
@@ -18,7 +18,7 @@ import { describeClaims, writeMoveRecord } from "./move-records";
 import { readMisfit } from "./pod-fit";
 import { requireNoRivals } from "./rival-volumes";
 import { deleteVolumeObjects, pointVolumesAt, readUsers, readUsersOn } from "./volume-objects";
-import { allowSlowStarts } from "../workloads/slow-starts";
+import { type PodPollResult, waitForDrainedPods } from "../workloads/slow-starts";
 
 const SWITCH_STAGE = "switching volumes";
 const START_STAGE = "waiting for the moved pods";
@@ -88,31 +88,22 @@ export const awaitMovedPods = stage(
     START_STAGE,
     ({ drain }) => drain.timeout,
     (operation: Operation, record: MoveRecord, deadline: Deadline) => {
-        const { nodeName, inputs } = operation;
-        const poll = async (): Promise<PollResult<undefined>> => {
+        const { inputs } = operation;
+        const poll = async (): Promise<PodPollResult<undefined>> => {
             const users = await readUsers(operation, record);
             if (users.some((user) => user.nodeName === record.target && user.hasStarted)) return { done: undefined };
             for (const user of users)
                 if (await awaitsOnlyNodeDeletion(operation, user, record)) return { done: undefined };
-            await allowSlowStarts(operation, deadline, () => users);
             const pod = users.find((user) => !hasFinished(user)) ?? users.find((user) => user.awaitsFinalizers);
             return {
+                awaitedPods: () => users,
                 pendingReason: pod
                     ? redactToSingleLine(describePod(pod), inputs)
                     : `no pod uses ${describeClaims(record)}`,
             };
         };
         const advice = `Fix what keeps the pod from starting on ${record.target}, or ${timeoutAdvice(operation)}.`;
-        return waitFor({
-            stage: START_STAGE,
-            host: nodeName,
-            deadline,
-            interval: 1000,
-            isReversible: true,
-            topic: "workloads",
-            advice,
-            poll,
-        });
+        return waitForDrainedPods(operation, { stage: START_STAGE, deadline, advice }, poll);
     },
 );
 

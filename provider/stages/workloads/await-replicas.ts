@@ -1,15 +1,15 @@
 /** Keeps a drain from taking down two replicas with local volumes at once. */
-import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import type { Deadline } from "../../basics/deadline";
 import { applyMinReadyTime, findShortfall } from "../../decide/workloads/recovery";
 import { belongsTo } from "../../decide/workloads/replicas";
 import type { DrainRecord, ReplicaClaim } from "../../model/workloads";
 import type { Operation } from "../operation";
 import { stage } from "../stage";
-import { policyOf, recoveryAdvice } from "./overrides";
+import { policyOf } from "./overrides";
 import { WorkloadReader } from "./reader";
 import { deleteOrphanedPods } from "./recreate-claims";
 import { describeLosses } from "./refuse-losses";
-import { allowSlowStarts } from "./slow-starts";
+import { type PodPollResult, waitForDrainedPods } from "./slow-starts";
 import { awaitedPodsOf } from "../../decide/workloads/protection";
 
 const STAGE = "waiting for the previous replica";
@@ -22,31 +22,21 @@ export const awaitReplicas = stage(
         const {
             cluster: { kube },
             clusterFacts: { nodes },
-            nodeName,
         } = operation;
         const reader = new WorkloadReader(kube.workloads);
         const workloads = record.workloads.filter((workload) => claims.some((claim) => belongsTo([workload], claim)));
-        const poll = async (): Promise<PollResult<undefined>> => {
+        const poll = async (): Promise<PodPollResult<undefined>> => {
             await deleteOrphanedPods(kube, record.claimsToRecreate ?? []);
             const shortfalls = (await reader.observe(workloads)).flatMap(
                 (workload) => findShortfall(applyMinReadyTime(workload, kube.now()), { ...record, nodes }) ?? [],
             );
-            await allowSlowStarts(operation, deadline, () => awaitedPodsOf(shortfalls));
-            const isWaived = deadline.expired && policyOf(operation).protection === "none";
-            return isWaived || shortfalls.every(({ kind }) => kind === "spread")
-                ? { done: undefined }
-                : { pendingReason: describeLosses(operation, shortfalls) };
+            if (shortfalls.every(({ kind }) => kind === "spread")) return { done: undefined };
+            return {
+                pendingReason: describeLosses(operation, shortfalls),
+                awaitedPods: () => awaitedPodsOf(shortfalls),
+                atTimeout: policyOf(operation).protection === "none" && { done: undefined },
+            };
         };
-        const advice = recoveryAdvice(operation);
-        return waitFor({
-            stage: STAGE,
-            host: nodeName,
-            deadline,
-            interval: 1000,
-            isReversible: true,
-            topic: "workloads",
-            advice,
-            poll,
-        });
+        return waitForDrainedPods(operation, { stage: STAGE, deadline }, poll);
     },
 );

@@ -7,7 +7,7 @@
  * and "replacement" if new nodes have joined to take over the pods.
  */
 import type { PodObject } from "../../adapters/kube";
-import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import type { Deadline } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
 import { stops } from "../../decide/workloads/protection";
 import { applyMinReadyTime, findShortfall, readyPods } from "../../decide/workloads/recovery";
@@ -21,8 +21,8 @@ import { type Outcome, stage, withWarning } from "../stage";
 import { WorkloadReader } from "./reader";
 import { redactToSingleLine } from "../../model/secrets";
 import { allowGracePeriods } from "../node/grace-periods";
-import { policyOf, recoveryAdvice } from "./overrides";
-import { allowSlowStarts } from "./slow-starts";
+import { policyOf } from "./overrides";
+import { type PodPollResult, waitForDrainedPods } from "./slow-starts";
 
 const STAGE = "moving replicas";
 
@@ -57,28 +57,18 @@ async function evictAndAwaitReplicas(
     const reader = new WorkloadReader(cluster.kube.workloads);
     const move = planMove(operation, drainRecord, drainSlot, evictablePods);
     let workloadsAtRisk = drainRecord.workloads;
-    const poll = async (): Promise<PollResult<Outcome>> => {
+    const poll = async (): Promise<PodPollResult<Outcome>> => {
         const movingWorkloads: ObservedWorkload[] = [];
         for (const workload of await reader.observe(workloadsAtRisk))
             if (await evictSpareReplicas(move, workload)) movingWorkloads.push(workload);
         workloadsAtRisk = movingWorkloads;
         // Once the kubelet has stopped, waiting protects no replica.
         if (movingWorkloads.length === 0 || (await watch?.hasKubeletStopped()) === true) return { done: undefined };
-        await allowSlowStarts(operation, deadline, () => movingWorkloads.flatMap(({ pods }) => pods));
         return keepWaitingOrWarn(move, movingWorkloads, deadline);
     };
-    return waitFor({
-        stage: STAGE,
-        host: nodeName,
-        deadline,
-        interval: 1000,
-        poll,
-        topic: "workloads",
-        advice: recoveryAdvice(operation),
-        // Ctrl-C normally cannot abort a wait once the node has been changed. `isReversible` allows that during the
-        // removal of a healthy node (`isServing`), because the caller then undoes the removal.
-        isReversible: handover?.isServing === true,
-    });
+    // Ctrl-C normally cannot abort a wait once the node has been changed. `isReversible` allows that during the
+    // removal of a healthy node (`isServing`), because the caller then undoes the removal.
+    return waitForDrainedPods(operation, { stage: STAGE, deadline, isReversible: handover?.isServing === true }, poll);
 }
 
 function planMove(
@@ -111,23 +101,21 @@ async function evictSpareReplicas(move: ReplicaMove, workload: ObservedWorkload)
     return evictUntilRefused(operation, drainSlot, sparePods);
 }
 
-/** The result of a poll while replicas are still moving. `waitFor` throws if a result is pending at the deadline. */
+/** The result of a poll while replicas are still moving. */
 function keepWaitingOrWarn(
     { operation, drainContext, mayFailOperation }: ReplicaMove,
     movingWorkloads: readonly ObservedWorkload[],
     deadline: Deadline,
-): PollResult<Outcome> {
+): PodPollResult<Outcome> {
     const states = movingWorkloads.map(
         (workload) => findShortfall(workload, drainContext)?.what ?? workloadName(workload),
     );
-    const grace = allowGracePeriods(
-        operation,
-        movingWorkloads.flatMap(({ pods }) => pods),
-        deadline,
-    );
+    const pods = movingWorkloads.flatMap((workload) => workload.pods);
+    const grace = allowGracePeriods(operation, pods, deadline);
     const status = `${redactToSingleLine(shortList(states), operation.inputs)}: no replica is Ready on another Node${grace}`;
     const shouldFailOnTimeout = mayFailOperation && movingWorkloads.some(canMoveWithoutOutage);
-    return deadline.expired && !shouldFailOnTimeout ? { done: withWarning(status) } : { pendingReason: status };
+    const atTimeout = !shouldFailOnTimeout && { done: withWarning(status) };
+    return { pendingReason: status, awaitedPods: () => pods, atTimeout };
 }
 
 function canMoveWithoutOutage(workload: ObservedWorkload): boolean {

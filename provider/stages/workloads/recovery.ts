@@ -7,7 +7,7 @@
  * deleted. `operation.handover` is set only when a node is removed.
  */
 import type { Kube } from "../../adapters/kube";
-import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import type { Deadline } from "../../basics/deadline";
 import { TimeoutError } from "../../basics/errors";
 import { awaitedPodsOf, awaitsNodeDeletion, mayProceed, type Policy } from "../../decide/workloads/protection";
 import { applyMinReadyTime, findShortfall, type Shortfall } from "../../decide/workloads/recovery";
@@ -22,13 +22,13 @@ import { podRuleAdvice } from "./loss-advice";
 import { describeLosses } from "./refuse-losses";
 import { deleteDrainRecord, readDrainRecords, writeDrainRecord } from "./drain-records";
 import { readDrainContext } from "./evidence";
-import { policyOf, recoveryAdvice } from "./overrides";
+import { policyOf } from "./overrides";
 import { WorkloadReader } from "./reader";
 import { deleteOrphanedPods } from "./recreate-claims";
 import { awaitSynced } from "./synced";
 import { warnOfUnmanagedCopies } from "./unmanaged-copies";
 import { bestEffort } from "../../basics/best-effort";
-import { allowSlowStarts } from "./slow-starts";
+import { allowSlowStarts, type PodPollResult, waitForDrainedPods } from "./slow-starts";
 
 const WAIT_STAGE = "waiting for workloads";
 const ONLY_WARN: Policy = { protection: "none", kind: undefined };
@@ -152,7 +152,7 @@ const waitForWorkloads = loggedStage(
         let awaited: readonly Shortfall[] = [];
         // The patience for a shortfall that only warns restarts whenever the causes change.
         let lastChange = { causes: "", since: 0 };
-        const poll = async (): Promise<PollResult<readonly Shortfall[]>> => {
+        const poll = async (): Promise<PodPollResult<readonly Shortfall[]>> => {
             await deleteOrphanedPods(kube, drainRecord.claimsToRecreate ?? []);
             const workloads = (await reader.observe(pendingWorkloads)).map((one) => applyMinReadyTime(one, kube.now()));
             const context = await readDrainContext(operation, drainRecord, workloads);
@@ -162,23 +162,15 @@ const waitForWorkloads = loggedStage(
             const causes = shortfalls.map(({ kind }) => kind).join();
             if (causes !== lastChange.causes) lastChange = { causes, since: performance.now() };
             awaited = shortfalls.filter(isAwaited);
+            // Not left to the wait, because the verdict and the record below depend on the deadline.
             await allowSlowStarts(operation, deadline, () => awaitedPodsOf(awaited));
             const waitedMs = deadline.expired ? Infinity : performance.now() - lastChange.since;
             const isOver = awaited.every((shortfall) => mayProceed(policyFor(shortfall), shortfall, waitedMs));
             if (isOver || deadline.expired) await recordUnrecovered(kube, drainRecord, awaited);
             return isOver ? { done: shortfalls } : { pendingReason: describeLosses(operation, awaited) };
         };
-        const shortfalls = await waitFor({
-            stage: WAIT_STAGE,
-            host: operation.nodeName,
-            deadline,
-            poll,
-            interval: 1000,
-            maxInterval: 5000,
-            topic: "workloads",
-            advice: recoveryAdvice(operation),
-            isReversible: isFirstWait,
-        }).catch((error: unknown) => {
+        const wait = { stage: WAIT_STAGE, deadline, maxInterval: 5000, isReversible: isFirstWait };
+        const shortfalls = await waitForDrainedPods(operation, wait, poll).catch((error: unknown) => {
             const advice = podRuleAdvice(operation, awaited).join(" ");
             throw error instanceof TimeoutError && advice !== "" ? error.withAddedAdvice(advice) : error;
         });

@@ -5,20 +5,20 @@
  */
 import type { Kube } from "../../adapters/kube";
 import { bestEffort } from "../../basics/best-effort";
-import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import { Deadline, waitFor } from "../../basics/deadline";
 import { TimeoutError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { applyMinReadyTime, byOrdinal, describePod } from "../../decide/workloads/recovery";
 import { belongsTo, peerStatus } from "../../decide/workloads/replicas";
 import { treatmentOf } from "../../decide/workloads/rules";
-import { type Claim, type ClaimToRecreate, qualifiedName, workloadName } from "../../model/workloads";
+import { type Claim, type ClaimToRecreate, qualifiedName, workloadName, type WorkloadPod } from "../../model/workloads";
 import type { DrainConditions } from "../node/drain-node";
 import type { Operation } from "../operation";
 import { loggedStage, type Outcome, withWarning } from "../stage";
 import { erasurePolicyOf, timeoutAdvice } from "./overrides";
 import { WorkloadReader } from "./reader";
 import { findUnsynced } from "./synced";
-import { allowSlowStarts } from "./slow-starts";
+import { type PodPollResult, waitForDrainedPods } from "./slow-starts";
 
 const STAGE = "deleting local claims";
 
@@ -33,8 +33,8 @@ export const deleteClaims = loggedStage(
         { drainSlot }: DrainConditions,
         deadline: Deadline,
     ): Promise<Outcome> => {
-        const { cluster, heldLock, nodeName, log } = operation;
-        const poll = async (): Promise<PollResult<Outcome>> => {
+        const { cluster, heldLock, log } = operation;
+        const poll = async (): Promise<PodPollResult<Outcome>> => {
             const existing = await readExistingClaims(cluster.kube, claims);
             await deleteOrphanedPods(cluster.kube, claims);
             if (existing.length === 0) return { done: shortList(claims.map(qualifiedName)) };
@@ -58,16 +58,15 @@ export const deleteClaims = loggedStage(
             }
             // Before Ctrl-C can end the wait, so that no pod is left waiting for a deleted claim.
             await deleteOrphanedPods(cluster.kube, claims);
-            await allowSlowStarts(operation, deadline, async () => {
+            const awaitedPods = async (): Promise<WorkloadPod[]> => {
                 const workloads = existing.flatMap(({ workload }) => workload ?? []);
                 const family = await new WorkloadReader(cluster.kube.workloads).observeWithSiblings(workloads);
                 return family.flatMap(({ pods }) => pods);
-            });
-            return { pendingReason: shortList(reasons, undefined, "; ") };
+            };
+            return { pendingReason: shortList(reasons, undefined, "; "), awaitedPods };
         };
         const advice = `Get the other replicas Ready and check the claim's finalizers, or ${timeoutAdvice(operation)}.`;
-        const wait = { stage: STAGE, host: nodeName, deadline, interval: 1000, isReversible: true, advice };
-        return waitFor({ ...wait, topic: "workloads", poll }).catch((error: unknown) => {
+        return waitForDrainedPods(operation, { stage: STAGE, deadline, advice }, poll).catch((error: unknown) => {
             if (!(error instanceof TimeoutError) || erasurePolicyOf(operation).protection !== "none") throw error;
             return withWarning(error.details.what);
         });

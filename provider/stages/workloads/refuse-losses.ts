@@ -1,5 +1,5 @@
 /** Applies the table of protection.ts to the losses that a check has found: waits, refuses, or words a warning. */
-import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { isCertain, isVolumeLoss } from "../../decide/workloads/losses";
@@ -10,7 +10,7 @@ import type { HostOperation, Operation } from "../operation";
 import { type Action, action, stage, stageValue } from "../stage";
 import { adviceFor } from "./loss-advice";
 import { erasurePolicyOf } from "./overrides";
-import { allowSlowStarts } from "./slow-starts";
+import { type PodPollResult, waitForDrainedPods } from "./slow-starts";
 
 const STAGE = "checking for losses";
 
@@ -45,18 +45,16 @@ const awaitTransientLosses = stage(
         transientLosses: (findings: Findings) => readonly Loss[],
         deadline: Deadline,
     ) => {
-        const poll = async (): Promise<PollResult<Findings>> => {
+        const poll = async (): Promise<PodPollResult<Findings>> => {
             const findings = await read();
             const awaited = transientLosses(findings);
-            await allowSlowStarts(operation, deadline, () => awaitedPodsOf(awaited));
-            return awaited.length === 0 || deadline.expired
-                ? { done: findings }
-                : { pendingReason: describeLosses(operation, awaited) };
+            if (awaited.length === 0) return { done: findings };
+            const pendingReason = describeLosses(operation, awaited);
+            return { pendingReason, awaitedPods: () => awaitedPodsOf(awaited), atTimeout: { done: findings } };
         };
         const isReversible = operation.handover !== undefined;
-        return stageValue(
-            await waitFor({ stage: STAGE, deadline, interval: 2000, maxInterval: 5000, isReversible, poll }),
-        );
+        const wait = { stage: STAGE, deadline, interval: 2000, maxInterval: 5000, isReversible, advice: [] };
+        return stageValue(await waitForDrainedPods(operation, wait, poll));
     },
 );
 

@@ -1,14 +1,40 @@
 /** Unless the program sets `drain.timeout`, a wait does not time out over a pod that is merely slow to start. */
-import type { Deadline } from "../../basics/deadline";
+import { type Deadline, type PollResult, waitFor, type WaitOptions } from "../../basics/deadline";
 import { unmanagedWorkers } from "../../decide/state/other-nodes";
 import { replacementTimeLeft, startTimeLeft } from "../../decide/workloads/pod-outlook";
 import type { WorkloadPod } from "../../model/workloads";
 import type { Operation } from "../operation";
+import { recoveryAdvice } from "./overrides";
 
 /** Bridges the gap between one pod's readiness and the start of the next. */
 const EXTENSION_MS = 60_000;
 /** Ends the wait for an owner that keeps replacing its pods. */
 const MAX_WAIT_MS = 2 * 3_600_000;
+
+export type PodPollResult<T> =
+    | { readonly done: T }
+    | {
+          readonly pendingReason: string;
+          readonly awaitedPods?: () => readonly WorkloadPod[] | Promise<readonly WorkloadPod[]>;
+          /** The result if the time is up. Without it, the wait then fails. */
+          readonly atTimeout?: { readonly done: T } | false;
+      };
+
+/** `waitFor` for the workloads of a drain. By default, Ctrl-C can abort it. */
+export function waitForDrainedPods<T>(
+    operation: Operation,
+    options: Omit<WaitOptions<T>, "poll">,
+    pollPods: () => Promise<PodPollResult<T>>,
+): Promise<T> {
+    const poll = async (): Promise<PollResult<T>> => {
+        const result = await pollPods();
+        if ("done" in result) return result;
+        if (result.awaitedPods) await allowSlowStarts(operation, options.deadline, result.awaitedPods);
+        return options.deadline.expired && result.atTimeout ? result.atTimeout : result;
+    };
+    const defaults = { host: operation.nodeName, interval: 1000, isReversible: true, topic: "workloads" } as const;
+    return waitFor({ ...defaults, advice: recoveryAdvice(operation), ...options, poll });
+}
 
 /** Postpones a deadline that is near while one of the awaited pods is starting without a fault, or is on a terminated instance. Call it in each poll. */
 export async function allowSlowStarts(

@@ -1,13 +1,14 @@
 /** Runs the `synced` commands of `drain.rules`, for applications whose replicas are Ready before they have all data. */
-import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import { Deadline } from "../../basics/deadline";
 import { readyPods } from "../../decide/workloads/recovery";
 import { treatmentOf } from "../../decide/workloads/rules";
 import { redactCommandOutput, redactToSingleLine } from "../../model/secrets";
 import { type DrainRecord, type ObservedWorkload, qualifiedName, type RecordedWorkload } from "../../model/workloads";
 import type { Operation } from "../operation";
 import { loggedStage } from "../stage";
-import { policyOf, recoveryAdvice } from "./overrides";
+import { policyOf } from "./overrides";
 import { WorkloadReader } from "./reader";
+import { type PodPollResult, waitForDrainedPods } from "./slow-starts";
 
 const STAGE = "waiting for replicas to synchronise";
 
@@ -50,7 +51,7 @@ const pollCommands = loggedStage(
     ({ drain }) => drain.timeout,
     (operation: Operation, workloads: readonly RecordedWorkload[], isBeforeDrain: boolean, deadline: Deadline) => {
         const reader = new WorkloadReader(operation.cluster.kube.workloads);
-        const poll = async (): Promise<PollResult<undefined>> => {
+        const poll = async (): Promise<PodPollResult<undefined>> => {
             // An earlier attempt may have evicted the replica that the commands would wait for.
             const affected = isBeforeDrain
                 ? (await reader.observe(workloads)).filter((workload) =>
@@ -60,16 +61,7 @@ const pollCommands = loggedStage(
             const pendingReason = await findUnsynced(operation, await reader.observeWithSiblings(affected));
             return pendingReason === undefined ? { done: undefined } : { pendingReason };
         };
-        return waitFor({
-            stage: STAGE,
-            host: operation.nodeName,
-            deadline,
-            interval: 2000,
-            maxInterval: 10_000,
-            topic: "workloads",
-            poll,
-            advice: recoveryAdvice(operation),
-            isReversible: operation.handover !== undefined,
-        });
+        const wait = { stage: STAGE, deadline, interval: 2000, maxInterval: 10_000 };
+        return waitForDrainedPods(operation, { ...wait, isReversible: operation.handover !== undefined }, poll);
     },
 );
