@@ -37,7 +37,7 @@ import { checkFiles, findObsoleteFiles } from "../stages/files/managed-files";
 import { type BinarySource, helperBinary } from "../stages/files/stage-binary";
 import { type ClusterTrial, readOpenTrial } from "../stages/health/cluster-trial";
 import { checkRebootTool } from "../stages/maintenance/reboot";
-import type { HostOperation } from "../stages/operation";
+import type { HostOperation, Operation } from "../stages/operation";
 import { compareSettings } from "../stages/service/dry-run-reconfigure";
 import { checkTakeovers } from "../stages/service/helm-takeovers";
 import { changedArgumentsOf, type ReconfigurePlan, validateReconfigure } from "../stages/service/plan-reconfigure";
@@ -221,7 +221,7 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         },
     },
     {
-        // Never fails. It only logs the plan's warnings about the reboot.
+        // Never fails. It only logs the plan's warnings, such as those about a reboot.
         name: "the effects of a reboot",
         requiredAccess: "cluster",
         steps:
@@ -294,7 +294,7 @@ export const runUpdateChecks = pipeline((_: HostOperation, context: UpdateContex
  * A preview does not know the address of a new load balancer, and assumes that it differs. Once `pulumi up` knows it,
  * the old balancer is already due for deletion.
  */
-const UNKNOWN_ADDRESS_CHECK: Check<HostOperation, UpdateContext> = {
+export const UNKNOWN_ADDRESS_CHECK: Check<Operation, unknown> = {
     name: "the workers that use the external address",
     requiredAccess: "cluster",
     steps: (operation) => () => checkWorkersLeftBehind(operation, undefined),

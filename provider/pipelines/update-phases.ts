@@ -34,7 +34,7 @@ import { changesControllerSettings, spreadToKubelets } from "./cluster-settings"
 import { type UpdateContext, withComparedSettings } from "./update-checks";
 import { changeNode } from "./change-node";
 import { drainInSlot } from "./drain";
-import { pipeline, step, type Steps } from "./pipeline";
+import { pipeline, step } from "./pipeline";
 import { startsK0s } from "./reconcile-node";
 import { awaitWorkloadsAfterStart, awaitWorkloadsAfterRevert } from "../stages/workloads/recovery";
 import { recordWorkloads } from "../stages/workloads/record-workloads";

@@ -1,15 +1,9 @@
-import { externalServerOf } from "../adapters/k0s/api-address";
-import { virtualAddressesOf } from "../adapters/k0s/network";
-import { readEnvList } from "../basics/env-list";
-import { refuse } from "../decide/plans/refusal";
-import {
-    ADDRESS_CHANGE_ADVICE,
-    describeWorkersLeftBehind,
-    mayLeaveWorkersBehind,
-} from "../decide/settings/address-change";
+import { NO_LOCK } from "../lock/no-lock";
 import type { NodeInputs } from "../model/inputs";
-import { ALLOW_SETTINGS_ENV } from "../model/settings/table";
 import { withDryRun } from "../operations/dry-run";
+import { operationOf } from "../operations/reconcile/operation";
+import { dryRunChecks } from "../pipelines/checks";
+import { UNKNOWN_ADDRESS_CHECK } from "../pipelines/update-checks";
 import type { NodeOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
 import type { LivePreviewContext } from "./live-report";
@@ -25,17 +19,11 @@ export async function checkUnknownAddress(
     inputs: NodeInputs,
     old: NodeOutputs,
 ): Promise<boolean> {
-    const what = await withDryRun(run, withPreviewTimeouts(run.removalInputs(old)), old, {
-        use: ({ facts }, { cluster: { config } }) =>
-            describeWorkersLeftBehind(facts.cluster, {
-                from: externalServerOf(config),
-                to: undefined,
-                virtualAddresses: virtualAddressesOf(config),
-            }),
+    const { failed, warnings } = await withDryRun(run, withPreviewTimeouts(run.removalInputs(old)), old, {
+        use: ({ facts }, session) =>
+            dryRunChecks([UNKNOWN_ADDRESS_CHECK], { ...operationOf({ session, facts, held: NO_LOCK }), inputs }, {}),
     });
-    if (what === undefined) return true;
-    const refusal = { ...refuse(what, [], "k0s-settings"), advice: ADDRESS_CHANGE_ADVICE };
-    if (mayLeaveWorkersBehind(inputs, readEnvList(ALLOW_SETTINGS_ENV))) report.warn(what);
-    else report.addRefusal(ADDRESS_SUBJECT, old.host, refusal, { earlierSteps: [] });
+    for (const warning of warnings) report.warn(warning);
+    for (const { refusal } of failed) report.addRefusal(ADDRESS_SUBJECT, old.host, refusal, { earlierSteps: [] });
     return true;
 }

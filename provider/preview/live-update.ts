@@ -8,7 +8,7 @@ import { findTurnObstacles } from "../decide/plans/obstacles";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { findNodesToVerify } from "../decide/plans/rollout-blockers";
 import { causesDisruption } from "../decide/plans/change-sequence";
-import type { Facts } from "../decide/tasks/facts";
+import { type Facts, isHostSilent } from "../decide/tasks/facts";
 import { expandControllers } from "../inputs/controllers";
 import { summarizeDrift } from "../model/drift";
 import type { NodeInputs } from "../model/inputs";
@@ -75,7 +75,8 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
                 isHostUnreachable: host === undefined,
             };
             if (isRefusal(plan)) {
-                if (lacksHostForGood(facts, unknownInputs)) {
+                // "v1" does not count on a silent host to return, unless an unknown input suggests that its machine changes.
+                if (optionsOf(inputs).failsOnObstacles && isHostSilent(facts) && unknownInputs.length === 0) {
                     const advice = `${plan.advice ?? ""} ${OTHER_RESOURCES_ADVICE}`;
                     report.addRefusal(UPDATE_SUBJECT, inputs.host, { ...plan, advice }, { earlierSteps: [] });
                 } else report.addRefusal(UPDATE_SUBJECT, inputs.host, plan, forecastContext);
@@ -106,15 +107,6 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
             return keepsHealthAndVersion(plan);
         },
     });
-}
-
-/** "v1" does not count on a silent host to return, unless an unknown input suggests that its machine changes. */
-function lacksHostForGood(
-    { inputs, host, loginRejected, hasHostKeyMismatch }: Facts,
-    unknownInputs: readonly string[],
-): boolean {
-    const isSilent = host === undefined && loginRejected !== true && hasHostKeyMismatch !== true;
-    return optionsOf(inputs).skipsUnreachableWorkers && isSilent && unknownInputs.length === 0;
 }
 
 function drainsNode(plan: AcceptedUpdatePlan): boolean {

@@ -12,13 +12,13 @@ export function describeWork(
     inputChanges: InputChanges,
 ): string {
     const { nodeName } = facts;
-    const { edited, drift } = separateEdits(facts, repair.drift, inputChanges);
     const work = [
         upgrade && `upgrades ${nodeName} from ${upgrade.from} to ${upgrade.to}`,
         rollback && `rolls ${nodeName} back to ${rollback.to}, if that is safe`,
         maintenance && describeMaintenance(maintenance, nodeName),
     ].filter((part) => part !== undefined);
     if (work.length > 0) return work.join(" and ");
+    const { edited, drift } = separateEdits(facts, repair.drift, inputChanges);
     if (edited.length > 0) work.push(`applies ${edited.map((name) => `\`${name}\``).join(", ")} to ${nodeName}`);
     if (drift.length > 0) work.push(`repairs ${nodeName}: ${summarizeDrift(drift)}`);
     return work.join(" and ") || `${nodeName} is healthy and can be updated`;

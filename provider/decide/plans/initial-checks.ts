@@ -14,7 +14,7 @@ import {
 import { exemptDeparting } from "../state/departing-nodes";
 import { type Refusal, refuse } from "./refusal";
 import { checkGuards } from "./guards";
-import { isWorker } from "./stranded-workers";
+import { isWorker } from "../state/other-nodes";
 
 /** The facts for the checks that precede every operation. */
 export interface InitialCheckFacts extends Pick<

@@ -13,8 +13,6 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { API_SERVER_ANNOTATION } from "../host/names";
 import { isWorker, nodesThatCount } from "../state/other-nodes";
 
-export { isWorker };
-
 /** How workers reach the API, as the cluster is configured. */
 export interface ApiAccess {
     /**

@@ -9,12 +9,12 @@ import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "
 import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/intent";
-import { isControllerNode, isNodeOfMember } from "../../model/node-identity";
+import { isNodeOfMember } from "../../model/node-identity";
 import { DEAD_AFTER_MS, heartbeatAge } from "../../model/heartbeats";
 import type { Obstacle } from "../../model/obstacle";
 import { MISSED_RESTORE_ANNOTATION } from "../../model/restore";
 import { assessLiveness } from "./liveness";
-import { type CheckPurpose, nodesThatCount } from "./other-nodes";
+import { type CheckPurpose, isWorker, nodesThatCount } from "./other-nodes";
 import { awaitsNetwork, describeNotReady } from "./readiness";
 import type { Topic } from "../../basics/topics";
 
@@ -164,13 +164,13 @@ function leavingMemberProblems({ members, etcdMembers }: ClusterFacts, exemption
 /** Reports the NotReady Nodes. Workers are reported only if more of them are NotReady than `maxNotReadyWorkers`. */
 function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Problem[] {
     const { nodes, now } = cluster;
-    const isWorker = (node: NodeObject): boolean => !isControllerNode(node, cluster);
+    const workers = new Set(nodes.filter((node) => isWorker(node, cluster)));
     const isTransient = (node: NodeObject): boolean =>
         isBrieflyNotReady(node, now) ||
         exemptions.unconfirmedNodeNames?.includes(node.name) === true ||
         // Another operation may be removing this controller even if the lock does not say so yet, because an operation
         // records its target in the lock only after it has taken a backup.
-        (exemptions.isControlPlaneChanging === true && !isWorker(node));
+        (exemptions.isControlPlaneChanging === true && !workers.has(node));
 
     const isExempt = (node: NodeObject): boolean =>
         exemptions.nodeNames.includes(node.name) ||
@@ -180,18 +180,18 @@ function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Prob
     const notReady = nodesThatCount(cluster, exemptions.purpose ?? "join").filter(
         (node) => !node.ready && !isExempt(node),
     );
-    const notReadyWorkers = notReady.filter(isWorker);
-    const limit = notReadyWorkerLimit(exemptions, nodes.filter(isWorker).length);
+    const notReadyWorkers = notReady.filter((node) => workers.has(node));
+    const limit = notReadyWorkerLimit(exemptions, workers.size);
     // Waiting helps if the limit would be met once the workers with a transient problem have recovered.
     const mayFallWithinLimit = notReadyWorkers.filter((node) => !isTransient(node)).length <= limit;
-    const reportedNodes = notReadyWorkers.length > limit ? notReady : notReady.filter((node) => !isWorker(node));
+    const reportedNodes = notReadyWorkers.length > limit ? notReady : notReady.filter((node) => !workers.has(node));
     const obstacle = { nodes: listDeadWorkers(notReadyWorkers, cluster), tolerated: limit };
     return reportedNodes.map((node) => {
         const what = describeNotReady(node);
-        const transient = isTransient(node) || (isWorker(node) && mayFallWithinLimit);
+        const transient = isTransient(node) || (workers.has(node) && mayFallWithinLimit);
         const advice: string[] = [];
         if (awaitsNetwork(node)) advice.push(CNI_ADVICE);
-        if (isWorker(node)) advice.push(toleranceAdvice(notReadyWorkers.length));
+        if (workers.has(node)) advice.push(toleranceAdvice(notReadyWorkers.length));
         if (isDeletableDeadNode(node, cluster)) advice.push(staleNodeAdvice(node));
         return {
             what,
@@ -199,7 +199,7 @@ function nodeProblems(cluster: ClusterFacts, exemptions: HealthExemptions): Prob
             topic: "unhealthy-bystander",
             isNodeProblem: true,
             advice,
-            ...(isWorker(node) && { obstacle }),
+            ...(workers.has(node) && { obstacle }),
         };
     });
 }

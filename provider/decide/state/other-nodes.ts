@@ -26,6 +26,7 @@ export function nodesThatCount(
     const { nodes, now, heartbeats } = cluster;
     const { joinToken, runStartedAt = 0 } = cluster.workerGroup ?? {};
     const group = new Set(unmanagedWorkers(cluster));
+    if (group.size === 0) return [...nodes];
     // Without a token, nothing suggests that a silent group was scaled to zero.
     const since = purpose === "removal" && joinToken === undefined ? 0 : runStartedAt;
     // An update may be what brings the group back.

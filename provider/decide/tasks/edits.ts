@@ -14,6 +14,7 @@ export function separateEdits(
     { previous, changed }: InputChanges,
 ): { readonly edited: readonly string[]; readonly drift: readonly Drift[] } {
     const edited = COMPARED_INPUTS.filter((name) => changed.includes(name));
+    if (edited.length === 0 || drift.length === 0) return { edited, drift };
     const inputs = { ...facts.inputs, ...Object.fromEntries(edited.map((name) => [name, previous[name]])) };
     const earlierDrift = decideRepair({ ...facts, inputs })?.drift ?? [];
     return { edited, drift: drift.filter(({ message }) => earlierDrift.some((other) => other.message === message)) };

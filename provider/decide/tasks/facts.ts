@@ -184,3 +184,8 @@ export function decideWithoutDeadNodes<P extends Plan>(
 export function ownHostOf({ host, state }: Pick<Facts, "host" | "state">): HostFacts | undefined {
     return host === undefined || isOtherMachine(host, state) ? undefined : host;
 }
+
+/** A host that shows an unexpected SSH host key or rejects the login has responded. */
+export function isHostSilent({ host, loginRejected, hasHostKeyMismatch }: Facts): boolean {
+    return host === undefined && loginRejected !== true && hasHostKeyMismatch !== true;
+}

@@ -21,7 +21,7 @@ import { listPendingSettings } from "../../decide/settings/workers";
 import { findNodeAndMember, livenessOf } from "../../decide/state/dead-nodes";
 import { isOtherMachine } from "../../decide/state/identity";
 import type { InputChanges, UpdateWork } from "../../decide/tasks/changes";
-import type { Facts, Plan } from "../../decide/tasks/facts";
+import { type Facts, isHostSilent, type Plan } from "../../decide/tasks/facts";
 import { UNREACHABLE_DRIFT, withDrift } from "../../decide/tasks/refresh";
 import { decideUpdate, nameAfterRebuild, type UpdatePlan } from "../../decide/tasks/update";
 import { summarizeDrift } from "../../model/drift";
@@ -92,8 +92,7 @@ export interface UpdateAttempt {
  */
 export function repairTask(
     node: StoredNode,
-    options: JoinOptions,
-    attempt: UpdateAttempt,
+    attempt: JoinOptions & UpdateAttempt,
     onFailedTurn: (error: unknown) => void,
 ): Task<RepairPlan, RepairResult> {
     const { run, state: olds } = node;
@@ -126,8 +125,8 @@ export function repairTask(
         },
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "blocked") return plan;
-            if (plan.kind === "finish") return applied(await addUnderHeldLock(options, { ...round, plan }));
-            if (plan.kind === "rebuild") return rebuild(options, { ...round, plan });
+            if (plan.kind === "finish") return applied(await addUnderHeldLock(attempt, { ...round, plan }));
+            if (plan.kind === "rebuild") return rebuild(attempt, { ...round, plan });
             if (plan.kind === "update-in-place") {
                 try {
                     return findRequiredQueue({ ...round, plan }) ?? applied(await applyTurn({ ...round, plan }));
@@ -184,8 +183,7 @@ export function canUpdateWithoutHost(
     { changed, work }: InputChanges,
     hasStartedChanges = false,
 ): boolean {
-    // A host that shows an unexpected SSH host key or rejects the login does not count as unreachable.
-    if (facts.host !== undefined || facts.hasHostKeyMismatch === true || facts.loginRejected === true) return false;
+    if (!isHostSilent(facts)) return false;
     if (changed.length > 0) return isStateOnlyChange(changed.filter((input) => !CLUSTER_ONLY_INPUTS.includes(input)));
     if (!hasStartedChanges && defersOnlyItself(facts, work === "repair")) return true;
     // No input changed, so the update was meant to repair drift. Let it succeed only for a dead node that the user

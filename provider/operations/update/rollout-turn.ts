@@ -200,29 +200,16 @@ function reportUnfinishedWork(
     operation: HostOperation,
     observed: ObservedOutputs,
 ): ObservedOutputs {
-    let outputs = observed;
     // An upgrade is "abandoned" if the controllers run different versions and the program will not finish upgrading.
-    const abandonedUpgradeWarning = describeAbandonedUpgrade(facts.cluster, facts.requested, {
-        ...operation,
-        version: outputs.k0sVersion,
-    });
-    if (abandonedUpgradeWarning !== undefined) {
-        operation.log.warn(abandonedUpgradeWarning);
-        outputs = withAddedDrift(outputs, otherDrift(abandonedUpgradeWarning));
-    }
+    const node = { ...operation, version: observed.k0sVersion };
+    const abandonedUpgrade = describeAbandonedUpgrade(facts.cluster, facts.requested, node);
+    const drift = abandonedUpgrade === undefined ? [] : [otherDrift(abandonedUpgrade)];
     // An update that neither restarts k0s nor applies settings, such as that of a label, leaves a failing process as it is.
-    if (
-        plan.changes.settings === undefined &&
-        isNodeWorking(plan.repair) &&
-        !causesDisruption(plan.sequence, "restart")
-    ) {
-        for (const drift of processDrift(plan.host)) {
-            operation.log.warn(drift.message);
-            outputs = withAddedDrift(outputs, drift);
-        }
-    }
-    if (plan.staysInMaintenance) outputs = withAddedDrift(outputs, driftOf("maintenance-interrupted"));
-    return outputs;
+    const keepsProcesses = isNodeWorking(plan.repair) && !causesDisruption(plan.sequence, "restart");
+    if (keepsProcesses && plan.changes.settings === undefined) drift.push(...processDrift(plan.host));
+    for (const { message } of drift) operation.log.warn(message);
+    if (plan.staysInMaintenance) drift.push(driftOf("maintenance-interrupted"));
+    return drift.reduce(withAddedDrift, observed);
 }
 
 function refuseIfRolloutStopped(failedNode: string | undefined, nodeName: string): Refusal | undefined {

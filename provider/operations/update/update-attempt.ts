@@ -60,24 +60,16 @@ export async function updateOnHost(request: UpdateRequest, attempt: UpdateAttemp
     // controller leaves.
     const node = newNode(run, isJoining ? run.program.withSurgeLimit(news) : news, olds);
     // An `InitFailure` is an error with outputs, which makes Pulumi save a partly joined node in the state.
-    const toInitFailure = (operation: HostOperation, error: unknown): InitFailure =>
-        new InitFailure({
-            id,
-            inputs: newInputs,
-            outs: buildNodeOutputs(newInputs, outputsOfPartialJoin(operation)),
-            error,
-        });
-    const skipUpdateOrThrow = createSkipUpdateOrThrow(olds, news);
+    const wrapError = (operation: HostOperation, error: unknown): InitFailure => {
+        const outs = buildNodeOutputs(newInputs, outputsOfPartialJoin(operation));
+        return new InitFailure({ id, inputs: newInputs, outs, error });
+    };
+    const abandon = (cause: unknown): undefined => skipUpdateOrThrow(olds, news, cause);
+    const previousSettings = previousSettingsIfChanged(inputChangesOf(olds, node.inputs));
     // `prefetch` copies the k0s binary and images to hosts ahead of a join.
-    const reconcileNode = async (prefetch: Prefetch): Promise<AttemptOutcome> => {
-        const options = {
-            wrapError: toInitFailure,
-            prefetch,
-            previousSettings: previousSettingsIfChanged(inputChangesOf(olds, node.inputs)),
-        };
-        return isJoining
-            ? resumeJoin(node, options, skipUpdateOrThrow)
-            : updateJoinedNode(node, options, attempt, skipUpdateOrThrow);
+    const reconcileNode = (prefetch: Prefetch): Promise<AttemptOutcome> => {
+        const options = { wrapError, prefetch, previousSettings, abandon, ...attempt };
+        return isJoining ? resumeJoin(node, options) : updateJoinedNode(node, options);
     };
     const rethrowWithDrift = (error: unknown): never => {
         const drift = node.progress.hostChanged ? driftAfterFailure(request, attempt) : undefined;
@@ -87,7 +79,7 @@ export async function updateOnHost(request: UpdateRequest, attempt: UpdateAttemp
     const reconciling = run.inFlight.track(node, isJoining ? "add" : "update", () =>
         Prefetch.runWithCleanup(node, reconcileNode),
     );
-    const outcome = await reconciling.catch(catchStillUnreachable(olds, skipUpdateOrThrow)).catch(rethrowWithDrift);
+    const outcome = await reconciling.catch(catchStillUnreachable(olds, abandon)).catch(rethrowWithDrift);
     if (outcome === undefined) return storeInputs(request);
     if (outcome.kind !== "applied") return outcome;
     const { origin } = outcome.outputs;
@@ -95,6 +87,8 @@ export async function updateOnHost(request: UpdateRequest, attempt: UpdateAttemp
     const { unapplied } = outcome;
     return { kind: "finished", outs: unapplied ? deferUnappliedInputs(outs, unapplied, logOf(news)) : outs, origin };
 }
+
+type AttemptOptions = JoinOptions & UpdateAttempt & { readonly abandon: (cause: unknown) => undefined };
 
 /** Undefined if the update was skipped, so that only its inputs remain to be stored. */
 type AttemptOutcome = (Exclude<RepairResult, { kind: "renamed" }> & Pick<JoinResult, "unapplied">) | undefined;
@@ -108,13 +102,9 @@ type AttemptOutcome = (Exclude<RepairResult, { kind: "renamed" }> & Pick<JoinRes
  * Skips the update if the changed inputs merely need saving, and throws `cause` otherwise. That lets the user set
  * `onUnreachable` for a later delete, which reads it from the state.
  */
-type SkipUpdateOrThrow = (cause: unknown) => undefined;
-
-function createSkipUpdateOrThrow(olds: NodeOutputs, news: NodeInputs): SkipUpdateOrThrow {
-    return (cause) => {
-        if (!changesOnlyStateInputs(olds, news)) throw cause;
-        logOf(news).warn(`${reasonOf(cause)}; only its inputs are stored`);
-    };
+function skipUpdateOrThrow(olds: NodeOutputs, news: NodeInputs, cause: unknown): undefined {
+    if (!changesOnlyStateInputs(olds, news)) throw cause;
+    logOf(news).warn(`${reasonOf(cause)}; only its inputs are stored`);
 }
 
 /** The `drift` entry for an attempt that fails after changing the host. Any entry makes the next `up` update the node. */
@@ -126,30 +116,18 @@ function driftAfterFailure({ olds, newInputs }: UpdateRequest, attempt: UpdateAt
     return attempt.hasTurn || olds.status === "ready" ? "update-failed" : undefined;
 }
 
-async function resumeJoin(
-    node: StoredNode,
-    options: JoinOptions,
-    skipUpdateOrThrow: SkipUpdateOrThrow,
-): Promise<AttemptOutcome> {
-    const task = { ...joinTask(node.run, options), abandon: skipUpdateOrThrow };
+async function resumeJoin(node: StoredNode, options: AttemptOptions): Promise<AttemptOutcome> {
+    const task = { ...joinTask(node.run, options), abandon: options.abandon };
     const result = await reconcile<AddPlanWithHost, JoinResult | undefined>(node, task);
     return result && { kind: "applied", outputs: result.outputs, unapplied: result.unapplied };
 }
 
-async function updateJoinedNode(
-    node: StoredNode,
-    options: JoinOptions,
-    attempt: UpdateAttempt,
-    skipUpdateOrThrow: SkipUpdateOrThrow,
-): Promise<AttemptOutcome> {
+async function updateJoinedNode(node: StoredNode, options: AttemptOptions): Promise<AttemptOutcome> {
     const { run } = node;
     // The errors from applying the change. `reconcile` retries after a lost connection. If the retry fails or is
     // blocked, report the error that interrupted the change.
     const applyErrors: unknown[] = [];
-    const task = {
-        ...repairTask(node, options, attempt, (error) => applyErrors.push(error)),
-        abandon: skipUpdateOrThrow,
-    };
+    const task = { ...repairTask(node, options, (error) => applyErrors.push(error)), abandon: options.abandon };
     const result = await reconcile<RepairPlan, RepairResult | undefined>(node, task).catch((error: unknown) => {
         throw applyErrors.at(-1) ?? error;
     });

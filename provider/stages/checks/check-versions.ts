@@ -1,9 +1,9 @@
 import { plannedInstallOf } from "../../decide/host/component-versions";
-import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import type { Operation } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { checkGuards } from "../../decide/plans/guards";
+import { toRefusedError } from "../../decide/plans/refusal";
 
 /** Runs before k0s is installed, and reports the version to install. */
 export const checkVersionsToInstall = stage("comparing versions", CHECK_SECONDS, (operation: Operation) =>
@@ -45,11 +45,6 @@ async function compareVersions(
     };
     const refusal = checkGuards({ versions });
     if (refusal === undefined) return willInstall ? install.version : "alike";
-    throw new RefusedError({
-        stage: "comparing versions",
-        host: inputs.host,
-        what: refusal.what,
-        advice: [nothingChangedNote(operation.wasAlreadyChanged), refusal.advice],
-        topic: refusal.topic,
-    });
+    const begun = operation.wasAlreadyChanged;
+    throw toRefusedError({ ...refusal, stage: "comparing versions", evidence: [], begun }, inputs.host);
 }

@@ -1,31 +1,23 @@
-import { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
 import type { HostOperation } from "../operation";
-import { COMMAND_SECONDS } from "../timing";
+import { reprobe } from "../reprobe";
 
 /**
  * Rechecks the etcd cluster ID before a host is reset. While the controller was being drained and removed from etcd, it
  * may have been restarted without its data and formed a separate cluster. A reset would destroy the only copy of that
  * cluster's data (safety.md 2).
  */
-export async function verifySameEtcdCluster({
-    target,
-    inputs,
-    cluster: { helperControllerFacts },
-}: HostOperation): Promise<void> {
-    const { dataDir, k0s } = inputs;
-    const { data, units } = await target.probe(
-        { dataDir, k0sPath: k0s.installPath },
-        Deadline.afterSeconds(COMMAND_SECONDS),
-    );
+export async function verifySameEtcdCluster(operation: HostOperation): Promise<void> {
+    const { helperControllerFacts } = operation.cluster;
+    const { data, units } = await reprobe(operation);
     const { etcdIds } = data;
     // Stopping the service is how the user confirms that the data is not needed.
     const isRunning = units.controller?.activeState !== "inactive";
     if (!isRunning || etcdIds === undefined || etcdIds.clusterId === helperControllerFacts.etcdClusterId) return;
     throw new RefusedError({
         stage: "stopping k0s",
-        host: inputs.host,
+        host: operation.inputs.host,
         what: `its etcd now belongs to a different cluster: ${memberIdToHex(etcdIds.clusterId)}, not ${memberIdToHex(helperControllerFacts.etcdClusterId)}`,
         advice:
             "The controller has left the cluster, but its host was not reset. If its data is not needed, stop k0s there " +

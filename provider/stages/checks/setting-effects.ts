@@ -10,7 +10,7 @@ import { CommandError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { sampleAddress } from "../../cluster/external-address";
 import { readClusterWideConfig } from "../../cluster/startup-config";
-import { isWorker } from "../../decide/plans/stranded-workers";
+import { isWorker } from "../../decide/state/other-nodes";
 import {
     type SettingChange,
     compareSettingValues,
@@ -35,7 +35,7 @@ import { usesDynamicConfig } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { RawObject } from "../../model/raw-object";
 import { isHealthWaived } from "../node/node-host";
-import { type HostOperation, declarerOf, hasMke } from "../operation";
+import { type HostOperation, type Operation, declarerOf, hasMke } from "../operation";
 import { chartEditsOfJoiner, checkTakeovers } from "../service/helm-takeovers";
 import type { ReconfigurePlan } from "../service/plan-reconfigure";
 import { settingsRefusal } from "../service/settings-refusal";
@@ -84,7 +84,7 @@ function changesAddress(changes: readonly SettingChange[]): boolean {
 }
 
 /** `config` is the controller's next k0s.yaml, or undefined if a preview does not know the new external address. */
-export function checkWorkersLeftBehind(operation: HostOperation, config: unknown): void {
+export function checkWorkersLeftBehind(operation: Operation, config: unknown): void {
     const { cluster, clusterFacts, inputs, log, permittedSettings = [] } = operation;
     const what = describeWorkersLeftBehind(clusterFacts, {
         from: externalServerOf(cluster.config),

@@ -3,13 +3,13 @@ import type { InstallContext } from "../operation";
 
 /** Refuses new k0s settings before they are written. */
 export function settingsRefusal(
-    { target, wasAlreadyChanged }: InstallContext,
+    { inputs, wasAlreadyChanged }: Pick<InstallContext, "inputs" | "wasAlreadyChanged">,
     what: string,
     details: Partial<ErrorDetails> = {},
 ): RefusedError {
     return new RefusedError({
         stage: "comparing k0s settings",
-        host: target.address,
+        host: inputs.host,
         what,
         topic: "k0s-settings",
         ...details,
