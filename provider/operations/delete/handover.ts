@@ -12,13 +12,14 @@ import type { HostFacts } from "../../model/host";
 import type { RawObject } from "../../model/raw-object";
 import { waitForOtherOperations } from "../../run/in-flight";
 import type { Run } from "../../run/run";
+import { pollNotReady } from "../../stages/node/delete-node";
 import { readDrainRecords } from "../../stages/workloads/drain-records";
 import type { NodeOutputs } from "../../state/outputs";
 import type { ReconcileRound } from "../reconcile/task";
 import { deleteContextOf } from "./delete-context";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { k0sUnitOf } from "../../decide/state/scenario";
-import { mayMoveVolumes } from "../../stages/workloads/may-move";
+import { mayMoveVolumes, findVolumeSources } from "../../stages/workloads/may-move";
 import { Deadline, waitFor } from "../../basics/deadline";
 import { readPartialDestroy } from "./partial-destroy";
 
@@ -96,9 +97,9 @@ export async function waitForResumedRemovals({ session: { run, cluster, log }, f
     // A drain leaves a record in the cluster until the evicted workloads have recovered.
     const drainedNodeNames = (await readDrainRecords(cluster.kube)).map(({ nodeName }) => nodeName);
     if (drainedNodeNames.includes(facts.nodeName)) return;
-    const earlierNames = [...drainedNodeNames];
-    for (const node of facts.cluster.nodes.filter(({ ready }) => facts.inputs.role === "worker" && !ready))
-        if (await mayMoveVolumes(cluster.kube, facts.inputs.drain, node)) earlierNames.push(node.name);
+    const broken = facts.cluster.nodes.filter(({ ready }) => facts.inputs.role === "worker" && !ready);
+    const sources = await findVolumeSources(cluster.kube, facts.inputs.drain, broken);
+    const earlierNames = [...drainedNodeNames, ...sources.map(({ name }) => name)];
     await waitForOtherOperations(() => runningRemovals().filter((name) => earlierNames.includes(name)), log);
 }
 
@@ -115,9 +116,6 @@ export async function waitUntilNotReady({ session, facts, plan }: ReconcileRound
         stage: "waiting until the Node is NotReady",
         deadline,
         interval: 2000,
-        poll: async () =>
-            deadline.expired || (await session.cluster.kube.node(nodeName))?.ready !== true
-                ? { done: undefined }
-                : { pendingReason: `Node ${nodeName} is still Ready` },
+        poll: async () => (deadline.expired ? { done: nodeName } : pollNotReady(session.cluster.kube, nodeName)),
     });
 }

@@ -1,4 +1,5 @@
-import { type Deadline, waitFor } from "../../basics/deadline";
+import type { Kube } from "../../adapters/kube";
+import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
 import { hasHeartbeat } from "../../decide/state/liveness";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { NodeObject } from "../../model/cluster";
@@ -43,15 +44,7 @@ export const keepNode = loggedStage(
     KEEP_STAGE,
     ({ timeouts }) => timeouts.ready,
     ({ cluster, inputs }: Operation, { name }: NodeObject, deadline: Deadline) =>
-        waitFor<string>({
-            stage: KEEP_STAGE,
-            host: inputs.host,
-            deadline,
-            poll: async () =>
-                (await cluster.kube.node(name))?.ready === true
-                    ? { pendingReason: `Node ${name} is still Ready` }
-                    : { done: name },
-        }),
+        waitFor({ stage: KEEP_STAGE, host: inputs.host, deadline, poll: () => pollNotReady(cluster.kube, name) }),
 );
 
 /**
@@ -75,4 +68,8 @@ function findStaleNode({ clusterFacts, hostFacts, nodeName }: HostOperation): No
     const isOfOtherMachine = node.machineId !== "" && node.machineId !== hostFacts.machineId;
     if (!isOfOtherMachine || !haveCommonAddress(node.addresses, addressesOf(hostFacts))) return undefined;
     return hasHeartbeat(node, clusterFacts) ? undefined : node;
+}
+
+export async function pollNotReady(kube: Kube, name: string): Promise<PollResult<string>> {
+    return (await kube.node(name))?.ready === true ? { pendingReason: `Node ${name} is still Ready` } : { done: name };
 }

@@ -23,13 +23,11 @@ export async function readRivals(
 }
 
 export async function requireNoRivals(operation: Operation, moves: readonly Move[], stage: string): Promise<void> {
-    const { kube } = operation.cluster;
-    const [nodes, allVolumes] = await Promise.all([kube.nodes(), kube.storage.volumes()]);
-    for (const node of nodes) {
-        const arriving = moves.flatMap(({ target, volumes }) => (target === node.name ? volumes : []));
-        const [rival] = arriving.length === 0 ? [] : findRivals(arriving, node, allVolumes);
+    for (const move of new Map(moves.map((one) => [one.target, one])).values()) {
+        const arriving = moves.flatMap(({ target, volumes }) => (target === move.target ? volumes : []));
+        const [rival] = await readRivals(operation, { ...move, volumes: arriving }, "target");
         if (rival === undefined) continue;
-        const what = `Node ${node.name} ${describeRival(rival)}, which appeared during the move`;
+        const what = `Node ${move.target} ${describeRival(rival)}, which appeared during the move`;
         throw new RefusedError({ stage, host: operation.inputs.host, what, advice: RIVAL_ADVICE, topic: "workloads" });
     }
 }

@@ -4,14 +4,17 @@ import { hasVolumeRule, type RuleSettings } from "../../decide/workloads/rules";
 import { matchesVolumeAffinity } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 
-/** True if the Node's removal may move a volume: by a rule, or without one because the volume has been moved before. */
-export async function mayMoveVolumes(
+/** The Nodes whose removal may move a volume: by a rule, or without one because the volume has been moved before. */
+export async function findVolumeSources(
     kube: Kube,
     settings: RuleSettings,
-    node: NodeObject | undefined,
-): Promise<boolean> {
-    if (hasVolumeRule(settings, "move")) return true;
-    if (node === undefined) return false;
-    const volumes = await bestEffort(kube.storage.volumes());
-    return volumes?.some((volume) => volume.movedFrom !== undefined && matchesVolumeAffinity(node, volume)) ?? true;
+    nodes: readonly NodeObject[],
+): Promise<readonly NodeObject[]> {
+    if (nodes.length === 0 || hasVolumeRule(settings, "move")) return nodes;
+    const moved = (await bestEffort(kube.storage.volumes()))?.filter(({ movedFrom }) => movedFrom !== undefined);
+    return nodes.filter((node) => moved?.some((volume) => matchesVolumeAffinity(node, volume)) ?? true);
+}
+
+export async function mayMoveVolumes(kube: Kube, settings: RuleSettings, node?: NodeObject): Promise<boolean> {
+    return node ? (await findVolumeSources(kube, settings, [node])).length > 0 : hasVolumeRule(settings, "move");
 }

@@ -1,5 +1,6 @@
 /** Reads the pods that a shrink displaces, and the room that the other Nodes have for them. */
 import { CORDON_ANNOTATION } from "../../decide/host/names";
+import { unmanagedWorkers } from "../../decide/state/other-nodes";
 import type { Evidence } from "../../decide/workloads/losses";
 import { readyPods } from "../../decide/workloads/recovery";
 import { findShortage, type NodeRoom, type RoomEvidence } from "../../decide/workloads/room";
@@ -10,8 +11,6 @@ import { findNodeByName } from "../../model/node-lookup";
 import { isBuiltIn, type ObservedWorkload, type WorkloadPod } from "../../model/workloads";
 import { listEvictablePods, readAwaitedWorkloads } from "./evidence";
 import type { Subject } from "./refuse-losses";
-import { isUnmanaged } from "../../decide/state/autoscaled";
-import { isControllerNode } from "../../model/node-identity";
 
 export async function readRoom(operation: Subject, { workloads = [], volumes = [] }: Evidence): Promise<RoomEvidence> {
     const {
@@ -43,6 +42,7 @@ export async function readRoom(operation: Subject, { workloads = [], volumes = [
         displaced.push(...displacedFrom(name, await readAwaitedWorkloads(kube, pods, drain, { isRemoval: true })));
     }
 
+    const unmanaged = new Set(unmanagedWorkers({ ...clusterFacts, nodes }));
     const rooms: NodeRoom[] = [];
     // A NotReady Node counts, as does one that pulumi-mke has cordoned, because the run may return it to service.
     for (const node of others.filter((other) => !removed.includes(other))) {
@@ -52,8 +52,7 @@ export async function readRoom(operation: Subject, { workloads = [], volumes = [
             kube.workloads.podsOn(node.name),
             kube.workloads.allocatableOn(node.name),
         ]);
-        const isUnmanagedWorker = isUnmanaged(node) && !isControllerNode(node, clusterFacts);
-        rooms.push({ node, pods, allocatable, isUnmanagedWorker });
+        rooms.push({ node, pods, allocatable, isUnmanagedWorker: unmanaged.has(node) });
     }
     return { displaced, rooms, mayChange: !isDryRun || expectsNewNode(clusterFacts, departures()) };
 }
