@@ -27,7 +27,7 @@ import type { Component } from "../run/program";
 import type { NodeOutputs, ObservedOutputs } from "../state/outputs";
 import { checkRemoval, type PlannedRemoval, removalSubject } from "./live-removal";
 import type { LivePreviewContext } from "./live-report";
-import { readStoredPermission } from "./stored-nodes";
+import { readStoredPermission } from "../operations/reconcile/stored-outputs";
 import { describeVolume } from "../decide/workloads/losses";
 import { willBeReplaced } from "../decide/workloads/successors";
 import type { Departure } from "./departures";
@@ -83,7 +83,7 @@ export async function checkDelete(
         });
         const outputs = { ...approximateInputs, ...node, clusterId } as unknown as NodeOutputs;
         const isDead = livenessOf(node, cluster).livenessState === "dead";
-        const permission = isDead ? await readStoredPermission(deleted.kind, node.owner) : undefined;
+        const permission = isDead ? await readStoredPermission(run, deleted.kind, node.owner) : undefined;
         const { onUnreachable } = permission
             ? run.removalInputs({ ...outputs, onUnreachable: permission })
             : approximateInputs;

@@ -1,4 +1,5 @@
 /** Live preview (`PULUMI_MKE_PREVIEW=live`) of a node's removal, for both deletes and replacements. */
+import { adviceText } from "../basics/errors";
 import { shortList } from "../basics/text";
 import { refuseUnmanagedNodes } from "../decide/plans/initial-checks";
 import { predictCluster } from "../decide/plans/live-preview";
@@ -6,7 +7,7 @@ import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { livenessOf } from "../decide/state/dead-nodes";
 import { recordedControllers } from "../decide/state/recorded-nodes";
 import { refuseUnreachable } from "../decide/state/unreachable";
-import { type Facts, toMatrixSituation } from "../decide/tasks/facts";
+import { type Facts, toMatrixSituation, isHostSilent } from "../decide/tasks/facts";
 import type { DestroyClusterPlan, RemovalDecision } from "../decide/tasks/remove";
 import type { ClusterFacts } from "../model/cluster";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
@@ -56,6 +57,7 @@ export function removalSubject(host: string | undefined): string {
 export function checkRemoval(preview: LivePreviewContext, removal: PlannedRemoval): Promise<boolean> {
     const { run, earlierSteps, report } = preview;
     const { inputs, state, runsLast, isTentative } = removal;
+    const { failsOnObstacles } = optionsOf(inputs);
     const subject = removalSubject(inputs.host);
     const earlierChanges = earlierSteps.summarizeBefore(removal.clusterId, runsLast);
     let hostsJoiningFirst: readonly string[] = [];
@@ -70,39 +72,35 @@ export function checkRemoval(preview: LivePreviewContext, removal: PlannedRemova
             successors: [],
             ...conditionOf(facts, plan),
         }),
-        use: async (
-            { existingNodePlans, runChecks, facts: { host, nodeName, loginRejected } },
-            { isOnlyController, cluster: { kube } },
-        ) => {
-            const isSilent = state === undefined && host === undefined && loginRejected !== true;
-            if (isSilent && inputs.onUnreachable === "fail" && optionsOf(inputs).failsOnObstacles)
+        use: async ({ existingNodePlans, runChecks, facts: probed }, { isOnlyController, cluster: { kube } }) => {
+            const { host, nodeName } = probed;
+            const isSilent = state === undefined && isHostSilent(probed);
+            if (isSilent && inputs.onUnreachable === "fail" && failsOnObstacles)
                 report.warn(
                     `${subject} would be refused: the host is unreachable, unless its stored \`connection\` works or \`onUnreachable\` permits that`,
                 );
             // The dry run plans the removal on behalf of whichever resource owns the node on the host, and returns the
             // plan in `existingNodePlans`. Stop if the host has no node, or if the node belongs to another resource.
             if (existingNodePlans?.owner !== inputs.owner) return false;
-            const plan = existingNodePlans.remove;
+            const { facts, remove: plan } = existingNodePlans;
+            const removesServingNode = plan.kind === "remove" && isStillInService(facts, plan);
             const forecastContext = {
                 earlierSteps: earlierChanges.unpredictedResources,
                 runsLast,
                 isTentative,
                 isHostUnreachable: host === undefined,
+                hasCertainLosses: removal.hasCertainLosses === true,
+                areBudgetsFinal: failsOnObstacles && removesServingNode,
             };
-            const { facts } = existingNodePlans;
             const isExact = !isTentative || (removal.isPermissionKnown === true && facts.loginRejected !== true);
-            const blocker =
-                optionsOf(inputs).failsOnObstacles && isExact && refuseOverAbsentMachine(facts, plan, removal);
+            const blocker = failsOnObstacles && isExact && refuseOverAbsentMachine(facts, plan, removal);
             const blocked = isTentative ? subject : `the replacement of ${inputs.host}`;
             if (blocker) {
-                const advice = [blocker.advice, isTentative && host === undefined && OWN_CONNECTION_ADVICE]
-                    .filter(Boolean)
-                    .join(" ");
+                const advice = adviceText([blocker.advice, isTentative && host === undefined && OWN_CONNECTION_ADVICE]);
                 report.addRefusal(blocked, inputs.host, { ...blocker, advice }, { earlierSteps: [] });
             }
             // The successor's own checks need its machine, which this run may have to create.
-            if (runsLast && !isTentative && plan.kind === "remove" && isStillInService(facts, plan))
-                reportJoinObstacles(preview, facts, "replacement");
+            if (runsLast && !isTentative && removesServingNode) reportJoinObstacles(preview, facts, "replacement");
             // This is the only controller now, so the dry run plans to destroy the cluster. In the real run, other
             // controllers join first.
             if (isOnlyController && hostsJoiningFirst.length > 0)
@@ -114,28 +112,12 @@ export function checkRemoval(preview: LivePreviewContext, removal: PlannedRemova
                 const findings = await runChecks(plan);
                 const verdict = `${subject} ${findings.isUndecided === true ? "passes its other checks" : "is permitted"}`;
                 const description = [verdict, ...plan.notes].join("; ");
-                const isCertain =
-                    removal.hasCertainLosses === true && findings.failed[0]?.refusal.topic === "workloads";
-                const context = isCertain ? { ...forecastContext, isTentative: false } : forecastContext;
-                report.addFindings({ subject, host: inputs.host, description }, findings, context);
+                report.addFindings({ subject, host: inputs.host, description }, findings, forecastContext);
             }
             // A refusal may no longer apply in the real run, so check the drain then too, if the host is reachable.
             const willDrain = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;
-            // "v1" does not count on another resource of the run to relax a budget. No budget keeps a broken node.
-            const isFinal =
-                optionsOf(inputs).failsOnObstacles &&
-                plan.kind === "remove" &&
-                isStillInService(facts, plan) &&
-                (!isTentative || removal.hasCertainLosses === true);
-            const drainContext = isFinal
-                ? { ...forecastContext, runsLast: false, isTentative: false }
-                : forecastContext;
-            if (willDrain)
-                await report.checkDrain(
-                    kube,
-                    { nodeName, settings: removal.drain, isRemoval: true, inputs },
-                    drainContext,
-                );
+            const drain = { nodeName, settings: removal.drain, isRemoval: true, inputs };
+            if (willDrain) await report.checkDrain(kube, drain, forecastContext);
             return true;
         },
     });

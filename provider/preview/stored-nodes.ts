@@ -4,7 +4,7 @@
  */
 import type { StoredResource } from "../adapters/local/stack-state";
 import { normalizeAddress } from "../model/addresses";
-import type { NodeInputs, NodeKind } from "../model/inputs";
+import type { NodeKind } from "../model/inputs";
 import { parseOwner, buildNodeUrn } from "../model/owner";
 import { isObject } from "../model/raw-object";
 import type { Departure } from "./departures";
@@ -46,16 +46,6 @@ export async function readDepartureOutcomes(kind: NodeKind, knownOwner: string):
         const storedDrain = isObject(drain) && "enabled" in drain ? drain : undefined;
         return { outcome: resource.retainOnDelete ? "retained" : "erased", storedDrain };
     };
-}
-
-/** A node's stored `onUnreachable`. Undefined if it is secret, or if the state does not show the node. */
-export async function readStoredPermission(
-    kind: NodeKind,
-    owner: string,
-): Promise<NodeInputs["onUnreachable"] | undefined> {
-    const resources = await readStoredResources(parseOwner(owner).stack);
-    const value = resources.find(({ urn }) => urn === buildNodeUrn(owner, kind))?.outputs["onUnreachable"];
-    return value === "fail" || value === "remove-from-cluster" ? value : undefined;
 }
 
 /** Empty if the state cannot be read. */

@@ -76,6 +76,10 @@ export interface ForecastContext {
      * unnecessary once its unknown inputs are resolved. A refusal is then at most a warning.
      */
     readonly isTentative?: boolean;
+    /** What the removal would lose is certain, even if it `isTentative`. */
+    readonly hasCertainLosses?: boolean;
+    /** "v1" does not count on another resource of the run to relax a budget. No budget keeps a broken node. */
+    readonly areBudgetsFinal?: boolean;
     /** The resource's `cluster` input is unknown, and the stack's only known cluster was used instead. */
     readonly isClusterAssumed?: boolean;
     readonly isHostUnreachable?: boolean;
@@ -131,7 +135,7 @@ export function severityOf(refusal: Refusal, context: ForecastContext): Severity
     if (isHostUnreachable === true) return { level: "warning" };
     if (HOST_TOPICS.includes(topic)) return highestSeverity;
     // A dry run refuses only over losses that no joining node can prevent.
-    if (topic === "workloads") return highestSeverity;
+    if (topic === "workloads") return context.hasCertainLosses ? { level: "error" } : highestSeverity;
     if (runsLast === true) return unpredictable("deletes run last, after steps that may change this");
     if (earlierSteps.length > 0)
         return unpredictable(`it depends on the earlier changes to ${shortList(earlierSteps)}`);
@@ -144,12 +148,13 @@ export function severityOf(refusal: Refusal, context: ForecastContext): Severity
  * Decides whether a PodDisruptionBudget that blocks a drain fails the preview. All of these must hold:
  * - The drain would time out. `isPermanent` means that the budget forbids the eviction even if all pods are healthy.
  * - A failed drain aborts the operation: the input `drain.onFailure` is "fail".
- * - The drain is certain to happen, and does not run last, after steps that could change the budget.
+ * - The drain is certain to happen, and no step before it is expected to change the budget.
  */
 export function isDrainFatal(
     { isPermanent }: { readonly isPermanent: boolean },
     onFailure: "continue" | "fail" | undefined,
-    { runsLast, isTentative }: ForecastContext,
+    { runsLast, isTentative, hasCertainLosses = false, areBudgetsFinal }: ForecastContext,
 ): boolean {
-    return isPermanent && onFailure === "fail" && runsLast !== true && isTentative !== true;
+    const isCertain = areBudgetsFinal ? !isTentative || hasCertainLosses : !runsLast && !isTentative;
+    return isPermanent && onFailure === "fail" && isCertain;
 }

@@ -1,5 +1,6 @@
 import { readStackResources, type StoredResource } from "../../adapters/local/stack-state";
-import { stackOfOwner } from "../../model/owner";
+import type { NodeInputs, NodeKind } from "../../model/inputs";
+import { stackOfOwner, buildNodeUrn } from "../../model/owner";
 import type { RawObject } from "../../model/raw-object";
 import type { Run } from "../../run/run";
 
@@ -12,7 +13,24 @@ export async function readStoredOutputs(
     owner: string,
     clusterId: string | undefined,
 ): Promise<RawObject[] | undefined> {
+    return (await readState(run, owner))
+        ?.map(({ outputs }) => outputs)
+        .filter((outputs) => outputs["clusterId"] === clusterId);
+}
+
+/** A node's stored `onUnreachable`. Undefined if it is secret, or if the state does not show the node. */
+export async function readStoredPermission(
+    run: Run,
+    kind: NodeKind,
+    owner: string,
+): Promise<NodeInputs["onUnreachable"] | undefined> {
+    const resources = await readState(run, owner);
+    const value = resources?.find(({ urn }) => urn === buildNodeUrn(owner, kind))?.outputs["onUnreachable"];
+    return value === "fail" || value === "remove-from-cluster" ? value : undefined;
+}
+
+function readState(run: Run, owner: string): Promise<StoredResource[] | undefined> {
     const state = statesByRun.get(run) ?? readStackResources(stackOfOwner(owner));
     statesByRun.set(run, state);
-    return (await state)?.map(({ outputs }) => outputs).filter((outputs) => outputs["clusterId"] === clusterId);
+    return state;
 }
