@@ -2,7 +2,7 @@
  * Implements Pulumi's `check` for node resources. A `RawObject` is an untyped object of properties. In a preview, any value
  * may be `UNKNOWN`, the string that Pulumi sends for a value that is not known yet.
  */
-import { normalizeAddress } from "../model/addresses";
+import { isSameAddress } from "../model/addresses";
 import { messageOf } from "../basics/errors";
 import { omitUndefined } from "../basics/omit-undefined";
 import type { StoredInputs, NodeInputs, NodeKind } from "../model/inputs";
@@ -114,12 +114,8 @@ function dropConnectionHost(endpoint: RawObject): RawObject {
     const { host: connectionHost, ...connectionWithoutHost } = connection;
     const isKnown = host !== UNKNOWN && connectionHost !== UNKNOWN;
     const isDifferentHost =
-        typeof host !== "string" || typeof connectionHost !== "string" || !isSameHost(host, connectionHost);
+        typeof host !== "string" || typeof connectionHost !== "string" || !isSameAddress(host, connectionHost);
     return isKnown && isDifferentHost ? endpoint : { ...endpoint, connection: connectionWithoutHost };
-}
-
-function isSameHost(host: string, otherHost: string): boolean {
-    return normalizeAddress(host) === normalizeAddress(otherHost);
 }
 
 /**

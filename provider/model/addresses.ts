@@ -136,3 +136,7 @@ export function serverOfUrl(url = ""): HostPort | undefined {
     const { hostname, port } = new URL(url);
     return { host: normalizeAddress(hostname), port: Number(port || 443) };
 }
+
+export function isSameAddress(left: string, right: string): boolean {
+    return normalizeAddress(left) === normalizeAddress(right);
+}

@@ -20,8 +20,7 @@ export function normalizeFlags(flags: readonly string[]): string[] {
 
 /** Whether both lists are equivalent. Order matters only among repetitions of the same flag. */
 export function areFlagsEquivalent(before: readonly string[], after: readonly string[]): boolean {
-    const names = new Set([...flagNames(before), ...flagNames(after)]);
-    return [...names].every((name) => isDeepStrictEqual(allFlagValues(before, name), allFlagValues(after, name)));
+    return changedFlagNames(before, after).length === 0;
 }
 
 /** Splits `--name=value`. A bare `--name` has the value "true". */
@@ -100,4 +99,9 @@ export function kubeletLabels(labels: Readonly<Record<string, string>>): string[
     return Object.entries(labels)
         .filter(([key]) => !RESERVED_LABEL.test(key))
         .map(([key, value]) => `${key}=${value}`);
+}
+
+export function changedFlagNames(before: readonly string[], after: readonly string[]): string[] {
+    const names = [...new Set([...flagNames(before), ...flagNames(after)])];
+    return names.filter((name) => !isDeepStrictEqual(allFlagValues(before, name), allFlagValues(after, name)));
 }

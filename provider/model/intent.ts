@@ -10,7 +10,7 @@
 import { shellQuoteIfNeeded } from "../basics/shell";
 import { haveCommonAddress } from "./addresses";
 import { omitUndefined } from "../basics/omit-undefined";
-import { type RawObject, isObject, objectOrEmpty } from "./raw-object";
+import { type RawObject, isObject, objectOrEmpty, asString } from "./raw-object";
 import type { BootstrapTicket } from "./bootstrap";
 import type { CascadeLimit } from "./cascade";
 import type { NodeKind } from "./inputs";
@@ -130,10 +130,6 @@ export function parseIntent(value: unknown): NodeIntent {
         ticket: ticket && omitUndefined({ id: asString(ticket["id"]), urn: asString(ticket["urn"]) }),
         dependents: Array.isArray(raw.dependents) ? (raw.dependents as DeclaredDependent[]) : undefined,
     } satisfies { [Field in keyof Required<NodeIntent>]: NodeIntent[Field] | undefined });
-}
-
-function asString(value: unknown): string | undefined {
-    return typeof value === "string" ? value : undefined;
 }
 
 function asBoolean(value: unknown): boolean | undefined {

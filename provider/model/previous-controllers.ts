@@ -1,6 +1,6 @@
 import { omitUndefined } from "../basics/omit-undefined";
 import { findKeyInComponent, parseLifecycle } from "./intent";
-import { type RawObject, stringify } from "./raw-object";
+import { type RawObject, stringify, asNonEmptyString } from "./raw-object";
 
 /** What the stack's state records about a control plane. */
 export interface PreviousControllers {
@@ -19,10 +19,12 @@ export function selectPreviousControllers(
     const controllers = storedOutputs.filter(
         (outputs) => isControllerOf(component, outputs) && outputs["status"] !== "joining",
     );
-    const [clusterId, ...otherIds] = new Set(controllers.flatMap((outputs) => plainText(outputs["clusterId"]) ?? []));
+    const [clusterId, ...otherIds] = new Set(
+        controllers.flatMap((outputs) => asNonEmptyString(outputs["clusterId"]) ?? []),
+    );
     if (clusterId === undefined || otherIds.length > 0) return undefined;
     const hosts = controllers.flatMap(({ host, hostKey }) =>
-        typeof host === "string" ? { host, ...omitUndefined({ hostKey: plainText(hostKey) }) } : [],
+        typeof host === "string" ? { host, ...omitUndefined({ hostKey: asNonEmptyString(hostKey) }) } : [],
     );
     return { clusterId, hosts };
 }
@@ -32,8 +34,4 @@ function isControllerOf(component: string, { role, owner, host, nodeName, lifecy
     if (role === "worker" || token === undefined) return false;
     const node = { owner: stringify(owner), host: stringify(host), nodeName: stringify(nodeName) };
     return findKeyInComponent(component, { ...node, lifecycle: parseLifecycle(lifecycle) }) !== undefined;
-}
-
-function plainText(value: unknown): string | undefined {
-    return typeof value === "string" && value !== "" ? value : undefined;
 }

@@ -42,3 +42,21 @@ export function parseJsonObject(text: string | undefined): RawObject {
         return {};
     }
 }
+
+/** The nested object at `path`, or an empty one. */
+export function objectAt(value: unknown, ...path: readonly string[]): RawObject {
+    return path.reduce((parent, key) => objectOrEmpty(parent[key]), objectOrEmpty(value));
+}
+
+export function asArray(value: unknown): readonly unknown[] {
+    return Array.isArray(value) ? value : [];
+}
+
+export function asString(value: unknown): string | undefined {
+    return typeof value === "string" ? value : undefined;
+}
+
+/** An empty string counts as missing. */
+export function asNonEmptyString(value: unknown): string | undefined {
+    return value === "" ? undefined : asString(value);
+}

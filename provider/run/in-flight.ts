@@ -14,7 +14,7 @@ import { ConnectionError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { logThrottle } from "../basics/progress";
 import { shortList } from "../basics/text";
-import { addressesOf, isSameMachine, normalizeAddress, haveCommonAddress } from "../model/addresses";
+import { addressesOf, isSameMachine, normalizeAddress, haveCommonAddress, isSameAddress } from "../model/addresses";
 import type { HostFacts } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
 import type { KnownNode } from "../model/outputs";
@@ -90,7 +90,8 @@ export class InFlightOperations {
             other !== node && (!isController(other) || waitsForControllers);
         const dependentWorkers = [...this.actions.keys()].filter(
             ({ helper }) =>
-                helper !== undefined && (helper.clusterId === clusterId || isSameHost(helper.host, node.inputs.host)),
+                helper !== undefined &&
+                (helper.clusterId === clusterId || isSameAddress(helper.host, node.inputs.host)),
         );
         const names = [
             ...this.removalsIn(clusterId).filter(mustFinishFirst).map(nameOf),
@@ -132,7 +133,7 @@ export class InFlightOperations {
     }
 
     isRemovingController(host: string): boolean {
-        return this.controllersWithAction("remove").some(({ inputs }) => isSameHost(inputs.host, host));
+        return this.controllersWithAction("remove").some(({ inputs }) => isSameAddress(inputs.host, host));
     }
 
     /** The controllers among `hosts` whose removal has begun, and which may therefore have stopped serving. */
@@ -140,7 +141,7 @@ export class InFlightOperations {
         return this.controllersWithAction("remove")
             .filter(
                 ({ progress, inputs }) =>
-                    progress.hasStartedChanges && hosts.some((host) => isSameHost(host, inputs.host)),
+                    progress.hasStartedChanges && hosts.some((host) => isSameAddress(host, inputs.host)),
             )
             .map(({ inputs }) => inputs.host);
     }
@@ -278,8 +279,4 @@ function isController({ inputs }: TrackedNode): boolean {
 
 function nameOf({ state, inputs }: TrackedNode): string {
     return state.nodeName ?? inputs.host;
-}
-
-function isSameHost(left: string, right: string): boolean {
-    return normalizeAddress(left) === normalizeAddress(right);
 }

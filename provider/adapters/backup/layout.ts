@@ -1,7 +1,7 @@
 /** Repairs the paths and file owners of a backup that a user has unpacked and repacked. */
 import { posix } from "node:path";
 import { controllerReferencesIn } from "../k0s/file-references";
-import { objectOrEmpty } from "../../model/raw-object";
+import { objectOrEmpty, objectAt } from "../../model/raw-object";
 import type { TarEntry } from "./tar";
 
 export const SNAPSHOT_PATH = "etcd-snapshot.db";
@@ -66,7 +66,7 @@ export function withComponentOwner(entry: TarEntry, config: unknown): TarEntry {
     const referringField = controllerReferencesIn(config).find(({ path }) => path === entry.path)?.from ?? "spec.api";
     const component = COMPONENT_USERS.find(({ section }) => referringField.startsWith(section));
     if (component === undefined) return entry;
-    const { installConfig } = objectOrEmpty(objectOrEmpty(config)["spec"]);
+    const { installConfig } = objectAt(config, "spec");
     const { users } = objectOrEmpty(installConfig);
     const configuredUser = objectOrEmpty(users)[component.userField];
     const user = typeof configuredUser === "string" ? configuredUser : component.defaultUser;

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { type RawObject, objectOrEmpty } from "../../model/raw-object";
+import { type RawObject, objectOrEmpty, asNonEmptyString, objectAt } from "../../model/raw-object";
 import { PORTS } from "./paths";
 import type { HostPort } from "../../model/addresses";
 
@@ -76,11 +76,7 @@ function readApiSettings(config: unknown): ApiSettings {
 }
 
 function specOf(config: unknown): RawObject {
-    return objectOrEmpty(objectOrEmpty(config)["spec"]);
-}
-
-function asNonEmptyString(value: unknown): string | undefined {
-    return typeof value === "string" && value !== "" ? value : undefined;
+    return objectAt(config, "spec");
 }
 
 /** Accepts the forms `name`, `name:8443`, `10.0.0.1:8443`, `[fd00::1]:8443` and `fd00::1`. */

@@ -19,7 +19,7 @@ import {
     withReplacedValues,
 } from "../../model/config-edit";
 import { listFields, readField, withField } from "../../model/config-fields";
-import { isObject, type RawObject, objectOrEmpty } from "../../model/raw-object";
+import { isObject, type RawObject, objectOrEmpty, objectAt } from "../../model/raw-object";
 import { listFormerAddresses, readFormerAddresses, withFormerAddresses } from "./former-addresses";
 import { lacksUnicastPeer, stripHostSettings } from "./host-specific-config";
 import { readNodeLocalBalancer } from "./network";
@@ -170,9 +170,9 @@ export function withoutConflictingBalancer(edit: ConfigEdit, config: RawObject):
  */
 export function inheritableConfig(fileConfig: unknown, effectiveConfig: unknown): unknown {
     if (!isObject(fileConfig)) return effectiveConfig;
-    const { api, storage } = objectOrEmpty(objectOrEmpty(effectiveConfig)["spec"]);
+    const { api, storage } = objectAt(effectiveConfig, "spec");
     const { address, port, k0sApiPort, externalAddress } = objectOrEmpty(api);
-    const { peerAddress } = objectOrEmpty(objectOrEmpty(storage)["etcd"]);
+    const { peerAddress } = objectAt(storage, "etcd");
     return deepMerge(
         {
             spec: {

@@ -1,8 +1,8 @@
 /** Encryption at rest, as kube-apiserver configures and stores it. */
-import { objectOrEmpty, stringify } from "../../model/raw-object";
+import { objectOrEmpty, stringify, asArray } from "../../model/raw-object";
 import { type EncryptionKey, type EncryptionKeys, IDENTITY_PROVIDER } from "../../model/encryption";
 import { referencesIn } from "./file-references";
-import { parseK0sYaml } from "./yaml";
+import { tryParseK0sYaml } from "./yaml";
 
 /** The path of the EncryptionConfiguration file that a k0s.yaml refers to. */
 export function findEncryptionConfigPath(config: unknown): string | undefined {
@@ -12,7 +12,9 @@ export function findEncryptionConfigPath(config: unknown): string | undefined {
 /** Empty if the text is not an EncryptionConfiguration. */
 export function parseEncryptionKeys(text: string): EncryptionKeys {
     const keys = new Map<string, EncryptionKey[]>();
-    for (const { resources, providers } of asArray(objectOrEmpty(tryParseYaml(text))["resources"]).map(objectOrEmpty))
+    for (const { resources, providers } of asArray(objectOrEmpty(tryParseK0sYaml(text))["resources"]).map(
+        objectOrEmpty,
+    ))
         for (const resource of asArray(resources).map(stringify))
             keys.set(resource, [...(keys.get(resource) ?? []), ...asArray(providers).flatMap(parseProviderKeys)]);
     return keys;
@@ -36,17 +38,4 @@ function parseProviderKeys(provider: unknown): EncryptionKey[] {
             .map(objectOrEmpty)
             .map((key) => ({ name: `${type}:${stringify(key["name"])}`, secret: stringify(key["secret"]) }));
     });
-}
-
-/** Discards a parse error, because its message would quote the encryption keys. */
-function tryParseYaml(text: string): unknown {
-    try {
-        return parseK0sYaml(text);
-    } catch {
-        return undefined;
-    }
-}
-
-function asArray(value: unknown): unknown[] {
-    return Array.isArray(value) ? value : [];
 }

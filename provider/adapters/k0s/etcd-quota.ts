@@ -1,4 +1,4 @@
-import { objectOrEmpty } from "../../model/raw-object";
+import { objectOrEmpty, objectAt } from "../../model/raw-object";
 import { parseRawArgs } from "../../model/raw-args";
 
 const QUOTA_FLAG = "quota-backend-bytes";
@@ -9,9 +9,7 @@ const DEFAULT_QUOTA = 2 * 1024 ** 3;
  * the quota.
  */
 export function etcdQuotaOf(config: unknown): number {
-    const { extraArgs, rawArgs } = objectOrEmpty(
-        objectOrEmpty(objectOrEmpty(objectOrEmpty(config)["spec"])["storage"])["etcd"],
-    );
+    const { extraArgs, rawArgs } = objectAt(config, "spec", "storage", "etcd");
     const quotaArgs = parseRawArgs(rawArgs).filter(({ name }) => name === QUOTA_FLAG);
     const quota = Number(quotaArgs.at(-1)?.value ?? objectOrEmpty(extraArgs)[QUOTA_FLAG]) || DEFAULT_QUOTA;
     return quota < 0 ? Infinity : quota;

@@ -6,7 +6,7 @@
 import { isIP } from "node:net";
 import { DNS_NAME, normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import { annotationPath, withField } from "../../model/config-fields";
-import { type RawObject, objectOrEmpty, stringify } from "../../model/raw-object";
+import { type RawObject, stringify, objectAt } from "../../model/raw-object";
 
 const ANNOTATION = "pulumi-mke/host-sans";
 /** k0s includes these names in every API server certificate. */
@@ -24,12 +24,12 @@ export function extraSansFor(name: string, addresses: readonly string[]): string
 }
 
 export function readSans(config: unknown): string[] {
-    const { sans } = objectOrEmpty(objectOrEmpty(objectOrEmpty(config)["spec"])["api"]);
+    const { sans } = objectAt(config, "spec", "api");
     return Array.isArray(sans) ? sans.map(stringify) : [];
 }
 
 export function readHostSans(config: RawObject): string[] {
-    const annotation = objectOrEmpty(objectOrEmpty(config["metadata"])["annotations"])[ANNOTATION];
+    const annotation = objectAt(config["metadata"], "annotations")[ANNOTATION];
     return typeof annotation === "string" ? readSans(config).filter((san) => annotation.split(",").includes(san)) : [];
 }
 

@@ -1,5 +1,5 @@
 import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
-import { isObject, objectOrEmpty, stringify } from "../../model/raw-object";
+import { isObject, objectOrEmpty, stringify, objectAt } from "../../model/raw-object";
 import { parseRawArgs, replaceRawArgValue } from "../../model/raw-args";
 
 type MutableTree = Record<string, unknown>;
@@ -32,9 +32,7 @@ export function stripHostSettings(
 
 /** The custom data directories that etcd's arguments set, sorted. k0s's default directory is not included. */
 export function findEtcdDirectories(config: unknown, flags: readonly string[] = ["data-dir", "wal-dir"]): string[] {
-    const { extraArgs, rawArgs } = objectOrEmpty(
-        objectOrEmpty(objectOrEmpty(objectOrEmpty(config)["spec"])["storage"])["etcd"],
-    );
+    const { extraArgs, rawArgs } = objectAt(config, "spec", "storage", "etcd");
     const args = [
         ...Object.entries(objectOrEmpty(extraArgs)),
         ...parseRawArgs(rawArgs).map(({ name, value }) => [name, value] as const),
@@ -45,7 +43,7 @@ export function findEtcdDirectories(config: unknown, flags: readonly string[] = 
 
 /** True if keepalived uses unicast and does not list this address. */
 export function lacksUnicastPeer(config: unknown, address: string): boolean {
-    return unicastInstances(objectOrEmpty(objectOrEmpty(config)["spec"])["network"]).some(
+    return unicastInstances(objectAt(config, "spec")["network"]).some(
         (instance) => !haveCommonAddress(unicastAddresses(instance), [address]),
     );
 }
@@ -133,7 +131,7 @@ function unicastAddresses(instance: MutableTree): string[] {
 
 /** The VRRP instances that use unicast. */
 function unicastInstances(network: unknown): MutableTree[] {
-    const { keepalived } = objectOrEmpty(objectOrEmpty(network)["controlPlaneLoadBalancing"]);
+    const { keepalived } = objectAt(network, "controlPlaneLoadBalancing");
     const { vrrpInstances } = objectOrEmpty(keepalived);
     if (!Array.isArray(vrrpInstances)) return [];
     return vrrpInstances.filter(isObject).filter((instance) => peersOf(instance).length > 0);

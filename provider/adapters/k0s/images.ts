@@ -1,16 +1,15 @@
 import { listDisabledComponents } from "../../model/flags";
 import type { ImageSettings } from "../../model/images";
-import { objectOrEmpty } from "../../model/raw-object";
+import { objectOrEmpty, objectAt } from "../../model/raw-object";
 
 /** Reads the image settings from a controller's k0s.yaml and service arguments. */
 export function imageSettingsOf(config: unknown, args: readonly string[]): ImageSettings {
-    const { images, network } = objectOrEmpty(objectOrEmpty(config)["spec"]);
+    const { images, network } = objectAt(config, "spec");
     const disabledComponents = listDisabledComponents(args);
     return {
         neverPulls: objectOrEmpty(images)["default_pull_policy"] === "Never",
         runsKubeProxy:
-            !disabledComponents.includes("kube-proxy") &&
-            objectOrEmpty(objectOrEmpty(network)["kubeProxy"])["disabled"] !== true,
+            !disabledComponents.includes("kube-proxy") && objectAt(network, "kubeProxy")["disabled"] !== true,
         pinnedVersions: Object.fromEntries(findPinnedVersions(images, [])),
     };
 }

@@ -1,6 +1,6 @@
 import { listDisabledComponents } from "../../model/flags";
 import type { ControlPlaneAccess } from "../../model/network";
-import { type RawObject, objectOrEmpty } from "../../model/raw-object";
+import { type RawObject, objectOrEmpty, objectAt } from "../../model/raw-object";
 import { apiServerOf, splitHostPort } from "./api-address";
 
 const KONNECTIVITY_AGENT_PORT = 8132;
@@ -22,8 +22,8 @@ export function controlPlaneAccessOf(
     controllerAddress: string,
 ): ControlPlaneAccess {
     const disabledComponents = listDisabledComponents(args);
-    const { kubeProxy } = readSpecSection(clusterWide, "network");
-    const { agentPort, externalAddress } = readSpecSection(clusterWide, "konnectivity");
+    const { kubeProxy } = objectAt(clusterWide, "spec", "network");
+    const { agentPort, externalAddress } = objectAt(clusterWide, "spec", "konnectivity");
     const port = typeof agentPort === "number" ? agentPort : KONNECTIVITY_AGENT_PORT;
     const api = {
         host: apiServerOf(node, controllerAddress).host,
@@ -43,28 +43,24 @@ export function controlPlaneAccessOf(
 }
 
 export function readNodeLocalBalancer(config: unknown): RawObject {
-    return objectOrEmpty(readSpecSection(config, "network")["nodeLocalLoadBalancing"]);
+    return objectOrEmpty(objectAt(config, "spec", "network")["nodeLocalLoadBalancing"]);
 }
 
 /** True if node-local load balancing is enabled and uses k0s's own Envoy image. */
 export function usesStockEnvoy(config: unknown): boolean {
     const { enabled, type, envoyProxy } = readNodeLocalBalancer(config);
-    const { image } = objectOrEmpty(objectOrEmpty(envoyProxy)["image"]);
+    const { image } = objectAt(envoyProxy, "image");
     const isStock = typeof image !== "string" || image.includes("k0sproject/envoy");
     return enabled === true && type !== "Traefik" && isStock;
 }
 
 /** Virtual IPs of control plane load balancing, without their prefix lengths. */
 export function virtualAddressesOf(config: unknown): string[] {
-    const { enabled, keepalived } = objectOrEmpty(readSpecSection(config, "network")["controlPlaneLoadBalancing"]);
+    const { enabled, keepalived } = objectOrEmpty(objectAt(config, "spec", "network")["controlPlaneLoadBalancing"]);
     if (enabled !== true) return [];
     return [objectOrEmpty(keepalived)["vrrpInstances"]]
         .flat()
         .flatMap((instance) => objectOrEmpty(instance)["virtualIPs"])
         .filter((address) => typeof address === "string")
         .map((address) => address.replace(/\/\d+$/, ""));
-}
-
-function readSpecSection(config: unknown, name: string): RawObject {
-    return objectOrEmpty(objectOrEmpty(objectOrEmpty(config)["spec"])[name]);
 }

@@ -1,6 +1,6 @@
 /** kube-router's CNI configuration. */
 import { isCidr } from "../../model/pod-network";
-import { type RawObject, objectOrEmpty } from "../../model/raw-object";
+import { objectOrEmpty, asArray, parseJsonObject } from "../../model/raw-object";
 
 export interface RouterConfig {
     /** The network's name. The `host-local` IPAM plugin keeps its allocations in a directory of this name. */
@@ -16,7 +16,7 @@ export interface RouterConfig {
  * kube-router is still writing it.
  */
 export function parseRouterConfig(text: string): RouterConfig | undefined {
-    const config = parseJsonOrEmpty(text);
+    const config = parseJsonObject(text);
     const { name } = config;
     const plugins = asArray(config["plugins"]).map(objectOrEmpty);
     const bridge = plugins.find(({ type }) => type === "bridge");
@@ -42,18 +42,6 @@ export function parseRouterConfig(text: string): RouterConfig | undefined {
             });
         },
     };
-}
-
-function parseJsonOrEmpty(text: string): RawObject {
-    try {
-        return objectOrEmpty(JSON.parse(text));
-    } catch {
-        return {};
-    }
-}
-
-function asArray(value: unknown): readonly unknown[] {
-    return Array.isArray(value) ? value : [];
 }
 
 function subnetOf(range: unknown): string {

@@ -53,3 +53,12 @@ export function rewriteK0sYaml(text: string, config: RawObject): string {
     }
     return stringifyK0sYaml(config);
 }
+
+/** Returns undefined for invalid YAML. The parser's error is dropped, because it may quote secrets. */
+export function tryParseK0sYaml(content: string): unknown {
+    try {
+        return parseK0sYaml(content);
+    } catch {
+        return undefined;
+    }
+}

@@ -161,9 +161,7 @@ class KubeClient implements Kube {
     }
 
     async node(name: string): Promise<NodeObject | undefined> {
-        return this.requester.find(async ({ get }) =>
-            parseNode(JSON.parse(await get(`${NODES_PATH}/${encodeURIComponent(name)}`))),
-        );
+        return this.requester.findRaw(`${NODES_PATH}/${encodeURIComponent(name)}`, parseNode);
     }
 
     async deleteNode(name: string, uid: string): Promise<void> {
@@ -242,7 +240,7 @@ class KubeClient implements Kube {
     }
 
     async dynamicConfig(): Promise<unknown> {
-        return this.requester.find<unknown>(async ({ get }) => JSON.parse(await get(DYNAMIC_CONFIG_PATH)) as unknown);
+        return this.requester.findRaw(DYNAMIC_CONFIG_PATH, (json) => json);
     }
 
     async replaceDynamicConfig(body: RawObject): Promise<void> {

@@ -103,7 +103,7 @@ export function parseChartRollout(json: unknown): SystemRollout {
 
 export async function readClusterDns(requester: KubeRequester): Promise<ClusterDns | undefined> {
     const read = (path: string): Promise<JsonReader | undefined> =>
-        requester.find(async ({ get }) => JsonReader.of(JSON.parse(await get(`/api/v1/${NAMESPACE_PATH}/${path}`))));
+        requester.findRaw(`/api/v1/${NAMESPACE_PATH}/${path}`, (json) => JsonReader.of(json));
     const address = (await read("services/kube-dns"))?.object("spec").string("clusterIP");
     if (address === undefined) return undefined;
     return { address, configVersion: (await read("configmaps/coredns"))?.object("metadata").string("resourceVersion") };

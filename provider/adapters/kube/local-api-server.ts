@@ -2,7 +2,7 @@ import type { Deadline } from "../../basics/deadline";
 import type { HostView } from "../host";
 import { parseRawArgs } from "../../model/raw-args";
 import { parseK0sYaml } from "../k0s/yaml";
-import { isObject, objectOrEmpty } from "../../model/raw-object";
+import { isObject, objectOrEmpty, objectAt } from "../../model/raw-object";
 
 /** An API server's address, as seen from the SSH host. */
 export interface ApiServerAddress {
@@ -29,9 +29,7 @@ export function resolveLocalApiServer(
     nodeConfig: unknown,
     adminConfServer: ApiServerAddress | undefined,
 ): ApiServerAddress {
-    const { address, port, onlyBindToAddress, extraArgs, rawArgs } = objectOrEmpty(
-        objectOrEmpty(objectOrEmpty(nodeConfig)["spec"])["api"],
-    );
+    const { address, port, onlyBindToAddress, extraArgs, rawArgs } = objectAt(nodeConfig, "spec", "api");
     const exclusiveAddress = onlyBindToAddress === true && typeof address === "string" ? address : undefined;
     // admin.conf is only a fallback, because it does not reflect a `--bind-address` flag that the user passes to
     // kube-apiserver. k0s writes the bind address there only with `onlyBindToAddress` (api.go, 1.36.3).

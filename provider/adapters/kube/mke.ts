@@ -11,7 +11,7 @@ import type {
     AutopilotPlanObject,
     WorkloadObject,
 } from "../../model/mke";
-import { type RawObject, objectOrEmpty } from "../../model/raw-object";
+import { type RawObject, objectOrEmpty, asNonEmptyString, objectAt } from "../../model/raw-object";
 import { type KubeRequester, type CustomKind, ignoringStatuses } from "./requester";
 import { KubeError } from "./errors";
 import { JsonReader } from "./json-reader";
@@ -250,17 +250,12 @@ function parseConditions(status: RawObject): ConditionObject[] {
 }
 
 function statusOf(json: unknown): RawObject {
-    return objectOrEmpty(objectOrEmpty(json)["status"]);
+    return objectAt(json, "status");
 }
 
 function readArrayField(tree: RawObject, name: string): readonly unknown[] | undefined {
     const list = tree[name];
     return Array.isArray(list) ? list : undefined;
-}
-
-/** An empty string counts as missing. */
-function asNonEmptyString(value: unknown): string | undefined {
-    return typeof value === "string" && value !== "" ? value : undefined;
 }
 
 function asNumber(value: unknown): number | undefined {

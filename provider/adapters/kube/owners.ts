@@ -89,7 +89,7 @@ export class OwnerClient {
     }
 
     private read(path: string): Promise<JsonReader | undefined> {
-        return this.requester.find(async ({ get }) => JsonReader.of(JSON.parse(await get(path))));
+        return this.requester.findRaw(path, (json) => JsonReader.of(json));
     }
 }
 

@@ -68,6 +68,11 @@ export class KubeRequester {
         return ignoringStatuses([NOT_FOUND], this.request(call));
     }
 
+    /** Like `find`, but skips client-node's models. */
+    findRaw<T>(path: string, parse: (json: unknown) => T): Promise<T | undefined> {
+        return this.find(async ({ get }) => parse(JSON.parse(await get(path))));
+    }
+
     /** Returns false if the preconditions fail. A missing object counts as deleted. */
     async remove(call: (apis: Apis) => Promise<unknown>): Promise<boolean> {
         const removal = this.find(call).then(() => true);

@@ -35,7 +35,7 @@ export class StorageClient implements KubeStorage {
     }
 
     claim({ namespace, name }: ObjectName): Promise<Claim | undefined> {
-        return this.find(`${claimsPath(namespace)}/${encodeURIComponent(name)}`, parseClaim);
+        return this.requester.findRaw(`${claimsPath(namespace)}/${encodeURIComponent(name)}`, parseClaim);
     }
 
     async deleteClaim({ namespace, name, uid }: ObjectName & { readonly uid: string }): Promise<void> {
@@ -56,7 +56,7 @@ export class StorageClient implements KubeStorage {
     }
 
     volume(name: string): ReturnType<KubeStorage["volume"]> {
-        return this.find(volumePath(name), (json) => ({ ...parseVolume(json), raw: json as RawObject }));
+        return this.requester.findRaw(volumePath(name), (json) => ({ ...parseVolume(json), raw: json as RawObject }));
     }
 
     async createVolume(manifest: RawObject): Promise<void> {
@@ -64,7 +64,7 @@ export class StorageClient implements KubeStorage {
     }
 
     async deleteVolumeObject(name: string): Promise<void> {
-        const uid = await this.find(volumePath(name), (json) =>
+        const uid = await this.requester.findRaw(volumePath(name), (json) =>
             JsonReader.of(json).object("metadata").requiredString("uid"),
         );
         if (uid === undefined) return;
@@ -78,11 +78,7 @@ export class StorageClient implements KubeStorage {
 
     provisionerOf(storageClass: string): Promise<string | undefined> {
         const path = `/apis/storage.k8s.io/v1/storageclasses/${encodeURIComponent(storageClass)}`;
-        return this.find(path, (json) => JsonReader.of(json).requiredString("provisioner"));
-    }
-
-    private find<T>(path: string, parse: (json: unknown) => T): Promise<T | undefined> {
-        return this.requester.find(async ({ get }) => parse(JSON.parse(await get(path))));
+        return this.requester.findRaw(path, (json) => JsonReader.of(json).requiredString("provisioner"));
     }
 
     private async patch(path: string, change: RawObject): Promise<void> {

@@ -1,4 +1,4 @@
-import { type RawObject, objectOrEmpty } from "../../model/raw-object";
+import { objectOrEmpty, parseJsonObject } from "../../model/raw-object";
 import { registryOf } from "./reference";
 
 export interface RegistryCredentials {
@@ -19,12 +19,4 @@ export function findRegistryCredentials(dockerConfig: string, registry: string):
     const pair = Buffer.from(typeof auth === "string" ? auth : "", "base64").toString("utf8");
     const colon = pair.indexOf(":");
     return colon < 0 ? undefined : { username: pair.slice(0, colon), password: pair.slice(colon + 1) };
-}
-
-function parseJsonObject(text: string): RawObject {
-    try {
-        return objectOrEmpty(JSON.parse(text));
-    } catch {
-        return {};
-    }
 }

@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import { PassThrough, type Readable } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
 import { messageOf, RefusedError } from "../../basics/errors";
-import { type RawObject, objectOrEmpty } from "../../model/raw-object";
+import { type RawObject, objectOrEmpty, asString } from "../../model/raw-object";
 import { extractFile } from "./archive";
 import type { Registry } from "./client";
 import type { ArtifactReference } from "./reference";
@@ -51,10 +51,6 @@ export async function findK0sLayer(
 function listDescriptors(manifest: RawObject, name: "manifests" | "layers"): readonly RawObject[] {
     const list = manifest[name];
     return Array.isArray(list) ? list.map(objectOrEmpty) : [];
-}
-
-function asString(value: unknown): string | undefined {
-    return typeof value === "string" ? value : undefined;
 }
 
 /** Digest of the manifest for linux on that architecture. */

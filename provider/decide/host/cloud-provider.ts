@@ -1,4 +1,4 @@
-import { splitFlag } from "../../model/flags";
+import { splitFlag, isFlagEnabled } from "../../model/flags";
 import type { Role } from "../../model/inputs";
 
 /**
@@ -36,10 +36,6 @@ export function cloudProviderFlags({ isEnabledInMke, helperArgs, role, installFl
     if (runsControlPlane && isFlagEnabled(helperArgs, "--enable-k0s-cloud-provider"))
         flags.push(...helperArgs.filter((arg) => K0S_PROVIDER_FLAGS.includes(flagNameOf(arg))));
     return flags.filter((flag) => !isSetByUser(flagNameOf(flag)));
-}
-
-function isFlagEnabled(args: readonly string[], name: string): boolean {
-    return args.map(splitFlag).some((flag) => flag.name === name && flag.value === "true");
 }
 
 function flagNameOf(flag: string): string {

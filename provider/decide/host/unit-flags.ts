@@ -1,7 +1,7 @@
 /** Edits the command line of an installed k0s service (the "unit") when `installFlags` or `taints` changes. */
 import { isDeepStrictEqual } from "node:util";
 import type { NodeSettings } from "../../model/host";
-import { flagNames, splitFlag, allFlagValues, KUBELET_EXTRA_ARGS } from "../../model/flags";
+import { flagNames, splitFlag, allFlagValues, KUBELET_EXTRA_ARGS, changedFlagNames } from "../../model/flags";
 
 /** The settings that appear in the k0s service's command line. */
 export type UnitSettings = Pick<NodeSettings, "installFlags" | "taints" | "labels">;
@@ -124,9 +124,4 @@ function mergeListFlag(
     if (isDeepStrictEqual(result, currentEntries)) return args;
     if (result.length === 0) return withoutFlag(args, name);
     return setFlagValues(args, name, [result.join(separator)]);
-}
-
-function changedFlagNames(before: readonly string[], after: readonly string[]): string[] {
-    const names = [...new Set([...flagNames(before), ...flagNames(after)])];
-    return names.filter((name) => !isDeepStrictEqual(allFlagValues(before, name), allFlagValues(after, name)));
 }

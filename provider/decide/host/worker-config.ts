@@ -1,5 +1,5 @@
 /** What a node's k0s version and flags require of the cluster's worker ConfigMaps. */
-import { objectOrEmpty } from "../../model/raw-object";
+import { objectOrEmpty, objectAt } from "../../model/raw-object";
 import { lastFlagValue } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
@@ -47,7 +47,7 @@ export function futureCgroupV1Problems(
 ): string[] {
     if (role === "controller" || !needsCgroupV1Profile(host, installFlags, version)) return [];
     const profile = workerProfileOf(installFlags);
-    const { workerProfiles } = objectOrEmpty(objectOrEmpty(k0sConfig)["spec"]);
+    const { workerProfiles } = objectAt(k0sConfig, "spec");
     const allowsCgroupV1 = (Array.isArray(workerProfiles) ? workerProfiles : [])
         .map(objectOrEmpty)
         .some(({ name, values }) => name === profile && objectOrEmpty(values)["failCgroupV1"] === false);

@@ -1,6 +1,6 @@
 import { notesForJoiner } from "../../adapters/k0s/config";
 import { findEtcdDirectories } from "../../adapters/k0s/host-specific-config";
-import { objectOrEmpty } from "../../model/raw-object";
+import { objectOrEmpty, asString, objectAt } from "../../model/raw-object";
 import type { Deadline } from "../../basics/deadline";
 import { peerNetworkNotes } from "../../decide/host/peer-network";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
@@ -76,14 +76,14 @@ export function logEtcdLeftovers({ cluster, log }: Pick<HostOperation, "cluster"
  */
 export function logConfigurationNotes(operation: HostOperation): void {
     const { cluster, clusterFacts, hostFacts, peerAddress, log } = operation;
-    const { api, storage } = objectOrEmpty(objectOrEmpty(cluster.config)["spec"]);
+    const { api, storage } = objectAt(cluster.config, "spec");
     const networks = {
         addresses: hostFacts.addresses,
         chosenAddress: peerAddress,
         peers: clusterFacts.members.flatMap(({ peerHosts }) => peerHosts),
         helper: {
             api: asString(objectOrEmpty(api)["address"]),
-            peer: asString(objectOrEmpty(objectOrEmpty(storage)["etcd"])["peerAddress"]),
+            peer: asString(objectAt(storage, "etcd")["peerAddress"]),
         },
     };
     const notes = [...notesForJoiner(cluster.config, { address: peerAddress }), ...peerNetworkNotes(networks)];
@@ -92,7 +92,7 @@ export function logConfigurationNotes(operation: HostOperation): void {
 
 /** Reports a missing image bundle. With `default_pull_policy: Never`, the Node cannot become Ready without one. */
 export async function logMissingImageBundle({ cluster, target, inputs, log }: HostOperation): Promise<void> {
-    const { images } = objectOrEmpty(objectOrEmpty(cluster.config)["spec"]);
+    const { images } = objectAt(cluster.config, "spec");
     if (inputs.role === "controller" || objectOrEmpty(images)["default_pull_policy"] !== "Never") return;
     const directory = `${inputs.dataDir}/images`;
     // This check runs before `files` are copied.
@@ -102,8 +102,4 @@ export async function logMissingImageBundle({ cluster, target, inputs, log }: Ho
         `the cluster pulls no images (default_pull_policy: Never), and ${directory} is empty: copy the airgap image bundle there`,
         "quiet",
     );
-}
-
-function asString(address: unknown): string | undefined {
-    return typeof address === "string" ? address : undefined;
 }

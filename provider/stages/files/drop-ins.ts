@@ -14,6 +14,7 @@ import {
     runsContainerd,
     unmanagedDropInsOf,
 } from "../../decide/host/drop-ins";
+import { installedVersion } from "../../decide/plans/plan-upgrade";
 import { k0sUnitOf } from "../../decide/state/scenario";
 import type { HostFacts } from "../../model/host";
 import type { HostFile, NodeInputs } from "../../model/inputs";
@@ -153,13 +154,9 @@ function readerOf(
     { version, flags }: NextK0s = {},
 ): DropInReader {
     return {
-        version: version ?? installedVersion(hostFacts),
+        version: version ?? installedVersion(hostFacts) ?? "",
         flags: flags ?? [...(k0sUnitOf(hostFacts)?.args ?? []), ...inputs.installFlags],
     };
-}
-
-function installedVersion({ status, binary }: HostFacts): string {
-    return status.state === "responding" ? status.version : (binary?.version ?? "");
 }
 
 interface InvalidDropIn extends DropInProblem {

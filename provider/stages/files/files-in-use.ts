@@ -10,7 +10,7 @@ import {
     isCreatedByK0s,
     referencesIn,
 } from "../../adapters/k0s/file-references";
-import { parseK0sYaml } from "../../adapters/k0s/yaml";
+import { tryParseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Deadline } from "../../basics/deadline";
 import { referencesInFlags } from "../../decide/host/reset-files";
 import { workerProfileOf } from "../../decide/host/worker-config";
@@ -205,16 +205,7 @@ async function readConfig(
     const args = hostFacts.units.controller?.args;
     const path = args && (lastFlagValue(args, "--config") ?? CONFIG_PATH);
     const content = config?.content ?? (path && (await target.readFile(path, deadline))?.toString("utf8"));
-    return content === undefined ? undefined : tryParseYaml(content);
-}
-
-/** Returns undefined for invalid YAML. The parser's error is dropped, because it may quote secrets. */
-function tryParseYaml(content: string): unknown {
-    try {
-        return parseK0sYaml(content);
-    } catch {
-        return undefined;
-    }
+    return content === undefined ? undefined : tryParseK0sYaml(content);
 }
 
 function describeReferences(references: readonly Reference[]): string {

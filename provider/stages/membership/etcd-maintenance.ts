@@ -16,6 +16,7 @@ import {
 } from "../files/copy-files";
 import { refuseUnknownOwners } from "../files/owners";
 import { recordCreatedItems, getCreatedItems } from "../record-operation";
+import { isDropInDirectory } from "../service/environment";
 import { nothingToDo, onlyIf, stage, action } from "../stage";
 import { commandDeadline } from "../timing";
 
@@ -203,8 +204,4 @@ function isUnit(path: string): boolean {
 
 function belongsToUnit(path: string, unit: string): boolean {
     return path.endsWith(`/${unit}`) || path.includes(`/${unit}.d/`);
-}
-
-function isDropInDirectory(path: string): boolean {
-    return path.endsWith(".service.d");
 }

@@ -89,6 +89,6 @@ function isManagedFile(path: string, previousFiles: readonly FileContent[]): boo
     return path === ENVIRONMENT_PATH || previousFiles.some((file) => file.path === path && file.content === undefined);
 }
 
-function isDropInDirectory(directory: string): boolean {
+export function isDropInDirectory(directory: string): boolean {
     return directory.endsWith(".service.d");
 }
