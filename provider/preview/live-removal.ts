@@ -96,7 +96,10 @@ export function checkRemoval(preview: LivePreviewContext, removal: PlannedRemova
             const blocker = failsOnObstacles && isExact && refuseOverAbsentMachine(facts, plan, removal);
             const blocked = isTentative ? subject : `the replacement of ${inputs.host}`;
             if (blocker) {
-                const advice = adviceText([blocker.advice, isTentative && host === undefined && OWN_CONNECTION_ADVICE]);
+                const advice = adviceText([
+                    blocker.advice,
+                    isTentative && host === undefined ? OWN_CONNECTION_ADVICE : undefined,
+                ]);
                 report.addRefusal(blocked, inputs.host, { ...blocker, advice }, { earlierSteps: [] });
             }
             // The successor's own checks need its machine, which this run may have to create.
