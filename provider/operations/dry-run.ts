@@ -33,7 +33,8 @@ import { addController } from "../pipelines/add-controller";
 import { addNode } from "../pipelines/add-node";
 import { addWorker } from "../pipelines/add-worker";
 import { rehearseJoin } from "../pipelines/join-checks";
-import { dryRunUpdate } from "../pipelines/update-checks";
+import { dryRunChecks } from "../pipelines/checks";
+import { dryRunUpdate, UNKNOWN_ADDRESS_CHECK } from "../pipelines/update-checks";
 import { removeLastController } from "../pipelines/destroy-cluster";
 import { runOn, pipeline, step, type Steps } from "../pipelines/pipeline";
 import { NO_OTHER_HOSTS, prepareUpgrade } from "../pipelines/prepare-upgrade";
@@ -105,6 +106,19 @@ export interface DryRunOptions<T> {
  */
 export function dryRun(run: Run, inputs: NodeInputs, state: KnownNode | undefined): Promise<DryRun> {
     return withDryRun(run, inputs, state, { use: withCheckResults });
+}
+
+/** Checks the unknown external address of a successor's `inputs`, through the node that it replaces. */
+export function dryRunUnknownAddress(
+    run: Run,
+    old: NodeInputs,
+    state: KnownNode,
+    inputs: NodeInputs,
+): Promise<Findings> {
+    return observe(newNode(run, old, state), async (session) => {
+        const operation = operationOf({ session, facts: await gatherSharedFacts(session), held: NO_LOCK });
+        return dryRunChecks([UNKNOWN_ADDRESS_CHECK], { ...operation, inputs }, undefined);
+    });
 }
 
 /** Runs the preflight checks. A plan that fails is replaced with the `Refusal` of its first failed check. */

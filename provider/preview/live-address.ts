@@ -1,9 +1,5 @@
-import { NO_LOCK } from "../lock/no-lock";
 import type { NodeInputs } from "../model/inputs";
-import { withDryRun } from "../operations/dry-run";
-import { operationOf } from "../operations/reconcile/operation";
-import { dryRunChecks } from "../pipelines/checks";
-import { UNKNOWN_ADDRESS_CHECK } from "../pipelines/update-checks";
+import { dryRunUnknownAddress } from "../operations/dry-run";
 import type { NodeOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
 import type { LivePreviewContext } from "./live-report";
@@ -19,10 +15,12 @@ export async function checkUnknownAddress(
     inputs: NodeInputs,
     old: NodeOutputs,
 ): Promise<boolean> {
-    const { failed, warnings } = await withDryRun(run, withPreviewTimeouts(run.removalInputs(old)), old, {
-        use: ({ facts }, session) =>
-            dryRunChecks([UNKNOWN_ADDRESS_CHECK], { ...operationOf({ session, facts, held: NO_LOCK }), inputs }, {}),
-    });
+    const { failed, warnings } = await dryRunUnknownAddress(
+        run,
+        withPreviewTimeouts(run.removalInputs(old)),
+        old,
+        inputs,
+    );
     for (const warning of warnings) report.warn(warning);
     for (const { refusal } of failed) report.addRefusal(ADDRESS_SUBJECT, old.host, refusal, { earlierSteps: [] });
     return true;

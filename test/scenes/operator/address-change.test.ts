@@ -82,7 +82,8 @@ describeScenes("a new external address with unmanaged workers", __filename, [
         start: {
             ...start,
             cp: "c1 c2 c3",
-            ...withSpec({ api: { externalAddress: BALANCER_ADDRESS } }, { defaults: "v1" }),
+            // With "v1", c1 would not be deferred.
+            ...withSpec({ api: { externalAddress: BALANCER_ADDRESS } }),
         },
         async play(scene) {
             const env = { PULUMI_MKE_ALLOW_SETTING_CHANGE: "spec.api.externalAddress" };
