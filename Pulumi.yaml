@@ -1,22 +1,22 @@
 name: mke
-description: Quick start of pulumi-mke, nodes of an MKE 4 or k0s cluster given by `pulumi config`
+description: The pulumi-mke quick start, which adds nodes to an existing MKE 4 or k0s cluster
 runtime: nodejs
-main: examples/quickstart/index.js
+main: examples/quickstart/index.ts
 config:
   controller:
     type: string
-    description: Address of a controller that is there already
+    description: Address of an existing controller
   controllers:
     type: array
     items: { type: string }
     default: []
-    description: Addresses of hosts that should be controllers
+    description: Addresses of the hosts to join as controllers
   workers:
     type: array
     items: { type: string }
     default: []
-    description: Addresses of hosts that should be workers
+    description: Addresses of the hosts to join as workers
   user:
     type: string
     default: root
-    description: Login on all of them
+    description: SSH user on all hosts

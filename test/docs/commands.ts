@@ -226,7 +226,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi config set mke:user root", QUICK_START],
         ["pulumi config set --secret mke:privateKey < ~/.ssh/id_ed25519", QUICK_START],
         ["pulumi config set --path 'mke:workers[0]' 10.77.0.21", QUICK_START],
-        ["pulumi up", cannot(MACHINES, e2e("printed-programs", "examples/quickstart/index.js"))],
+        ["pulumi up", cannot(MACHINES, e2e("printed-programs", "examples/quickstart/index.ts"))],
     ],
     "examples/ec2/README.md": [["pulumi up", cannot(MACHINES, example("clouds", "await engine.up(program)"))]],
     "examples/esc-keys/README.md": [

@@ -51,7 +51,8 @@ describe("examples", () => {
         assert.ok(compact(textOf("ec2", "index.ts")).includes(compact(excerpt ?? assert.fail("it shows nothing"))));
     });
 
-    for (const name of PROJECTS) {
+    // The quick start's project is the repository itself.
+    for (const name of PROJECTS.filter((name) => name !== "quickstart")) {
         it(`are whole projects, with every package that they import (${name})`, () => {
             const project = parse(textOf(name, "Pulumi.yaml")) as { name: string; runtime: string };
             const manifest = JSON.parse(textOf(name, "package.json")) as { dependencies: Record<string, string> };

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { copyFileSync, mkdirSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
+import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as pulumi from "@pulumi/pulumi";
 import { after, before, describe, it } from "mocha";
@@ -8,6 +7,7 @@ import { blocksOf, pages, programsOf } from "../../docs/blocks";
 import { Engine } from "../../world/support/engine";
 import { findPulumi } from "../../world/support/find-pulumi";
 import { skipWithout } from "../../world/support/prerequisites";
+import { root } from "../../world/support/root";
 import { newSshKey } from "../../world/support/ssh-key";
 import { asProgram } from "./guide-program";
 import { TIME_LIMIT } from "./scene";
@@ -96,10 +96,8 @@ describe("what README and the guides print, previewed by the engine", function (
         assert.equal(status, 0, stdout);
         // The engine of the tests has a stack of its own in this folder.
         copyFileSync(join(folder, "Pulumi.dev.yaml"), join(folder, "Pulumi.test.yaml"));
-        const changes = await started.preview(() => {
-            loadAfresh("../../../../examples/quickstart/index.js");
-            return Promise.resolve();
-        });
+        const source = readFileSync(join(root, "examples/quickstart/index.ts"), "utf8");
+        const changes = await started.preview(asProgram(source, {}));
         assert.equal(changes["create"], 2);
     });
 });
@@ -115,11 +113,4 @@ function distinctAddresses(): typeof Instance {
     return class extends Instance {
         override readonly privateIp = pulumi.output(`10.9.0.${(count += 1)}`);
     };
-}
-
-/** A program runs when it is loaded, so it is not kept: other tests load the same one. */
-function loadAfresh(path: string): void {
-    const load = createRequire(__filename);
-    load(path);
-    Reflect.deleteProperty(load.cache, load.resolve(path));
 }
