@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import * as pulumi from "@pulumi/pulumi";
 import { afterEach, it } from "mocha";
+import { assertTranscript } from "../../docs/transcripts";
 import { hostEntry, SimMke } from "../../world/sim/mke";
 import type { Simulation } from "../../world/sim/simulation";
 import { Cloud, ec2InstancesOf, openstackInstancesOf } from "../e2e/machines";
@@ -48,7 +49,9 @@ describeEngine("the examples with machines of a cloud", (start) => {
             assert.equal(sim.members().length, 3);
             const voters = watchVoters(scene);
             await configure(scene, "new");
+            engine.output.length = 0;
             await engine.up(program);
+            if (example === "ec2") assertTranscript("config set ami", engine.output);
             assert.deepEqual(voters, [4, 5, 6, 5, 4, 3]);
             assert.deepEqual(
                 cloud.ended.map(({ left }) => left),

@@ -16,7 +16,7 @@ import { root } from "./root";
 const IN_MEMORY = [
     /^scenes\/e2e\/(adopti|advice|aliases|combined-|components|controllers-in-state|dead-machines|declared-cluster|drift)/,
     /^scenes\/e2e\/(failed-create|fixed-addresses|in-place|listed-hosts|many-nodes|options|outside|pool)/,
-    /^scenes\/e2e\/(printed-programs|rebuild|reinstall|removal|resource-options)/,
+    /^scenes\/e2e\/(printed-programs|readme|rebuild|reinstall|removal|resource-options)/,
     /^scenes\/examples\/clouds/,
     /^scenes\/(matrix\/|states\/|interrupted\/(killed|another-between|others-at-work|power-cut))/,
     /^scenes\/(configurations\/|interrupted\/(full-disk|rebuild|reinstall)|system-pods|pod-network)/,
