@@ -16,7 +16,10 @@ import { ETCD_MAINTENANCE_PATH } from "../../provider/stages/membership/etcd-mai
 import { previousBinaryPath, stagedBinaryPath } from "../../provider/stages/upgrade/binary";
 import { root } from "../world/support/root";
 
-const page = readFileSync(join(root, "docs", "footprint.md"), "utf8");
+const readPage = (name: string): string => readFileSync(join(root, "docs", name), "utf8");
+/** The page links to this section for the names of Leases and annotations. */
+const [records = ""] = /^## Records in the cluster$.*?^## /ms.exec(readPage("development/mechanisms.md")) ?? [];
+const page = readPage("footprint.md") + records;
 const source = readdirSync(join(root, "provider"), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".ts"))
     .map((name) => readFileSync(join(root, "provider", name), "utf8"))
