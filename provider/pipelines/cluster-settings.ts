@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from "node:util";
 import { bestEffort } from "../basics/best-effort";
 import { MkeError, RefusedError, reasonOf, withAdvice } from "../basics/errors";
 import { shortList } from "../basics/text";
-import { namesWithEffect, refuseFixedSettings } from "../model/settings/changes";
+import { compareSettingValues, namesWithEffect, refuseFixedSettings } from "../model/settings/changes";
 import { isOutage } from "../decide/settings/cluster-checks";
 import { inputsBeforeEdit, inputsWithSettings } from "../decide/settings/revert";
 import { listPendingSettings, listSettingsToLoad } from "../decide/settings/workers";
@@ -27,7 +27,12 @@ import { waitForWorkingCluster, endTrialIfNodeIsDown, observeHarm } from "../sta
 import { waitForProcesses } from "../stages/health/processes";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import { reconcileControlPlaneTaint } from "../stages/node/mark-node";
-import { clearPendingSettings, markPendingSettings, unmarkPendingSettings } from "../stages/node/pending-settings";
+import {
+    addPendingSettings,
+    clearPendingSettings,
+    markPendingSettings,
+    unmarkPendingSettings,
+} from "../stages/node/pending-settings";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { throwIfNodeRenamed, waitForNode } from "../stages/node/wait-for-node";
 import { type HostOperation, newProgress, runsWorkloads } from "../stages/operation";
@@ -84,6 +89,13 @@ export async function spreadToKubelets(
         isLast && plan?.restart === true && plan.dynamicConfig === undefined && clusterFacts.members.length > 1;
     if (names.length > 0) await markPendingSettings(operation, names, hasLoaded ? [nodeName] : []);
     if (!isLast) return;
+    // The only controller's kubelet has started with what an abandoned edit had published.
+    if (plan?.isLastGood === true && clusterFacts.members.length === 1) {
+        const abandoned = plan.settings.flatMap((attempt) =>
+            compareSettingValues({ k0sConfig: attempt.k0sConfig }, operation.inputs),
+        );
+        await addPendingSettings(operation, await cluster.kube.node(nodeName), namesWithEffect(abandoned, "workers"));
+    }
     const self = { ...operation, open: () => withFreshHostFacts(operation) };
     for (const { inputs, ...controller } of [...(peers?.listControllers() ?? []), self].filter(runsWorkloads)) {
         const node = await cluster.kube.node(controller.nodeName);
@@ -158,7 +170,7 @@ async function revertHarmfulSettings(operation: HostOperation, update: UpdateCon
         reconfigure,
     } = update;
     if (trial === undefined || settings === undefined || !mayBeCausedBySettings(harm)) return harm;
-    const controllers = operation.peers?.listControllers() ?? [];
+    const controllers = operation.peers?.listControllers("queued") ?? [];
     const hosts = [operation.inputs, ...operation.inputs.cluster.controllers].map(({ host }) => host);
     const waiver = `To apply the settings without this check, run ${acceptDegradedCommand(hosts)} with \`--refresh\`.`;
     // The next run starts at the first controller, which this annotation would block.

@@ -204,7 +204,11 @@ export function mayBeCausedBySettings(error: unknown): error is TimeoutError | C
 export const ENCRYPTION_STAYS = `The new ${ENCRYPTION} stays, because objects may already be encrypted: keep it in the program.`;
 
 /** Restarts k0s with the old settings if that is safe. Returns a description of the outcome, for the error message. */
-async function restoreSettings(operation: HostOperation, plan: ReconfigurePlan, phase: RestartPhase): Promise<string> {
+export async function restoreSettings(
+    operation: HostOperation,
+    plan: ReconfigurePlan,
+    phase: RestartPhase,
+): Promise<string> {
     const { log } = operation;
     if (!(await isRollbackQuorumSafe(operation, commandDeadline()))) {
         log.line("k0s is responding and other etcd members are unhealthy, so it is not restarted again", "quiet");

@@ -4,14 +4,11 @@
  */
 import { isWorker } from "../decide/state/other-nodes";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
-import { waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";
-import { takeBaseline } from "../stages/health/baseline";
-import { runAfterStart } from "../stages/hooks";
 import { waitForProcesses } from "../stages/health/processes";
 import { requireLockHeld, shortenLockLease } from "../stages/hold-lock";
 import { runBeforeStop, runLeaveBalancer } from "../stages/hooks";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
-import { waitForNode, waitForPendingChecks } from "../stages/node/wait-for-node";
+import { waitForNode } from "../stages/node/wait-for-node";
 import { findNodeMember } from "../stages/service/reconfigure-service";
 import { verifyEtcdCluster, waitForApi } from "../stages/membership/verify-controller";
 import { waitForRestartedService, waitForService } from "../stages/service/wait-for-service";
@@ -68,9 +65,3 @@ export const verifyAfterRestart = pipeline((operation: HostOperation) => {
 
 /** The last check after any start of k0s. A failing process is reported first, because it may be what the Node waits for. */
 export const waitForNodeAndProcesses = concurrently<HostOperation>(waitForProcesses, waitForNode);
-
-/** Checks a node against the health that an interrupted run recorded before it restarted that node. */
-export const verifyInterruptedRestart = pipeline((_: HostOperation) => [
-    [step(takeBaseline, { isUpgrade: false }), waitForKubelet, waitForNodeAndProcesses],
-    [runAfterStart, step(waitForPendingChecks, { followsHook: true }), waitForBalancerRotation],
-]);

@@ -11,6 +11,7 @@ import { podNetworkDrift } from "../decide/host/pod-network";
 import { causesDisruption, blockingWorkOf, withoutRepairs } from "../decide/plans/change-sequence";
 import { listExemptChecks } from "../decide/settings/cluster-checks";
 import { ownershipMarkerOf } from "../decide/state/identity";
+import { optionsOf } from "../model/defaults";
 import { findNodeByName } from "../model/node-lookup";
 import type { TurnKind } from "../model/rollout-turn";
 import { waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";
@@ -96,8 +97,12 @@ export function phasesOf(operation: HostOperation, update: CheckedUpdate): Updat
         finishing: [
             restartsK0s(update) && clearPendingSettings,
             endsTurn && step(finishTurn, update),
+            // The run's last controller may be one that only finishes an interrupted run's work.
             operation.kind === "controller" &&
-                update.changes.settings && [step(spreadToKubelets, update), settleTakeovers],
+                (update.changes.settings !== undefined || optionsOf(operation.inputs).revertsInOneRun) && [
+                    step(spreadToKubelets, update),
+                    settleTakeovers,
+                ],
             // An interrupted removal had left the Node cordoned.
             !needsTurn && update.repair.uncordon && awaitWorkloadsAfterRevert,
         ],

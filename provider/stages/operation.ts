@@ -124,8 +124,8 @@ export interface Withdrawals {
 
 /** The program's other nodes in this cluster, as far as Pulumi has shown them to this run. */
 export interface Peers {
-    /** The other controllers that Pulumi has finished with in this run, or that need no update. */
-    listControllers(): PeerController[];
+    /** The other controllers that Pulumi has finished with in this run, or that need no update. "queued" adds those that await one. */
+    listControllers(including?: "queued"): PeerController[];
     /** Whether this run may still update another controller. */
     hasPendingControllers(): boolean;
     /** Connects to up to `count` workers that Pulumi processes after this controller. Skips unreachable ones. */

@@ -25,7 +25,7 @@ function findAppliedInputs(host: HostFacts, owner: string): AppliedInputs | unde
     return isUnfinished ? undefined : applied;
 }
 
-function differingNames(applied: AppliedInputs, settings: NodeSettings): string[] {
+export function differingNames(applied: NodeSettings, settings: NodeSettings): string[] {
     const { installFlags, taints, environment } = settings;
     return [
         // The probe has replaced the control characters in the marker.

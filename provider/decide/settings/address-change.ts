@@ -11,7 +11,6 @@ import { nodesThatCount, unmanagedWorkers } from "../state/other-nodes";
 import { joinAddressOf } from "../plans/plan-join-token";
 import { optionsOf } from "../../model/defaults";
 import type { NodeInputs } from "../../model/inputs";
-import { listUnfinishedUpdates } from "../../model/rollout-turn";
 
 export interface AddressChange {
     readonly from: HostPort | undefined;
@@ -38,15 +37,15 @@ export function describeWorkersLeftBehind(
 }
 
 /**
- * True if no join token has followed the change yet, so the workers still use `to`. An unfinished restart may defer the
+ * True if no join token has followed the change yet, so the workers still use `to`. An unhealthy controller may defer the
  * revert to a second run, and both addresses are needed until then.
  */
-function isSafeRevert({ workerGroup, nodes, etcdMembers }: ClusterFacts, to: HostPort): boolean {
+function isSafeRevert({ workerGroup, members }: ClusterFacts, to: HostPort): boolean {
     const { joinAddresses = [] } = workerGroup ?? {};
     return (
         joinAddresses.length > 0 &&
         joinAddresses.every((address) => address === joinAddressOf(to)) &&
-        [...nodes, ...etcdMembers].every((object) => listUnfinishedUpdates(object).length === 0)
+        members.every(({ health }) => health === "healthy")
     );
 }
 

@@ -82,7 +82,9 @@ export function computeChanges(inputs: NodeInputs, host: HostFacts, inputChanges
         files,
         dropIns: files && hasNode && pathsWithChangedContent(host.files, inputs.files).some(isContainerdDropIn),
         settings,
-        settingsRestart: settings !== undefined && requiresRestart(inputs, host, settings),
+        settingsRestart:
+            settings !== undefined &&
+            [settings, lastGoodSettingsOf(host, settings)].some((old) => requiresRestart(inputs, host, old)),
         restart: requestsRestart || isRestartOnlyOperation(interrupted),
         labels: hasNode && !isDeepStrictEqual(previous.labels, inputs.labels),
         taints: hasNode && (!isDeepStrictEqual(previous.taints, inputs.taints) || unapplied.includes("taints")),

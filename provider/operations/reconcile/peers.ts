@@ -13,10 +13,14 @@ export function peersOf(run: Run, operation: Operation): Peers {
     const { clusterId } = cluster.helperControllerFacts;
     const { program, outputs } = run;
     return {
-        listControllers: () =>
+        listControllers: (including) =>
             outputs.controllers
                 .listInCluster(clusterId)
-                .filter(({ outs, pendingStep }) => outs.token !== token && pendingStep === undefined)
+                .filter(({ outs }) => outs.token !== token)
+                .filter(
+                    ({ pendingStep }) =>
+                        pendingStep === undefined || (including === "queued" && pendingStep === "update"),
+                )
                 .map(({ outs, previousOuts }) => ({
                     nodeName: outs.nodeName,
                     component: program.lifecycleOf(outs).component,

@@ -12,7 +12,7 @@ import type { Plan } from "../../decide/tasks/facts";
 import { expandControllers } from "../../inputs/controllers";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { verifyInterruptedRestart } from "../../pipelines/restart";
+import { verifyInterruptedRestart } from "../../pipelines/interrupted-restart";
 import { inputsFromOutputs } from "../../state/outputs";
 import { validDependentInputs } from "../reconcile/dependents";
 import { reconcile } from "../reconcile/loop";

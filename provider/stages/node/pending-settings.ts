@@ -4,6 +4,7 @@ import { shortList } from "../../basics/text";
 import { OWNER_ANNOTATION } from "../../decide/host/names";
 import { EXTERNAL_ADDRESS, LOCAL_BALANCER_ENABLED } from "../../model/settings/table";
 import { PENDING_SETTINGS_ANNOTATION, cutsOffWorkers, listPendingSettings } from "../../decide/settings/workers";
+import { isWorker } from "../../decide/state/other-nodes";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
 import { parseOwner } from "../../model/owner";
@@ -19,7 +20,7 @@ export const markPendingSettings = stage(
         const { cluster, inputs, log } = operation;
         const nodes = (await cluster.kube.nodes()).filter(({ name }) => !exceptNodes.includes(name));
         const managed = nodes.filter(({ annotations }) => OWNER_ANNOTATION in annotations);
-        for (const node of managed) await setPendingSettings(operation, node, [...listPendingSettings(node), ...names]);
+        for (const node of managed) await addPendingSettings(operation, node, names);
         const unmanaged = nodes.filter((node) => !managed.includes(node));
         const ofOtherStacks = managed.filter(
             ({ annotations }) =>
@@ -44,6 +45,17 @@ export const markPendingSettings = stage(
     },
     { retriesApi: true },
 );
+
+/** A controller's kubelet does not use the external address, so no restart would remove that mark. */
+export async function addPendingSettings(
+    operation: HostOperation,
+    node: NodeObject | undefined,
+    names: readonly string[],
+): Promise<void> {
+    if (node === undefined) return;
+    const added = names.filter((name) => name !== EXTERNAL_ADDRESS || isWorker(node, operation.clusterFacts));
+    await setPendingSettings(operation, node, [...listPendingSettings(node), ...added]);
+}
 
 /** Removes the marks of settings that were rolled back. */
 export async function unmarkPendingSettings(operation: HostOperation, names: readonly string[]): Promise<void> {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { UNKNOWN } from "../../../provider/model/raw-object";
 import { BALANCER_ADDRESS, type Scene } from "../../world/engine/scene";
 import { registerProgram } from "../../world/engine/scene-program";
-import { addSecondBalancer, SECOND_BALANCER, withSpec } from "../../world/engine/settings";
+import { addSecondBalancer, configsOf, SECOND_BALANCER, withSpec } from "../../world/engine/settings";
 import { launchUnmanaged } from "../../world/sim";
 import { describeScenes } from "./scenes";
 import { isScript } from "../../world/engine/events";
@@ -75,6 +75,25 @@ describeScenes("a new external address with unmanaged workers", __filename, [
             await scene.up();
             await scene.up(NEW_BALANCER, { env });
             assert.match(await scene.preview(), LEFT_BEHIND);
+        },
+    },
+    {
+        title: 'is reverted in one run after a kill under "v1"',
+        start: {
+            ...start,
+            cp: "c1 c2 c3",
+            ...withSpec({ api: { externalAddress: BALANCER_ADDRESS } }, { defaults: "v1" }),
+        },
+        async play(scene) {
+            launchUnmanaged(scene.sim, "i1", 1);
+            await scene.wait(30);
+            addSecondBalancer(scene);
+            scene.once((event) => isScript("service")(event) && event.host === "c2", scene.kill);
+            await scene.tryUp(NEW_BALANCER, { env: { PULUMI_MKE_ALLOW_SETTING_CHANGE: "spec.api.externalAddress" } });
+            await scene.refresh();
+            await scene.up();
+            for (const { spec } of configsOf(scene)) assert.equal(spec?.api?.externalAddress, BALANCER_ADDRESS);
+            assert.equal(scene.stack.state.get("token")?.outs["joinAddress"], `https://${BALANCER_ADDRESS}:6443`);
         },
     },
     {

@@ -1,0 +1,90 @@
+import assert from "node:assert/strict";
+import { atNth, type Matcher, serviceActionOf } from "../../world/engine/events";
+import { leftovers } from "../../world/engine/leftovers";
+import { ran, type Scene } from "../../world/engine/scene";
+import { clusterFaults, controllersOf, holdersOf, storedDrift, withSpec } from "../../world/engine/settings";
+import { Manifests } from "../../world/sim/k0s/manifests";
+import { patchCoreDns } from "../../world/support/k0s-config";
+import { describeScenes } from "./scenes";
+
+const DELAY = "sleep 13";
+const ONE = { cp: "c1", plane: { defaults: "v1" } } as const;
+const THREE = {
+    cp: "c1 c2 c3",
+    role: "controller",
+    pools: { pool: "w1" },
+    plane: { defaults: "v1", hooks: { leaveBalancer: [DELAY], afterStart: ["true"] } },
+} as const;
+const BAD_DNS = withSpec(patchCoreDns("Deployment", "broken"));
+
+const isRestart: Matcher = (event) => serviceActionOf(event) === "restart";
+const count = ({ sim }: Scene, matches: Matcher): number => sim.events.filter(matches).length;
+
+/** With c3 as k0s's leader, a setting takes effect only after Pulumi has stored it for c1 and c2. */
+function deployUnderC3(scene: Scene): Manifests {
+    scene.sim.cluster.leader.holder = controllersOf(scene)[2];
+    return new Manifests(scene.sim.cluster);
+}
+
+function assertSettled(scene: Scene, abandonedText: string): void {
+    const names = controllersOf(scene).map(({ host }) => host.name);
+    assert.deepEqual([holdersOf(scene, abandonedText), leftovers(scene.sim, names), storedDrift(scene)], [[], [], []]);
+}
+
+describeScenes("one plain up after an unfinished change of settings", __filename, [
+    {
+        title: "a rollback in an outage skips the balancer's delay, and the revert neither restarts nor watches",
+        start: THREE,
+        async play(scene) {
+            deployUnderC3(scene);
+            assert.match(await scene.tryUp(BAD_DNS), /restored on c3, c1, c2, and the cluster works again/);
+            const since = scene.sim.now;
+            await scene.up();
+            assert.deepEqual([count(scene, isRestart), count(scene, ran(DELAY))], [6, 3]);
+            assert.ok(scene.sim.now - since < 10, "one watch takes at least 10 virtual seconds");
+            assertSettled(scene, "broken");
+        },
+    },
+    {
+        title: "the revert of a killed run ends its outage without the balancer's delay",
+        start: THREE,
+        async play(scene) {
+            const manifests = deployUnderC3(scene);
+            scene.on(atNth(3, isRestart, scene.kill));
+            await scene.tryUp(BAD_DNS);
+            await scene.wait(30);
+            await scene.refresh();
+            assert.equal(manifests.isDnsWorking, false);
+            await scene.up();
+            assert.deepEqual([clusterFaults(scene, manifests), count(scene, ran(DELAY, "c1"))], [[], 1]);
+            assertSettled(scene, "broken");
+        },
+    },
+    {
+        title: "the revert restores a controller that a killed run has broken, although Pulumi updates another one first",
+        start: THREE,
+        async play(scene) {
+            const argument = (name: string) => withSpec({ scheduler: { extraArgs: { [name]: "1" } } });
+            scene.on(atNth(2, isRestart, scene.kill));
+            await scene.tryUp({ ...argument("v"), per: { c2: argument("no-such-flag").plane } });
+            await scene.wait(30);
+            await scene.refresh();
+            await scene.up();
+            assertSettled(scene, "extraArgs");
+        },
+    },
+    {
+        title: "the only controller's kubelet does not keep the profile of a killed and reverted edit",
+        start: ONE,
+        async play(scene) {
+            new Manifests(scene.sim.cluster);
+            scene.once(isRestart, scene.kill);
+            await scene.tryUp(withSpec({ workerProfiles: [{ name: "default", values: { maxPods: 200 } }] }));
+            await scene.wait(30);
+            await scene.refresh();
+            await scene.up();
+            assert.equal(scene.sim.cluster.kubelets.get("c1")?.loadedSpec?.workerProfiles, undefined);
+            assertSettled(scene, "maxPods");
+        },
+    },
+]);
