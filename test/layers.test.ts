@@ -26,7 +26,8 @@ const MAY_USE: Readonly<Record<string, readonly string[]>> = {
     cluster: ["adapters"],
     lock: ["adapters"],
     stages: ["decide", "cluster", "adapters", "lock"],
-    pipelines: ["stages", "decide", "cluster", "adapters", "lock"],
+    effects: ["stages", "decide", "cluster", "adapters", "lock"],
+    pipelines: ["effects", "stages", "decide", "cluster", "adapters", "lock"],
     inputs: [],
     state: ["inputs"],
     run: ["state"],
@@ -35,7 +36,7 @@ const MAY_USE: Readonly<Record<string, readonly string[]>> = {
     restore: ["operations", "pipelines", "stages", "decide", "cluster", "adapters", "lock"],
     preview: ["inspect", "operations", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run"],
     "join-token": ["inspect", "operations", "stages", "decide", "cluster", "adapters", "inputs", "state", "run"],
-    operations: ["pipelines", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run"],
+    operations: ["pipelines", "effects", "stages", "decide", "cluster", "adapters", "lock", "inputs", "state", "run"],
 };
 /** Every folder may import these, except that `basics` imports no other folder. */
 const COMMON = ["model", "basics"];

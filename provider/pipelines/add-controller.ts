@@ -6,6 +6,7 @@
  */
 import type { HostView } from "../adapters/host";
 import { type UpgradeByJoin, upgradeByJoin } from "../decide/plans/upgrade-by-join";
+import { uncordonNode } from "../effects/cordon";
 import type { EtcdMemberObject, Member } from "../model/cluster";
 import { verifyMembership } from "../stages/checks/check-cluster";
 import type { CopyPlan } from "../stages/files/copy-files";
@@ -25,7 +26,6 @@ import { syncProfileFiles } from "../stages/files/profile-files";
 import { installJoinBinary } from "../stages/files/stage-binary";
 import { verifyEtcdCluster, waitForApi, waitForEtcdMemberObject } from "../stages/membership/verify-controller";
 import { writeConfiguration } from "../stages/files/write-configuration";
-import { uncordonNode } from "../stages/node/drain-node";
 import { backUpAfter, backUpBefore } from "../stages/membership/backup";
 import { prepareJoiningHost, runJoinChecks } from "./join-checks";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
@@ -142,7 +142,7 @@ const bringIntoService = pipeline((_: HostOperation, memberId: bigint, upgrade: 
     waitForNodeAndProcesses,
     upgrade && step(verifyVersion, upgrade),
     requireLockHeld,
-    uncordonNode,
+    step(uncordonNode, "any"),
     step(verifyMembership, { added: memberId }),
     step(registerWithMke, { membershipChanged: true }),
     relabelSelinux,

@@ -1,3 +1,4 @@
+import { uncordonNode } from "../effects/cordon";
 import { runAfterAdd, runAfterStart } from "../stages/hooks";
 import { deleteStaleNode } from "../stages/node/delete-node";
 import { writeInitialEnvironment } from "../stages/service/environment";
@@ -10,7 +11,6 @@ import { writeManagedFiles } from "../stages/files/managed-files";
 import { syncProfileFiles } from "../stages/files/profile-files";
 import { installJoinBinary } from "../stages/files/stage-binary";
 import { waitForJoiningNode, waitForNode } from "../stages/node/wait-for-node";
-import { uncordonNode } from "../stages/node/drain-node";
 import { prepareJoiningHost, runJoinChecks } from "./join-checks";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
 import { syncRegistry } from "../stages/mke/sync-registry";
@@ -34,7 +34,13 @@ export const addWorker = pipeline<HostOperation>(() => [
     installJoinBinary,
     labelSelinux,
     writeInitialEnvironment,
-    around(withJoinToken, [installService, startService, waitForJoiningNode, requireLockHeld, uncordonNode]),
+    around(withJoinToken, [
+        installService,
+        startService,
+        waitForJoiningNode,
+        requireLockHeld,
+        step(uncordonNode, "any"),
+    ]),
     finishJoin,
 ]);
 
@@ -43,7 +49,7 @@ export const resumeWorkerJoin = pipeline<HostOperation>(() => [
     startService,
     waitForNode,
     requireLockHeld,
-    uncordonNode,
+    step(uncordonNode, "any"),
     finishJoin,
 ]);
 

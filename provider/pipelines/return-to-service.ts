@@ -1,12 +1,14 @@
 /**
- * Puts a node back into service by running `hooks.afterStart` and uncordoning it. Used at the end of an update, after a
+ * Puts a node back into service by running `hooks.afterStart` and settling its effects. Used at the end of an update, after a
  * failed drain or removal, and when a node with an interrupted change is adopted or that change is reverted.
  */
 import { MkeError, reasonOf } from "../basics/errors";
 import { hasWorkingKubelet } from "../decide/state/readiness";
+import { settleEffects } from "../effects";
+import { UNCORDON_STAGE } from "../effects/cordon";
 import { runAfterStart } from "../stages/hooks";
-import { removeOwnCordon } from "../stages/node/drain-node";
 import type { HostContext, Operation } from "../stages/operation";
+import { action } from "../stages/stage";
 import { blameLostTargets } from "../stages/volumes/lost-targets";
 import { undoMoves } from "../stages/volumes/settle-moves";
 import { runOn, pipeline, type Steps } from "./pipeline";
@@ -24,9 +26,14 @@ export interface OutOfServiceState {
     readonly clearRecord?: Steps<Operation>;
 }
 
+const settleOnReturn = action(
+    (operation: Operation) => settleEffects(operation, "returning"),
+    () => [UNCORDON_STAGE],
+);
+
 export const returnToService = pipeline((_: Operation, { stoppedHost, isDrained, clearRecord }: OutOfServiceState) => [
     runOn(stoppedHost, runAfterStart),
-    isDrained && [undoMoves, removeOwnCordon],
+    isDrained && [undoMoves, settleOnReturn],
     clearRecord,
 ]);
 
@@ -47,19 +54,15 @@ export async function returnToServiceOnError(
     try {
         await heldLock.assertHeld();
         const node = outOfService.isDrained ? await cluster.kube.node(nodeName) : undefined;
-        if (node !== undefined && !hasWorkingKubelet(node)) {
-            await undoMoves(operation);
-            await waitForHook();
-            await returnToService(operation, { stoppedHost: outOfService.stoppedHost, isDrained: false });
-            const blamed = await blameLostTargets(operation, error);
-            return blamed.withAddedAdvice(`Node ${nodeName} stays cordoned, because it is NotReady.`);
-        }
         // Uncordon first and run the hook second. Evicted pods may be waiting for this Node, so a failing hook must not
         // leave it cordoned.
-        await returnToService(operation, { stoppedHost: undefined, isDrained: node !== undefined });
+        if (node !== undefined) await undoMoves(operation);
+        if (node !== undefined) await settleEffects(operation, "failed");
         await waitForHook();
-        await returnToService(operation, { ...outOfService, isDrained: false });
+        const isDown = node !== undefined && !hasWorkingKubelet(node);
+        await returnToService(operation, { ...outOfService, isDrained: false, ...(isDown && { clearRecord: [] }) });
         const reported = await blameLostTargets(operation, error);
+        if (isDown) return reported.withAddedAdvice(`Node ${nodeName} stays cordoned, because it is NotReady.`);
         if (node?.unschedulable !== true) return reported;
         const isOwnCordon = CORDON_ANNOTATION in node.annotations;
         const cordonStatus = isOwnCordon

@@ -171,7 +171,8 @@ const relabelAndUncordon = pipeline((operation: HostOperation, context: UpdateCo
         context.changes.settings && step(reconcileControlPlaneTaint, context.changes.settings),
         step(returnToService, {
             stoppedHost: causesDisruption(context.sequence, "restart") || wasInterrupted ? operation : undefined,
-            isDrained: !context.staysInMaintenance && (context.drain || context.repair.uncordon || isTainted),
+            isDrained:
+                !context.staysInMaintenance && (context.drain || context.repair.hasOpenEffects === true || isTainted),
         }),
     ];
 });

@@ -164,7 +164,11 @@ export const loggedStage = createStageFactory("normal");
  * Retries transient Kubernetes API errors only. Other errors are left to the caller, which may, for example, reconnect
  * through another controller.
  */
-async function retryTransientApiErrors<T>(name: string, deadline: Deadline, attempt: () => Promise<T>): Promise<T> {
+export async function retryTransientApiErrors<T>(
+    name: string,
+    deadline: Deadline,
+    attempt: () => Promise<T>,
+): Promise<T> {
     const poll = async (): Promise<PollResult<PromiseSettledResult<T>>> => {
         const [result] = await Promise.allSettled([attempt()]);
         const error: unknown = result.status === "rejected" ? result.reason : undefined;

@@ -3,19 +3,19 @@ import type { NodeObject } from "../../model/cluster";
 import { ownershipMarkerOf, determineOwnership } from "../state/identity";
 import { isWithdrawn } from "../state/withdrawn-controllers";
 import type { Scenario } from "../tables/matrix";
-import { CORDON_ANNOTATION, BALANCER_EXCLUSION_ANNOTATION, LABELS_ANNOTATION } from "../host/names";
+import { LABELS_ANNOTATION } from "../host/names";
 import { ownershipAnnotationsOf } from "./plan-common";
 import { otherDrift } from "../../model/drift";
 import { unrepairableDrift, REPAIR_DEFAULTS, type Repair, type RepairSituation } from "./repair-plan";
 import { isInstalledInThisCluster, findNodeOfHost } from "../state/scenario";
 import { apiServerAnnotationDrift } from "./stranded-workers";
-import { hasDrainTaint, taintDrift } from "../host/taints";
+import { taintDrift, hasDepartingTaint } from "../host/taints";
 
 /** The repair action that rewrites the host's ownership file and the Node's metadata. Not the `adopt` policy below. */
 const REWRITE_METADATA = "adopt";
 
 /**
- * Detects drift in a node's ownership records, labels, taints and cordon, and plans the repair.
+ * Detects drift in a node's ownership records, labels, taints and open effects, and plans the repair.
  *
  * To keep two Pulumi resources from managing one node, ownership is recorded in a "marker" file on the host and in
  * annotations on the Node (safety.md 6). Both hold the `owner` (the resource's stack and name) and the `token` (a
@@ -24,7 +24,7 @@ const REWRITE_METADATA = "adopt";
  * `scenario` classifies the host's k0s installation. A host that is not installed in this cluster is not checked.
  */
 export function planMetadataRepair(situation: RepairSituation, scenario: Scenario): Repair {
-    const { host, cluster, nodeName, state, owner } = situation;
+    const { host, cluster, nodeName, state, owner, effects = [] } = situation;
     const noRepair: Repair = { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
     if (!isInstalledInThisCluster(scenario)) return noRepair;
     const marker = ownershipMarkerOf(host);
@@ -37,14 +37,13 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     // `mayReclaim`: the recorded owner is a resource of this stack that the program no longer declares.
     if (ownedBy === "other" && situation.mayReclaim !== true)
         return unrepairableDrift([withoutAdoptPolicy(why)], "other-owner");
-    const cordonMessages = [...cordonDrift(node), ...exclusionDrift(node)];
     const drift: string[] = [];
     if (tokenComparison === "other") drift.push("the node's ownership token differs from the one in state");
     if (marker === undefined) drift.push("the host has no ownership marker");
     if (node !== undefined && nodeOwnership?.owner === undefined)
         drift.push(`Node ${nodeName} has no owner annotation`);
-    drift.push(...cordonMessages);
-    if (hasDrainTaint(node)) drift.push(`Node ${nodeName} still has the taint of an interrupted drain`);
+    drift.push(...effects.map((effect) => effect.drift.message));
+    if (node && hasDepartingTaint(node)) drift.push(`Node ${nodeName} still has the taint of an interrupted drain`);
     if (isWithdrawn(cluster, state))
         drift.push("an interrupted removal has left the controller out of its load balancer");
     drift.push(
@@ -56,7 +55,8 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     return {
         drift: drift.map(otherDrift),
         action: REWRITE_METADATA,
-        uncordon: cordonMessages.length > 0,
+        uncordon: effects.some(({ kind }) => kind === "cordon"),
+        ...(effects.length > 0 && { hasOpenEffects: true }),
         shouldRecheck: false,
     };
 }
@@ -64,23 +64,6 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
 /** Strips `, and adopt is "unmarked"` from the message, because the user did not set that policy. */
 function withoutAdoptPolicy(message: string): string {
     return message.replace(/, and adopt.*$/, "");
-}
-
-/**
- * pulumi-mke annotates each Node that it cordons. A cordon without the annotation is an administrator's, and is not
- * drift. An annotation without a cordon must be removed, or a later manual cordon would be mistaken for pulumi-mke's.
- */
-function cordonDrift(node: NodeObject | undefined): string[] {
-    if (node?.annotations[CORDON_ANNOTATION] === undefined) return [];
-    return node.unschedulable
-        ? [`Node ${node.name} is still cordoned by an interrupted pulumi-mke operation`]
-        : [`Node ${node.name} has a stale pulumi-mke cordon annotation`];
-}
-
-function exclusionDrift(node: NodeObject | undefined): string[] {
-    return node?.annotations[BALANCER_EXCLUSION_ANNOTATION] === undefined
-        ? []
-        : [`Node ${node.name} is still excluded from load balancers by an interrupted drain`];
 }
 
 /** A missing Node is reported separately. */

@@ -1,4 +1,5 @@
 import type { HostPort } from "../../model/addresses";
+import type { OpenEffect } from "../../model/effects";
 import type { RawObject } from "../../model/raw-object";
 import type { ApiAddresses } from "../settings/workers";
 import type { RepairAction } from "../tables/repair-actions";
@@ -27,6 +28,8 @@ export interface Repair {
      * The repair must also clear the cordon, or the cordon annotation, that an interrupted removal left on the Node.
      */
     readonly uncordon: boolean;
+    /** The node has effects to settle, such as that cordon or half a move. */
+    readonly hasOpenEffects?: true;
     /**
      * Set if a worker's kubelet uses an API server that is unavailable or about to be removed. Holds that server's
      * address. The kubelet is pointed at another API server before `action` runs.
@@ -92,6 +95,7 @@ export interface RepairSituation {
      * The node's interrupted operation, as recorded on the Lease that serves as the operation's lock (safety.md 11).
      */
     readonly record?: OperationRecord | undefined;
+    readonly effects?: readonly OpenEffect[];
 }
 
 /** The defaults that most repairs share. */
@@ -133,6 +137,7 @@ export function mergeRepairs(firstRepair: Repair, secondRepair: Repair): Repair 
         ...primary,
         drift: [...firstRepair.drift, ...secondRepair.drift],
         ...(secondary.loadsSettings && { loadsSettings: true }),
+        ...(secondary.hasOpenEffects && { hasOpenEffects: true }),
         uncordon: firstRepair.uncordon || secondRepair.uncordon,
         shouldRecheck: primary.shouldRecheck || secondary.shouldRecheck,
     };

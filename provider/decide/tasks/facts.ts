@@ -5,14 +5,15 @@
  */
 import { firstLine } from "../../basics/text";
 import type { ClusterFacts } from "../../model/cluster";
+import type { OpenEffect } from "../../model/effects";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { DepartingNode } from "../../model/intent";
 import type { RemovalContext } from "../../model/manifest";
 import type { KnownNode } from "../../model/outputs";
 import { checkGuards } from "../plans/guards";
-import type { RemovalSituation, UnresponsiveEtcd, TargetEtcd } from "../plans/plan";
 import { hasInterruptedOperation } from "../plans/plan-common";
+import type { RemovalSituation, TargetEtcd, UnresponsiveEtcd } from "../plans/plan-types";
 import {
     blockingPredecessors,
     selectRemovableNodes,
@@ -40,6 +41,8 @@ export interface Situation {
     readonly nodeName: string;
     /** The IP address of the node's etcd peer or kubelet. */
     readonly peerAddress: string;
+    /** The node's open effects. Not read for a join or a removal, whose plans do not depend on them. */
+    readonly effects?: readonly OpenEffect[];
     /** What the host's own etcd reports, or why it could not be queried. */
     readonly targetEtcd?: TargetEtcd | UnresponsiveEtcd | undefined;
 }

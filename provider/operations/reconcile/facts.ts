@@ -17,14 +17,16 @@ import { withHeartbeatOf } from "../../cluster/heartbeats";
 import { readCachedCluster } from "../../cluster/snapshot-cache";
 import { addressOfExistingNode } from "../../decide/host/known-address";
 import { nodeNameOf, type selectPeerAddress } from "../../decide/host/names";
-import type { UnresponsiveEtcd, TargetEtcd } from "../../decide/plans/plan";
+import type { TargetEtcd, UnresponsiveEtcd } from "../../decide/plans/plan-types";
 import { livenessOfStoredMachine } from "../../decide/state/liveness";
 import { findNodeAndMember } from "../../decide/state/dead-nodes";
 import { isOtherMachine } from "../../decide/state/identity";
 import type { Facts, Situation } from "../../decide/tasks/facts";
+import { findEffects, recordsOf } from "../../effects";
 import type { HeldLock } from "../../lock";
 import { parseAllRecords } from "../../lock/records";
 import { haveCommonAddress } from "../../model/addresses";
+import { type OpenEffect, isEffectOn } from "../../model/effects";
 import { type RawObject, stringify } from "../../model/raw-object";
 import type { ClusterFacts } from "../../model/cluster";
 import { nodeIps } from "../../model/flags";
@@ -63,7 +65,12 @@ export async function gatherFacts(
     { held, record }: ProgressSource = {},
 ): Promise<Facts> {
     const situation = await gatherFreshSituation(session, action, held);
-    const facts = buildFacts(session, situation);
+    const needsEffects = action !== "add" && action !== "remove";
+    const nodes = situation.cluster.nodes.filter(({ name }) => name === situation.nodeName);
+    const facts = buildFacts(
+        session,
+        needsEffects ? await withEffects(session, situation, { ...situation.cluster, nodes }) : situation,
+    );
     // `record` is the unfinished operation to consider for this node. `records` also includes those of other nodes.
     if (held !== undefined) return { ...facts, record: held.unfinishedOperation, records: parseAllRecords(held.lease) };
     // Until it holds the lock, an add plans from the host and the cluster alone, and ignores its saved progress.
@@ -105,7 +112,23 @@ export async function gatherSharedFacts(session: Session, action?: Action): Prom
             if (error instanceof TimeoutError) return { failure: new ConnectionError(error.details) };
             throw error;
         });
-    return buildFacts(session, await gatherSituation(session, action, pendingCluster, probe, pendingEtcdQuery));
+    const situation = await gatherSituation(session, action, pendingCluster, probe, pendingEtcdQuery);
+    return buildFacts(session, await withEffects(session, situation, await pendingCluster));
+}
+
+/** The nodes of a refresh share one snapshot, and so one search for effects. */
+const effectsBySnapshot = new WeakMap<ClusterFacts, Promise<OpenEffect[]>>();
+
+async function withEffects(
+    { cluster, inputs }: Session,
+    situation: Situation,
+    snapshot: ClusterFacts,
+): Promise<Situation> {
+    const effects = effectsBySnapshot.get(snapshot) ?? findEffects(recordsOf(cluster.kube, snapshot));
+    effectsBySnapshot.set(snapshot, effects);
+    effects.catch(() => effectsBySnapshot.delete(snapshot));
+    const node = { ...situation, role: inputs.role };
+    return { ...situation, effects: (await effects).filter((effect) => isEffectOn(node, effect)) };
 }
 
 /**

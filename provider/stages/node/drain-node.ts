@@ -4,12 +4,11 @@ import { RefusedError } from "../../basics/errors";
 import type { HeldLock } from "../../lock";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
-import { excludeFromBalancers, includeInBalancers } from "./balancer-exclusion";
+import { excludeFromBalancers } from "./balancer-exclusion";
 import type { KubeletWatch } from "./kubelet-watch";
-import { type Operation, runsWorkloads } from "../operation";
+import { type Operation } from "../operation";
 import { withDrainPolicy } from "./drain-policy";
 import { Drain, type DrainScope } from "./drain-round";
-import { removeDrainTaints } from "./evict-taint";
 import { allowGracePeriods } from "./grace-periods";
 import { timeoutAdvice } from "../workloads/overrides";
 import { loggedStage, nothingToDo, type Outcome, stage } from "../stage";
@@ -20,7 +19,6 @@ import { readPodsOfBudgets } from "./drain-forecast";
 
 const DRAIN_STAGE = "draining";
 const CORDON_STAGE = "cordoning";
-const UNCORDON_STAGE = "un-cordoning";
 
 /**
  * Sets the cordon and its annotation in one patch. The annotation records that pulumi-mke may undo the cordon
@@ -56,46 +54,6 @@ function requireSameMachine({ clusterFacts, inputs, nodeName }: Operation, { mac
         advice: "The Node was not changed. Run again to plan from the current state.",
         topic: "other-machine",
     });
-}
-
-/**
- * Uncordons a joining node, which may have inherited the cordoned Node object of a removed node (MKE 4 "Add nodes",
- * "Un-cordon").
- */
-export const uncordonNode = stage(
-    UNCORDON_STAGE,
-    COMMAND_SECONDS,
-    async (operation: Operation) => {
-        const { cluster, nodeName } = operation;
-        if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
-        const node = await cluster.kube.node(nodeName);
-        await removeDrainTaints(operation, node);
-        await includeInBalancers(operation, node);
-        if (node?.unschedulable !== true && node?.annotations[CORDON_ANNOTATION] === undefined)
-            return nothingToDo("not cordoned");
-        await makeSchedulable(operation);
-    },
-    { retriesApi: true },
-);
-
-/** Uncordons the Node only if pulumi-mke cordoned it, so that an administrator's cordon outlasts an upgrade. */
-export const removeOwnCordon = stage(
-    UNCORDON_STAGE,
-    ({ timeouts }) => timeouts.api,
-    async (operation: Operation) => {
-        const { cluster, heldLock, nodeName } = operation;
-        const node = runsWorkloads(operation) ? await cluster.kube.node(nodeName) : undefined;
-        await removeDrainTaints(operation, node);
-        await includeInBalancers(operation, node);
-        if (node?.annotations[CORDON_ANNOTATION] === undefined) return nothingToDo("not cordoned by pulumi-mke");
-        await heldLock.assertHeld();
-        await makeSchedulable(operation);
-    },
-    { retriesApi: true, runsAfterEngineExit: true },
-);
-
-async function makeSchedulable({ cluster, nodeName }: Operation): Promise<void> {
-    await cluster.kube.setUnschedulable(nodeName, false, { [CORDON_ANNOTATION]: null });
 }
 
 export interface DrainConditions extends DrainScope {

@@ -6,7 +6,7 @@ import type { ClusterFacts } from "../../../provider/model/cluster";
 import type { DrainInputs } from "../../../provider/model/inputs";
 import { nothingToDo, type Outcome } from "../../../provider/stages/stage";
 import { KubeletWatch } from "../../../provider/stages/node/kubelet-watch";
-import { cordonNode, drainNode, uncordonNode } from "../../../provider/stages/node/drain-node";
+import { cordonNode, drainNode } from "../../../provider/stages/node/drain-node";
 import { cluster, node, NOW } from "../../decide/build";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import {
@@ -15,6 +15,7 @@ import {
     buildOperation,
 } from "../../world/support/fake-operation";
 import { stageOutcome, warningOf } from "../../world/support/stage-outcome";
+import { uncordonNode } from "../../../provider/effects/cordon";
 
 const DRAIN: DrainInputs = { enabled: true, timeout: 300, gracePeriod: -1, onFailure: "fail", concurrency: 1 };
 
@@ -89,7 +90,7 @@ describe("draining a node", () => {
         const cordoned = cluster();
         const nodes = cordoned.nodes.map((node) => ({ ...node, unschedulable: true }));
         const world = buildOperation({ cluster: { ...cordoned, nodes } });
-        await uncordonNode(world.operation);
+        await uncordonNode(world.operation, "any");
         assert.deepEqual(world.calls, ["kube node c3", "kube setUnschedulable c3 false"]);
         const marked = nodes.map((node) => ({
             ...node,
@@ -97,10 +98,13 @@ describe("draining a node", () => {
             annotations: { "pulumi-mke/cordoned": "operation-0" },
         }));
         const left = buildOperation({ cluster: { ...cordoned, nodes: marked } });
-        await uncordonNode(left.operation);
+        await uncordonNode(left.operation, "any");
         assert.deepEqual(left.kube.nodes.find(({ name }) => name === "c3")?.annotations, {});
         const free = buildOperation();
-        assert.deepEqual(await stageOutcome(free, uncordonNode), nothingToDo("not cordoned"));
+        assert.deepEqual(
+            await stageOutcome(free, (operation) => uncordonNode(operation, "any")),
+            nothingToDo("not cordoned"),
+        );
         assert.deepEqual(free.calls, ["kube node c3"]);
     });
 

@@ -5,7 +5,6 @@ import { TimeoutError } from "../../../provider/basics/errors";
 import type { DrainInputs } from "../../../provider/model/inputs";
 import { matchesSelector, parseSelector } from "../../../provider/model/selector";
 import { drainForUpdate } from "../../../provider/pipelines/drain";
-import { removeOwnCordon } from "../../../provider/stages/node/drain-node";
 import { applyEvictTaint } from "../../../provider/stages/node/evict-taint";
 import { callsStartingWith } from "../../world/support/fake-calls";
 import {
@@ -14,6 +13,7 @@ import {
     buildOperation,
 } from "../../world/support/fake-operation";
 import { checkFailures } from "../../world/support/node-builders";
+import { settleEffects } from "../../../provider/effects";
 
 const DRAIN: DrainInputs = { enabled: true, timeout: 30, gracePeriod: -1, onFailure: "fail", concurrency: 1 };
 const TAINT = { key: "example.com/evict", value: "true", effect: "NoExecute" };
@@ -76,7 +76,7 @@ describe("the options of a drain", () => {
         const world = draining([pod("web"), pod("proxy", { ownerKind: "DaemonSet", tolerations })], { evictTaint });
         await drainForUpdate(world.operation);
         assert.deepEqual([podsIn(world), taintsIn(world)], [["proxy"], [TAINT]]);
-        await removeOwnCordon(world.operation);
+        await settleEffects(world.operation, "returning");
         assert.deepEqual(taintsIn(world), []);
     });
 
@@ -96,7 +96,7 @@ describe("the options of a drain", () => {
         const world = draining([], { evictTaint });
         world.kube.nodes = world.kube.nodes.map((node) => ({ ...node, taints: [TAINT] }));
         await applyEvictTaint(world.operation);
-        await removeOwnCordon(world.operation);
+        await settleEffects(world.operation, "returning");
         assert.deepEqual(taintsIn(world), [TAINT]);
     });
 });
