@@ -8,9 +8,10 @@ import { type Operation, runsWorkloads } from "../stages/operation";
 import { retryTransientApiErrors } from "../stages/stage";
 import { cordonEffect } from "./cordon";
 import type { Effect, RecordSource } from "./effect";
+import { moveEffect } from "./move";
 
 /** In the reverse of the order in which an operation causes them. */
-const EFFECTS: readonly Effect[] = [cordonEffect];
+const EFFECTS: readonly Effect[] = [moveEffect, cordonEffect];
 
 export async function findEffects(source: RecordSource): Promise<OpenEffect[]> {
     const effects: OpenEffect[] = [];

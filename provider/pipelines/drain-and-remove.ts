@@ -11,6 +11,7 @@ import { bestEffort } from "../basics/best-effort";
 import { throwIfCancelled } from "../basics/cancel-scope";
 import { ownershipMarkerOf } from "../decide/state/identity";
 import { protectsWorkloads } from "../decide/workloads/protection";
+import { settleEffects } from "../effects";
 import type { DrainRecord } from "../model/workloads";
 import { runAfterStart, runBeforeStop, hasHook, runLeaveBalancer } from "../stages/hooks";
 import { leaveBalancer } from "../stages/membership/leave-balancer";
@@ -19,7 +20,6 @@ import type { KubeletWatch } from "../stages/node/kubelet-watch";
 import type { HostContext, Operation } from "../stages/operation";
 import { undoRemovalRecord } from "../stages/record-operation";
 import { action } from "../stages/stage";
-import { settleMovesBeforeRemoval } from "../stages/volumes/settle-moves";
 import { deleteDrainRecord } from "../stages/workloads/drain-records";
 import { awaitWorkloadsAfterDrain, awaitWorkloadsAfterRemoval } from "../stages/workloads/recovery";
 import { awaitSynced } from "../stages/workloads/synced";
@@ -65,7 +65,7 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
     let phase: RemovalProgress = "checking";
     let withdrawal: Promise<void> | undefined;
     try {
-        await settleMovesBeforeRemoval(operation);
+        await settleEffects(operation, "removing");
         await runRemovalPhaseChecks(operation, removal, "cluster");
         if (operation.kind === "worker" && removal.node !== undefined) await slots.takePoolSlot();
         const drainSlot = sequence.shouldDrain && inputs.drain.enabled ? await slots.takeDrainSlot() : undefined;

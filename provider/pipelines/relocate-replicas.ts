@@ -17,8 +17,8 @@ import { type DrainConditions, drainNode } from "../stages/node/drain-node";
 import type { Operation } from "../stages/operation";
 import { action } from "../stages/stage";
 import { copyVolumes, verifyCopies } from "../stages/volumes/copy-volumes";
-import { recordNameOf } from "../stages/volumes/move-records";
-import { discardCopy, finishMove, readMovesOf } from "../stages/volumes/settle-moves";
+import { recordNameOf, readMoveRecords } from "../stages/volumes/move-records";
+import { discardCopy, finishMove } from "../stages/volumes/settle-moves";
 import { awaitMovedPods, recordMove, requireUnused, switchVolumes } from "../stages/volumes/switch-volumes";
 import { awaitReplicas } from "../stages/workloads/await-replicas";
 import { plannedMovesOf } from "../stages/workloads/record-workloads";
@@ -38,8 +38,12 @@ export const ANY_MOVE = { source: "", target: "", phase: "switching", volumes: [
 export const copyVolumesAhead = action(
     async (operation: Operation) => {
         const moves = plannedMovesOf(operation);
-        for (const record of await readMovesOf(operation, ["source"]))
-            if (record.phase === "copying" && !moves.map(recordNameOf).includes(recordNameOf(record)))
+        for (const record of await readMoveRecords(operation.cluster.kube))
+            if (
+                record.source === operation.nodeName &&
+                record.phase === "copying" &&
+                !moves.map(recordNameOf).includes(recordNameOf(record))
+            )
                 await discardCopy(operation, record);
         for (const move of moves) {
             await recordMove(operation, move, "copying");

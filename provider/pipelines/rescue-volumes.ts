@@ -6,12 +6,13 @@
  */
 import { isCancelled } from "../basics/cancel-scope";
 import { MkeError, reasonOf, TimeoutError } from "../basics/errors";
+import { settleEffects } from "../effects";
 import type { NodeObject } from "../model/cluster";
 import type { MoveRecord } from "../model/volume-moves";
 import { cordonNode, type DrainConditions } from "../stages/node/drain-node";
 import { fencePods } from "../stages/node/fence-pods";
 import type { HostOperation } from "../stages/operation";
-import { finishMove, undoMoves } from "../stages/volumes/settle-moves";
+import { finishMove } from "../stages/volumes/settle-moves";
 import { awaitMovedPods } from "../stages/volumes/switch-volumes";
 import { planVolumes } from "../stages/workloads/check-losses";
 import { overrideCommand, rescuePolicyOf } from "../stages/workloads/overrides";
@@ -29,7 +30,7 @@ export async function rescueVolumes(operation: HostOperation, node: NodeObject):
     } catch (error) {
         if (!(error instanceof MkeError)) throw error;
         await operation.heldLock.assertHeld();
-        await undoMoves(operation);
+        await settleEffects(operation, "rescue-failed");
         if (policy.protection === "none" && !isCancelled()) {
             operation.log.warn(`the removal strands the volumes that have not moved: ${reasonOf(error)}`);
             return;

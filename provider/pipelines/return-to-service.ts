@@ -10,7 +10,6 @@ import { runAfterStart } from "../stages/hooks";
 import type { HostContext, Operation } from "../stages/operation";
 import { action } from "../stages/stage";
 import { blameLostTargets } from "../stages/volumes/lost-targets";
-import { undoMoves } from "../stages/volumes/settle-moves";
 import { runOn, pipeline, type Steps } from "./pipeline";
 import { CORDON_ANNOTATION } from "../decide/host/names";
 
@@ -33,7 +32,7 @@ const settleOnReturn = action(
 
 export const returnToService = pipeline((_: Operation, { stoppedHost, isDrained, clearRecord }: OutOfServiceState) => [
     runOn(stoppedHost, runAfterStart),
-    isDrained && [undoMoves, settleOnReturn],
+    isDrained && settleOnReturn,
     clearRecord,
 ]);
 
@@ -56,7 +55,6 @@ export async function returnToServiceOnError(
         const node = outOfService.isDrained ? await cluster.kube.node(nodeName) : undefined;
         // Uncordon first and run the hook second. Evicted pods may be waiting for this Node, so a failing hook must not
         // leave it cordoned.
-        if (node !== undefined) await undoMoves(operation);
         if (node !== undefined) await settleEffects(operation, "failed");
         await waitForHook();
         const isDown = node !== undefined && !hasWorkingKubelet(node);

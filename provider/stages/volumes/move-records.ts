@@ -11,7 +11,7 @@ const MOVE_RECORD_ANNOTATION = "pulumi-mke/move";
 
 type Move = Omit<PlannedMove, "claims">;
 
-export async function readMoveRecords(kube: Kube): Promise<MoveRecord[]> {
+export async function readMoveRecords(kube: Pick<Kube, "leases">): Promise<MoveRecord[]> {
     const records = await readLeaseRecords(kube, MOVE_RECORD_ANNOTATION);
     return records.filter(({ volumes }) => Array.isArray(volumes)) as unknown as MoveRecord[];
 }

@@ -8,35 +8,15 @@ import { Deadline } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
 import { haveSameAffinity } from "../../decide/workloads/storage-manifests";
 import type { MoveRecord, MoveSide } from "../../model/volume-moves";
-import { type Operation, runsWorkloads } from "../operation";
+import { type Operation } from "../operation";
 import { loggedStage, withWarning } from "../stage";
 import { reachVolumes, VOLUME_SECONDS } from "./hosts";
-import { deleteMoveRecord, describeClaims, readMoveRecords, writeMoveRecord } from "./move-records";
+import { deleteMoveRecord, describeClaims, writeMoveRecord } from "./move-records";
 import { readRivals } from "./rival-volumes";
 import { deleteVolumeObjects, pointVolumesAt, readUsersOn, repeatUntilDone } from "./volume-objects";
 import { rescuePolicyOf } from "../workloads/overrides";
 
-/** For a node that stays: settles the moves from it, and deletes their unused copies. */
-export async function undoMoves(operation: Operation): Promise<void> {
-    for (const record of await readMovesOf(operation, ["source"])) await settleMove(operation, record, false);
-}
-
-/** Before a removal's checks, which need every PersistentVolume in place. A copy from this node is kept, to continue it. */
-export async function settleMovesBeforeRemoval(operation: Operation): Promise<void> {
-    const read = (): Promise<MoveRecord[]> => readMovesOf(operation, ["source", "target"]);
-    if ((await read()).length === 0) return;
-    // One run may remove both Nodes of a move, and they must not settle it in opposite directions.
-    await operation.withDrainSlot(async () => {
-        for (const record of await read()) await settleMove(operation, record, record.source === operation.nodeName);
-    }, 1);
-}
-
-export async function readMovesOf(operation: Operation, sides: readonly MoveSide[]): Promise<MoveRecord[]> {
-    const records = runsWorkloads(operation) ? await readMoveRecords(operation.cluster.kube) : [];
-    return records.filter((record) => sides.some((side) => record[side] === operation.nodeName));
-}
-
-const settleMove = loggedStage(
+export const settleMove = loggedStage(
     "settling an unfinished move",
     VOLUME_SECONDS,
     async (operation: Operation, record: MoveRecord, keepsCopy: boolean, deadline: Deadline) => {

@@ -5,7 +5,7 @@ import { LOCK_NAMESPACE } from "../../lock";
 import { objectOrEmpty, type RawObject } from "../../model/raw-object";
 
 /** `key` names both the label that selects the Leases and the annotation. A malformed record is empty. */
-export async function readLeaseRecords(kube: Kube, key: string): Promise<RawObject[]> {
+export async function readLeaseRecords(kube: Pick<Kube, "leases">, key: string): Promise<RawObject[]> {
     return (await kube.leases(LOCK_NAMESPACE, `${key}=true`)).map(({ annotations }) => {
         try {
             return objectOrEmpty(JSON.parse(annotations[key] ?? ""));
