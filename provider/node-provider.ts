@@ -79,9 +79,17 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
         action: () => Promise<T>,
         { isUpdate } = { isUpdate: false },
     ): Promise<T> =>
-        trackOperation(() => withResultLog(properties, verbFor, action)).catch((error: unknown) => {
-            run.noteFailure(expandControllers(properties), isUpdate);
-            throw error;
+        trackOperation(async () => {
+            run.inFlight.openCalls += 1;
+            try {
+                return await withResultLog(properties, verbFor, action);
+            } catch (error) {
+                run.noteFailure(expandControllers(properties), isUpdate);
+                throw error;
+            } finally {
+                run.inFlight.openCalls -= 1;
+                if (run.inFlight.openCalls === 0) await load.settle().settleIdleRun(run);
+            }
         });
     const recordAndEncodeOutputs = (outs: NodeOutputs): RawObject => {
         run.outputs.remember(outs, { isResult: true });
@@ -222,6 +230,7 @@ const load = {
     create: () => require("./operations/create/create") as typeof import("./operations/create/create"),
     deleteFirst: () =>
         require("./operations/delete/delete-before-replace") as typeof import("./operations/delete/delete-before-replace"),
+    settle: () => require("./operations/settle-run") as typeof import("./operations/settle-run"),
     read: () => require("./operations/read") as typeof import("./operations/read"),
     update: () => require("./operations/update/update") as typeof import("./operations/update/update"),
     delete: () => require("./operations/delete/delete") as typeof import("./operations/delete/delete"),

@@ -15,9 +15,9 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { rowLog } from "../basics/diagnostics";
-import { InputError } from "../basics/errors";
 import type { Log } from "../basics/log";
 import { normalizeAddress } from "../model/addresses";
+import { isLivePreviewEnabled } from "../model/preview-mode";
 import { type RawObject, objectOrEmpty, containsUnknown } from "../model/raw-object";
 import { nodeKindOf, type NodeKind } from "../model/inputs";
 import type { NodeIntent } from "../model/intent";
@@ -52,8 +52,6 @@ import { listedControllerHosts, HostListReview } from "./review-host-lists";
 import { precedesThirdController, THIRD_CONTROLLER_WARNING } from "./second-run";
 import { directoryWarnings, reviewSettings } from "./settings";
 import { optionsOf } from "../model/defaults";
-
-const PREVIEW_MODE_ENV_VAR = "PULUMI_MKE_PREVIEW";
 
 const CASCADE_ORDER: ReplacementOrder = { deletesFirst: true, isCertain: true };
 
@@ -346,17 +344,6 @@ function describeWaiver({ drain, defaults }: RawObject): string | undefined {
     return protection === undefined && optionsOf({ defaults }).protectsStrictly
         ? 'switches off the protection of `defaults: "v1"`, so a removal may erase data. Delete it, or set `drain.protection`'
         : undefined;
-}
-
-/** The environment variable takes precedence over the input `preview`. */
-function isLivePreviewEnabled(inputs: readonly RawObject[]): boolean {
-    const mode = process.env[PREVIEW_MODE_ENV_VAR] ?? "";
-    if (mode === "") return inputs.some(({ preview }) => preview === "live");
-    if (["offline", "live"].includes(mode)) return mode === "live";
-    throw new InputError({
-        stage: "reading the environment",
-        what: `${PREVIEW_MODE_ENV_VAR} must be "offline" or "live"`,
-    });
 }
 
 function logOf(inputs: RawObject): Log {

@@ -16,7 +16,7 @@ import { logThrottle } from "../basics/progress";
 import { shortList } from "../basics/text";
 import { addressesOf, isSameMachine, normalizeAddress, haveCommonAddress, isSameAddress } from "../model/addresses";
 import type { HostFacts } from "../model/host";
-import type { NodeInputs } from "../model/inputs";
+import { type NodeInputs, nodeKindOf } from "../model/inputs";
 import type { KnownNode } from "../model/outputs";
 import { resourceName } from "../state/outputs";
 
@@ -49,6 +49,10 @@ const POLLING = { interval: 50, maxInterval: 500 };
  * registry to find the operations that it must wait for.
  */
 export class InFlightOperations {
+    /** The calls of `create`, `update` and `delete` that have not returned. One that waits in a queue has no action. */
+    openCalls = 0;
+    /** By cluster and kind: the stored node whose operation ended last. Its settings serve to clean up after the run. */
+    readonly lastEnded = new Map<string, TrackedNode>();
     private readonly actions = new Map<TrackedNode, Action>();
     /** How often each host has been removed as a controller. */
     private readonly removalCounts = new Map<string, number>();
@@ -68,6 +72,8 @@ export class InFlightOperations {
             return result;
         } finally {
             this.actions.delete(node);
+            const { clusterId } = node.state;
+            if (clusterId !== undefined) this.lastEnded.set(`${clusterId} ${nodeKindOf(node.inputs.role)}`, node);
         }
     }
 

@@ -65,8 +65,6 @@ export class Run {
     readonly outputs = new KnownOutputs();
     readonly joinTokens = new KnownJoinTokens();
     readonly startedAt = performance.now();
-    /** By cluster ID: the controller whose delete ended last. Its settings serve to put withdrawn controllers back. */
-    readonly lastControllerDeletes = new Map<string | undefined, { inputs: NodeInputs; state: NodeOutputs }>();
     /**
      * The ownership tokens that this process has seen or created. Each create generates a random token, and stores it
      * both in the state and on the host. A delete may find a token on its host that is not its own. If that token is in

@@ -108,18 +108,25 @@ export interface Operation {
      * state. If a stored hook fails, the delete may fall back to the current hook.
      */
     readonly currentHooks?: Partial<HookInputs> | undefined;
+    readonly withdrawals?: Withdrawals;
     /** Set only for a controller's delete. */
-    readonly withdrawals?: Withdrawals | undefined;
+    readonly jointDelete?: JointDelete | undefined;
+}
+
+/** Reaches the controllers that leave their load balancer or return to it. */
+export interface Withdrawals {
+    readonly receipts: WithdrawalReceipts;
+    readonly open: (controller: RecordedNode) => Promise<HostContext>;
+    /** The operation removes its own controller. */
+    readonly isRemoval: boolean;
 }
 
 /** Lets the controllers that one run deletes leave their load balancer together. */
-export interface Withdrawals {
+export interface JointDelete {
     /** The etcd member of the operation's own controller. */
     readonly memberId: string;
-    readonly receipts: WithdrawalReceipts;
     /** The other controllers that this run deletes. */
     readonly listFellows: () => RecordedNode[];
-    readonly open: (controller: RecordedNode) => Promise<HostContext>;
 }
 
 /** The program's other nodes in this cluster, as far as Pulumi has shown them to this run. */

@@ -1,7 +1,6 @@
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { NodeObject } from "../../model/cluster";
 import { ownershipMarkerOf, determineOwnership } from "../state/identity";
-import { isWithdrawn } from "../state/withdrawn-controllers";
 import type { Scenario } from "../tables/matrix";
 import { LABELS_ANNOTATION } from "../host/names";
 import { ownershipAnnotationsOf } from "./plan-common";
@@ -44,8 +43,6 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
         drift.push(`Node ${nodeName} has no owner annotation`);
     drift.push(...effects.map((effect) => effect.drift.message));
     if (node && hasDepartingTaint(node)) drift.push(`Node ${nodeName} still has the taint of an interrupted drain`);
-    if (isWithdrawn(cluster, state))
-        drift.push("an interrupted removal has left the controller out of its load balancer");
     drift.push(
         ...apiServerAnnotationDrift(host, node),
         ...labelDrift(node, situation.labels),

@@ -25,7 +25,7 @@ export function findActiveEtcdMember(
 }
 
 /** False for a controller that is down or leaving etcd, because it must not return to the balancer. */
-export function isWithdrawn(cluster: ClusterFacts, controller: Controller): boolean {
+function isWithdrawn(cluster: ClusterFacts, controller: Controller): boolean {
     const object = findActiveEtcdMember(cluster, controller);
     return object !== undefined && object.annotations[WITHDRAWN_ANNOTATION] === controller.memberId;
 }

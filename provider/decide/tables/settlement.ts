@@ -10,7 +10,12 @@ export type Occasion =
     /** The volumes of a broken node could not be moved. The node stays out of service. */
     | "rescue-failed"
     /** A removal is about to run its checks. */
-    | "removing";
+    | "removing"
+    /** An operation has taken its lock, and has yet to plan. */
+    | "locked"
+    | "locked-to-remove"
+    /** No operation is running, and Pulumi starts no further delete because of a failure or Ctrl-C. */
+    | "stopped";
 
 export type Settlement = "finish" | "undo" | "leave";
 
@@ -21,6 +26,10 @@ export interface Standing {
     readonly isKubeletDown?: boolean;
     /** A volume is moving to the operation's node. */
     readonly isTarget?: boolean;
+    /** The operation may settle the effect, even on another node. */
+    readonly isInScope?: boolean;
+    /** Otherwise the run that caused it is dead, because Pulumi runs one update of a stack at a time. */
+    readonly isOfThisRun?: boolean;
 }
 
 type Rule = (standing: Standing) => Settlement;
@@ -37,5 +46,12 @@ export const SETTLEMENT_RULES: Readonly<Record<EffectKind, Partial<Record<Occasi
         "rescue-failed": undoOwn,
         // The checks of a removal need every PersistentVolume in place.
         removing: ({ isOwn, isTarget }) => (isOwn ? "finish" : undoIf(isTarget)),
+    },
+    withdrawal: {
+        locked: ({ isInScope }) => undoIf(isInScope),
+        "locked-to-remove": ({ isInScope, isOfThisRun }) => undoIf(isInScope && !isOfThisRun),
+        // The controller may have been down when the lock was taken.
+        returning: undoOwn,
+        stopped: ({ isInScope }) => undoIf(isInScope),
     },
 };

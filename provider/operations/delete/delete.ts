@@ -12,9 +12,11 @@ import { requireEngine } from "../../basics/engine";
 import { ConnectionError, MkeError, RefusedError } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
 import { ClusterNotFoundError } from "../../cluster/no-helper";
-import type { SkipDeletePlan, RemovePlan } from "../../decide/plans/plan";
+import type { RemovePlan, SkipDeletePlan } from "../../decide/plans/plan-types";
 import { isRefusal, type Refusal, toRefusedError } from "../../decide/plans/refusal";
 import { checkRunGuards, refuseDestroyingCluster } from "../../decide/plans/run-guards";
+import type { RecordedNode } from "../../decide/state/recorded-nodes";
+import { selectFellowDepartures } from "../../decide/state/withdrawn-controllers";
 import { type Facts, decideWithoutDeadNodes } from "../../decide/tasks/facts";
 import {
     blockingMemberIds,
@@ -48,7 +50,6 @@ import {
 import { withReplacementQueue } from "./delete-before-replace";
 import { deleteContextOf } from "./delete-context";
 import { waitForResumedRemovals, waitUntilNotReady, handoverOf } from "./handover";
-import { settleWithdrawals, withdrawalsFor } from "./joint-withdrawal";
 import type { Handover } from "../../model/handover";
 
 /** Pulumi saves no outputs from a failed delete, so the state shows a healthy node until the next refresh. */
@@ -71,12 +72,11 @@ export async function remove(run: Run, state: NodeOutputs): Promise<void> {
     const node: NodeToDelete = newNode(run, run.removalInputs(state), state);
     // A delete-before-replace first waits in a queue with the other replacements. An ordinary delete starts at once.
     await withReplacementQueue(run, state, () => run.inFlight.track(node, "remove", () => deleteNode(node))).catch(
-        async (error: unknown) => {
-            await settleWithdrawals(node, { hasFailed: true });
+        (error: unknown) => {
             throw error instanceof MkeError ? withAdviceOnFailure(error, node) : error;
         },
     );
-    await settleWithdrawals(node, { hasFailed: false });
+    run.withdrawalsOf(state.clusterId).delete(state.memberId ?? "");
 }
 
 function withAdviceOnFailure(error: MkeError, { run, state, progress }: NodeToDelete): MkeError {
@@ -135,10 +135,13 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
             if (plan.kind === "end-cluster") return destroyCluster({ ...round, plan });
             // The handover says which nodes, if any, take over this node's workloads.
             const handover = await handoverOf(run, state, round.facts, plan);
-            const withdrawals = withdrawalsFor({ ...round, plan }, state);
+            const { memberId } = state;
+            const listFellows = (): RecordedNode[] =>
+                run.isCancelled ? [] : selectFellowDepartures(deleteContextOf(run, state), round.facts.cluster);
+            const jointDelete = memberId === undefined ? undefined : { memberId, listFellows };
             await removeNode(
                 { ...round, plan },
-                { handover, withdrawals, currentHooks: run.program.sharedHooks(state) },
+                { handover, jointDelete, currentHooks: run.program.sharedHooks(state) },
             ).catch((error: unknown) => {
                 throw withPartialDestroyAdvice(error, handover);
             });

@@ -14,7 +14,7 @@
  */
 import { requireEngine } from "../../basics/engine";
 import type { Log } from "../../basics/log";
-import type { SkipDeletePlan } from "../../decide/plans/plan";
+import type { SkipDeletePlan } from "../../decide/plans/plan-types";
 import { isRefusal, type Refusal, toRefusedError } from "../../decide/plans/refusal";
 import { needsOlderHelper } from "../../decide/plans/upgrade-by-join";
 import { hasHelperBeenUpgraded } from "../../decide/state/controller-versions";
@@ -28,13 +28,13 @@ import { connectOrRequestRetry } from "./connect";
 import { gatherFacts, type ProgressSource } from "./facts";
 import { runCancellable, throwIfStopped } from "./cancellation";
 import { isControlPlaneLocked, shouldReplanUnderLock, readProgressFromLease, withOperationLock } from "./locks";
+import { settleClusterEffects } from "./operation";
 import { deadNodeOf, deadNodeRemovalTask } from "./remove-dead";
 import { type RoundOutcome, RetryTracker, toRetryOrThrow } from "./retry-policy";
 import type { DeadNode, ManagedNode, SessionPurpose, Session } from "./session";
 import { type PersistentState, type StablePlan, planUntilStable } from "./plan-until-stable";
 import { logOf } from "./target";
 import type { AbandonClusterHandler, ReconcileRound, Task } from "./task";
-import { returnStrayControllers } from "./withdrawals";
 
 /** Runs a task that changes a node: an add, an update or a removal. */
 export function reconcile<P extends Plan, T>(node: ManagedNode, task: Task<P, T>): Promise<T> {
@@ -157,7 +157,8 @@ async function replanAndApply<P extends Plan, T>(
     hasNoOperationsAhead: () => boolean,
 ): Promise<RoundOutcome<T>> {
     const { node, run, log } = session;
-    await returnStrayControllers(session, held, task.action, preliminary.facts.cluster);
+    const occasion = task.action === "remove" ? "locked-to-remove" : "locked";
+    await settleClusterEffects({ session, facts: preliminary.facts, held }, occasion);
     const { facts, plan } = await gatherAndPlan(session, task, { held }, preliminary.persistentState);
     if (mayJoin(task) && avoidNewerHelper(node, facts)) return { retryReason: "helper-newer" };
     if (isSkipDeletePlan(plan)) return skipDelete<T>(plan, log);

@@ -13,6 +13,8 @@ import { openHost } from "../../adapters/ssh/pool";
 import { readEnvList } from "../../basics/env-list";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { directoriesToStore, withHostPaths } from "../../decide/host/layout";
+import type { Occasion } from "../../decide/tables/settlement";
+import { recordsOf, settleEffects } from "../../effects";
 import { DEFAULT_POOL } from "../../model/defaults";
 import { ALLOW_SETTINGS_ENV } from "../../model/settings/table";
 import { unavailablePoolNodes, unavailableLimitFor } from "../../decide/state/pool";
@@ -28,6 +30,7 @@ import { throwIfStopped } from "./cancellation";
 import { withoutConflictingDrains } from "./concurrent-drains";
 import { withSlot } from "./locks";
 import { peersOf } from "./peers";
+import { openController } from "./recorded-controller";
 import type { Session } from "./session";
 import { openTarget } from "./target";
 import type { ReconcileRound } from "./task";
@@ -124,6 +127,11 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
                     : (openNode(state) ?? (await openUnseen(other)));
             return host?.bindToMachine({ machineId }).volumes;
         },
+        withdrawals: {
+            receipts: run.withdrawalsOf(clusterId),
+            open: (controller) => openController(session, controller),
+            isRemoval: run.inFlight.isRemovingController(inputs.host),
+        },
         component: run.program.lifecycleOf(inputs).component,
         permittedSettings: readEnvList(ALLOW_SETTINGS_ENV),
         acceptedDegradedNodes: acceptedDegradedFromEnv(),
@@ -173,4 +181,13 @@ export function openOtherControllers(
         ({ host }) => host !== inputs.host && host !== cluster.helperController.address && !isGone(host),
     );
     return [cluster.helperController, ...otherControllers.map(({ host, connection }) => openHost(host, connection))];
+}
+
+/** Settles effects on any node, outside a pipeline. The copy of the node keeps its `progress` from being reset. */
+export function settleClusterEffects(
+    { session, facts, held }: Omit<ReconcileRound, "plan">,
+    occasion: Occasion,
+): Promise<void> {
+    const operation = operationOf({ session: { ...session, node: { ...session.node } }, facts, held });
+    return settleEffects(operation, occasion, recordsOf(session.cluster.kube, facts.cluster));
 }

@@ -7,7 +7,7 @@
  * - `isForDeadNode` relaxes a check: the removal counts as a repair, which other broken nodes do not block.
  * - `presumedDeadNode` adds a check: the removal stops if the node turns out to be alive.
  */
-import type { RemovePlan } from "../../decide/plans/plan";
+import type { RemovePlan } from "../../decide/plans/plan-types";
 import type { KnownNode } from "../../model/outputs";
 import { type ControllerRemoval, removeController } from "../../pipelines/remove-controller";
 import { removeWorker } from "../../pipelines/remove-worker";
@@ -22,7 +22,7 @@ import { withInheritedProtection } from "./lost-defaults";
  * `handover` says which nodes take over the workloads. `currentHooks` are the hooks in the current program, to which a
  * delete may fall back if a hook from the state fails.
  */
-interface RemovalOptions extends Pick<Operation, "handover" | "currentHooks" | "withdrawals"> {
+interface RemovalOptions extends Pick<Operation, "handover" | "currentHooks" | "jointDelete"> {
     /** The kind of operation to save with the progress, so that a later run can resume it. */
     readonly recordAs?: "remove" | "rebuild";
     /**

@@ -1,4 +1,4 @@
-/** Takes departing controllers out of the load balancer together, and puts them back (safety.md 40). */
+/** Takes departing controllers out of the load balancer together (safety.md 40). */
 import { isDeepStrictEqual } from "node:util";
 import { reasonOf } from "../../basics/errors";
 import { settleAll } from "../../basics/settle-all";
@@ -10,21 +10,21 @@ import type { AddressSample } from "../../model/addresses";
 import { tryParseMemberId } from "../../model/cluster";
 import type { WithdrawalReceipt } from "../../model/withdrawal";
 import { sampleExternalAddress } from "../checks/external-address";
-import { hasHook, runAfterStart, runLeaveBalancer } from "../hooks";
-import type { HostContext, Operation, Withdrawals } from "../operation";
+import { hasHook, runLeaveBalancer } from "../hooks";
+import type { HostContext, Operation, Withdrawals, JointDelete } from "../operation";
 
 type ClusterContext = Pick<Operation, "cluster" | "clusterFacts" | "heldLock">;
 
 /** Runs `hooks.leaveBalancer` for a removal, unless another controller's delete has already done so. */
 export async function leaveBalancer(operation: Operation, host: HostContext): Promise<void> {
-    const { withdrawals, log } = operation;
-    if (withdrawals === undefined) return runLeaveBalancer(host);
-    const { memberId, receipts } = withdrawals;
-    if (isDeepStrictEqual(receipts.get(memberId), receiptOf(host))) {
+    const { withdrawals, jointDelete, log } = operation;
+    if (withdrawals === undefined || jointDelete === undefined) return runLeaveBalancer(host);
+    const { memberId } = jointDelete;
+    if (isDeepStrictEqual(withdrawals.receipts.get(memberId), receiptOf(host))) {
         log.line("already out of the load balancer");
         return;
     }
-    const fellows = await selectDispensable(operation, withdrawals);
+    const fellows = await selectDispensable(operation, withdrawals, jointDelete);
     if (fellows.length > 0)
         log.line(
             `${shortList(fellows.map((fellow) => fellow.host))} will leave the load balancer now, ahead of their removal`,
@@ -44,7 +44,8 @@ export async function leaveBalancer(operation: Operation, host: HostContext): Pr
 /** The fellows, if every IP address of the balancer provably works without them and without this controller. */
 async function selectDispensable(
     operation: Operation,
-    { memberId, listFellows, receipts }: Withdrawals,
+    { receipts }: Withdrawals,
+    { memberId, listFellows }: JointDelete,
 ): Promise<RecordedNode[]> {
     const fellows = listFellows();
     const waiting = fellows.filter((fellow) => !receipts.has(fellow.memberId ?? ""));
@@ -69,18 +70,12 @@ async function withdraw(
 ): Promise<void> {
     if (!hasHook(host, "leaveBalancer")) return;
     receipts.set(memberId, undefined);
-    await annotate(context, memberId, memberId);
+    await annotateWithdrawal(context, memberId, memberId);
     await runLeaveBalancer(host);
     receipts.set(memberId, receiptOf(host));
 }
 
-export async function returnToBalancer(context: ClusterContext, host: HostContext, memberId: string): Promise<void> {
-    await context.heldLock.assertHeld();
-    await runAfterStart(host);
-    await annotate(context, memberId, null);
-}
-
-async function annotate(
+export async function annotateWithdrawal(
     { cluster, clusterFacts, heldLock }: ClusterContext,
     memberId: string,
     value: string | null,
