@@ -4,7 +4,7 @@ import { hasWorkingKubelet } from "../decide/state/readiness";
 import type { NodeObject } from "../model/cluster";
 import { otherDrift } from "../model/drift";
 import { includeInBalancers } from "../stages/node/balancer-exclusion";
-import { removeDrainTaints } from "../stages/node/evict-taint";
+import { removeEvictTaint } from "../stages/node/evict-taint";
 import { type Operation, runsWorkloads } from "../stages/operation";
 import { nothingToDo, stage } from "../stages/stage";
 import { type Effect, foundOnNode } from "./effect";
@@ -46,7 +46,7 @@ export const uncordonNode = stage(
         const { cluster, heldLock, nodeName } = operation;
         const node = runsWorkloads(operation) ? await cluster.kube.node(nodeName) : undefined;
         if (node === undefined) return nothingToDo("there is no Node");
-        await removeDrainTaints(operation, node);
+        await removeEvictTaint(operation, node);
         await includeInBalancers(operation, node);
         const isCordoned = CORDON_ANNOTATION in node.annotations || (cordons === "any" && node.unschedulable);
         if (!isCordoned) return nothingToDo("not cordoned");

@@ -9,10 +9,11 @@ import { retryTransientApiErrors } from "../stages/stage";
 import { cordonEffect } from "./cordon";
 import type { Effect, RecordSource } from "./effect";
 import { moveEffect } from "./move";
+import { softTaintEffect } from "./soft-taint";
 import { withdrawalEffect } from "./withdrawal";
 
 /** In the reverse of the order in which an operation causes them. */
-const EFFECTS: readonly Effect[] = [moveEffect, cordonEffect, withdrawalEffect];
+const EFFECTS: readonly Effect[] = [moveEffect, cordonEffect, softTaintEffect, withdrawalEffect];
 
 export async function findEffects(source: RecordSource): Promise<OpenEffect[]> {
     const effects: OpenEffect[] = [];

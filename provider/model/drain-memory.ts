@@ -2,8 +2,8 @@
 export interface DrainMemory {
     /** The Ready pods that each drained workload is expected to have, by `workloadName`. */
     readonly baselines: Map<string, number>;
-    /** The run has tainted Nodes that depart or await their drain. */
-    hasTaintedNodes?: boolean;
+    /** By name: true for the Nodes that this run has tainted ahead of their drain, and false once it lifts a taint. */
+    readonly softTaints: Map<string, boolean>;
     /** The Nodes whose drain this run has begun. */
     readonly cordonedNames: Set<string>;
     /** The drains that are running under `defaults: "v1"`, by the name of their Node. */

@@ -5,6 +5,7 @@
 import { Deadline } from "../basics/deadline";
 import { reasonOf } from "../basics/errors";
 import { readCluster } from "../cluster/cluster-view";
+import { DEPARTING_TAINT } from "../decide/host/taints";
 import type { Occasion } from "../decide/tables/settlement";
 import type { HeldLock } from "../lock/held-lease";
 import { NO_LOCK } from "../lock/no-lock";
@@ -26,6 +27,8 @@ export async function settleIdleRun(run: Run): Promise<void> {
         const { clusterId = "" } = node.state;
         if (hasStopped && node.inputs.role !== "worker" && run.withdrawalsOf(clusterId).size > 0)
             await settleAfter(run, node, "stopped", "controllers may stay out of their load balancer");
+        if ([...run.drainMemoryOf(clusterId).softTaints.values()].includes(true))
+            await settleAfter(run, node, "idle", `Nodes may keep the taint ${DEPARTING_TAINT.key}`);
     }
 }
 

@@ -15,7 +15,6 @@ import { settleEffects } from "../effects";
 import type { DrainRecord } from "../model/workloads";
 import { runAfterStart, runBeforeStop, hasHook, runLeaveBalancer } from "../stages/hooks";
 import { leaveBalancer } from "../stages/membership/leave-balancer";
-import { liftDepartingTaints } from "../stages/node/departing-taint";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";
 import type { HostContext, Operation } from "../stages/operation";
 import { undoRemovalRecord } from "../stages/record-operation";
@@ -110,10 +109,8 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
         if (withdrawal !== undefined && phase === "draining") phase = "stopping";
         const reportedError = await rollBackRemoval(operation, { ...removal, ...sequence, phase }, error, hookEnd);
         await hookEnd;
-        await liftDepartingTaints(operation, { hasFailed: true });
         throw reportedError;
     }
-    await liftDepartingTaints(operation, { hasFailed: false });
 }
 
 /** The stages of `removeNode` that run whatever pods the Node has, for the dry run. */

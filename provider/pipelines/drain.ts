@@ -5,12 +5,12 @@
  * counts against `drain.concurrency`. A pool slot counts against a worker pool's `pool.maxUnavailable`.
  */
 import { hasVolumeRule, ordersOf, treatmentOf } from "../decide/workloads/rules";
+import { taintDepartingNodes } from "../effects/soft-taint";
 import type { DrainRecord } from "../model/workloads";
 import type { PodFilter } from "../stages/node/drain-round";
 import { waitForVolumeDetach } from "../stages/node/volumes";
 import { cordonNode, drainNode, type DrainConditions } from "../stages/node/drain-node";
 import { applyEvictTaint } from "../stages/node/evict-taint";
-import { taintDepartingNodes } from "../stages/node/departing-taint";
 import type { Operation } from "../stages/operation";
 import { around, runSteps, pipeline, step, type Steps, titlesOf, StepResult } from "./pipeline";
 import { awaitSynced } from "../stages/workloads/synced";

@@ -6,7 +6,6 @@
  * has steps in every phase. `false` and `undefined` are skipped, and `step(f, x)` calls `f(operation, x)`.
  */
 import { CORDON_ANNOTATION } from "../decide/host/names";
-import { hasDrainTaint } from "../decide/host/taints";
 import { podNetworkDrift } from "../decide/host/pod-network";
 import { causesDisruption, blockingWorkOf, withoutRepairs } from "../decide/plans/change-sequence";
 import { listExemptChecks } from "../decide/settings/cluster-checks";
@@ -159,20 +158,18 @@ const beginTurn = pipeline(
 );
 
 const relabelAndUncordon = pipeline((operation: HostOperation, context: UpdateContext) => {
-    const { clusterFacts, hostFacts, nodeName } = operation;
+    const { hostFacts } = operation;
     // An interrupted turn or removal may have run the `beforeStop` hook. Setting `stoppedHost` below runs the
     // `afterStart` hook, which undoes the effects of `beforeStop`.
     const wasInterrupted = context.isResumed || ownershipMarkerOf(hostFacts)?.operation !== undefined;
     const { previous, labels, taints } = context.changes;
-    const isTainted = hasDrainTaint(findNodeByName(clusterFacts.nodes, nodeName));
     return [
         labels && step(reconcileLabels, previous.labels),
         taints && step(reconcileTaints, previous.taints),
         context.changes.settings && step(reconcileControlPlaneTaint, context.changes.settings),
         step(returnToService, {
             stoppedHost: causesDisruption(context.sequence, "restart") || wasInterrupted ? operation : undefined,
-            isDrained:
-                !context.staysInMaintenance && (context.drain || context.repair.hasOpenEffects === true || isTainted),
+            isDrained: !context.staysInMaintenance && (context.drain || context.repair.hasOpenEffects === true),
         }),
     ];
 });

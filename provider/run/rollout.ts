@@ -117,11 +117,6 @@ export class Rollout {
         this.recordCompletedUpdate();
     }
 
-    /** True if no update is running or queued. Pulumi may still start more. */
-    get isIdle(): boolean {
-        return this.phases.size === 0;
-    }
-
     recordCanaryPassed({ group }: TurnQueue): void {
         this.groupsPastCanary.add(group);
     }

@@ -36,7 +36,12 @@ export interface PrefetchedFiles {
 class ClusterMemory {
     /** The state of the rolling update. */
     readonly rollout = new Rollout();
-    readonly drains: DrainMemory = { baselines: new Map(), cordonedNames: new Set(), runningDrains: new Map() };
+    readonly drains: DrainMemory = {
+        baselines: new Map(),
+        softTaints: new Map(),
+        cordonedNames: new Set(),
+        runningDrains: new Map(),
+    };
     readonly withdrawals: WithdrawalReceipts = new Map();
     readonly backups: RunBackups = {};
     /** This process has removed the cluster's last controller. */

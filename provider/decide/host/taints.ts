@@ -2,7 +2,7 @@ import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { isFlagEnabled } from "../../model/flags";
 import type { NodeSettings } from "../../model/host";
 import { minorsBehind } from "../../model/k0s-version";
-import { EVICT_TAINT_ANNOTATION, TAINTS_ANNOTATION } from "./names";
+import { TAINTS_ANNOTATION } from "./names";
 
 /** A patch for the Node. An undefined field needs no change. */
 export interface TaintsChange {
@@ -109,9 +109,4 @@ export const DEPARTING_TAINT: NodeTaint = { key: DEPARTING_TAINT_KEY, effect: "P
 
 export function hasDepartingTaint({ taints }: Pick<NodeObject, "taints">): boolean {
     return taints.some(({ key }) => key === DEPARTING_TAINT.key);
-}
-
-/** True if the Node has a taint that pulumi-mke sets only for the duration of a drain or a run. */
-export function hasDrainTaint(node: NodeObject | undefined): boolean {
-    return node !== undefined && (EVICT_TAINT_ANNOTATION in node.annotations || hasDepartingTaint(node));
 }

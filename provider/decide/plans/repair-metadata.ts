@@ -8,7 +8,7 @@ import { otherDrift } from "../../model/drift";
 import { unrepairableDrift, REPAIR_DEFAULTS, type Repair, type RepairSituation } from "./repair-plan";
 import { isInstalledInThisCluster, findNodeOfHost } from "../state/scenario";
 import { apiServerAnnotationDrift } from "./stranded-workers";
-import { taintDrift, hasDepartingTaint } from "../host/taints";
+import { taintDrift } from "../host/taints";
 
 /** The repair action that rewrites the host's ownership file and the Node's metadata. Not the `adopt` policy below. */
 const REWRITE_METADATA = "adopt";
@@ -42,7 +42,6 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     if (node !== undefined && nodeOwnership?.owner === undefined)
         drift.push(`Node ${nodeName} has no owner annotation`);
     drift.push(...effects.map((effect) => effect.drift.message));
-    if (node && hasDepartingTaint(node)) drift.push(`Node ${nodeName} still has the taint of an interrupted drain`);
     drift.push(
         ...apiServerAnnotationDrift(host, node),
         ...labelDrift(node, situation.labels),

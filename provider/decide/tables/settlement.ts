@@ -15,7 +15,9 @@ export type Occasion =
     | "locked"
     | "locked-to-remove"
     /** No operation is running, and Pulumi starts no further delete because of a failure or Ctrl-C. */
-    | "stopped";
+    | "stopped"
+    /** No operation is running, so the run may be over. */
+    | "idle";
 
 export type Settlement = "finish" | "undo" | "leave";
 
@@ -36,6 +38,8 @@ type Rule = (standing: Standing) => Settlement;
 
 const undoIf = (condition: boolean | undefined): Settlement => (condition === true ? "undo" : "leave");
 const undoOwn: Rule = ({ isOwn }) => undoIf(isOwn);
+const undoAll: Rule = ({ isInScope }) => undoIf(isInScope);
+const undoAbandoned: Rule = ({ isInScope, isOfThisRun }) => undoIf(isInScope && !isOfThisRun);
 
 /** On an occasion without a rule, the effect is left, and its records are not even read. */
 export const SETTLEMENT_RULES: Readonly<Record<EffectKind, Partial<Record<Occasion, Rule>>>> = {
@@ -48,10 +52,18 @@ export const SETTLEMENT_RULES: Readonly<Record<EffectKind, Partial<Record<Occasi
         removing: ({ isOwn, isTarget }) => (isOwn ? "finish" : undoIf(isTarget)),
     },
     withdrawal: {
-        locked: ({ isInScope }) => undoIf(isInScope),
-        "locked-to-remove": ({ isInScope, isOfThisRun }) => undoIf(isInScope && !isOfThisRun),
+        locked: undoAll,
+        "locked-to-remove": undoAbandoned,
         // The controller may have been down when the lock was taken.
         returning: undoOwn,
-        stopped: ({ isInScope }) => undoIf(isInScope),
+        stopped: undoAll,
+    },
+    "soft-taint": {
+        locked: undoAbandoned,
+        "locked-to-remove": undoAbandoned,
+        returning: undoOwn,
+        failed: undoOwn,
+        // A later drain of this run restores the taints.
+        idle: undoAll,
     },
 };

@@ -76,6 +76,7 @@ export async function remove(run: Run, state: NodeOutputs): Promise<void> {
             throw error instanceof MkeError ? withAdviceOnFailure(error, node) : error;
         },
     );
+    run.drainMemoryOf(state.clusterId ?? "").softTaints.delete(state.nodeName);
     run.withdrawalsOf(state.clusterId).delete(state.memberId ?? "");
 }
 

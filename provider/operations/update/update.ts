@@ -3,19 +3,16 @@ import { Deadline } from "../../basics/deadline";
 import { silentLog } from "../../basics/log";
 import { bestEffort } from "../../basics/best-effort";
 import { connectCluster } from "../../cluster/helper";
-import { DEPARTING_TAINT } from "../../decide/host/taints";
 import { expandControllers } from "../../inputs/controllers";
 import { haveCommonAddress } from "../../model/addresses";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
 import { otherClusterError } from "../../model/refusals";
 import { upgradeTarget } from "../../model/upgrade";
 import type { Run } from "../../run/run";
-import { liftAllTaints } from "../../stages/node/departing-taint";
 import { markRetainedInputsSecret } from "../../state/deferred-update";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { needsUpgrade } from "../../state/pending-upgrade";
 import { isBehind } from "../../state/worker-settings";
-import { cleanUpAfter } from "../reconcile/clean-up";
 import { logOf, shortTimeoutSeconds } from "../reconcile/target";
 import { retireOldControllers } from "../upgrade/retire-controllers";
 import { defersCutOff, requireControllersDone, revisionAfterUpdate } from "./follow-controllers";
@@ -44,21 +41,11 @@ export async function update(run: Run, id: string, olds: NodeOutputs, newInputs:
     requireControllersDone(request, revision);
     const onlyStores = !needsPreparation(olds, newInputs) && isStateOnlyUpdate(olds, inputs) && !followsControllers;
     if (onlyStores) await publishStoredInputs(run, olds, inputs);
-    const result = onlyStores
-        ? storeInputs(request)
-        : await runUpdate(request).finally(() => liftRolloutTaints(run, olds, inputs));
+    const result = onlyStores ? storeInputs(request) : await runUpdate(request);
     const outs = { ...result.outs, workerSettings: revisionAfterUpdate(request, result.outs, revision) };
     run.outputs.controllers.recordApplied(outs, olds, { defersCutOff: defersCutOff(outs, newInputs) });
     // An update that is deferred to a later run keeps old input values in its outputs. Those values may be secrets.
     return { ...result, outs: markRetainedInputsSecret(reportVersionMismatch(outs), newInputs) };
-}
-
-/** Pulumi does not announce the end of a run, so the last running update lifts the taints. A later drain restores them. */
-async function liftRolloutTaints(run: Run, state: NodeOutputs, inputs: NodeInputs): Promise<void> {
-    const memory = run.drainMemoryOf(state.clusterId ?? "");
-    if (state.status === "joining" || !run.rolloutOf(state.clusterId).isIdle || memory.hasTaintedNodes !== true) return;
-    memory.hasTaintedNodes = false;
-    await cleanUpAfter({ run, inputs, state }, `Nodes may keep the taint ${DEPARTING_TAINT.key}`, liftAllTaints);
 }
 
 /** The removal of a worker reads these inputs of a controller from the cluster. An outage must not keep them from being stored. */

@@ -4,7 +4,7 @@ import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { ApiError } from "../../basics/errors";
 import { formatCount, shortList } from "../../basics/text";
 import { EVICT_TAINT_ANNOTATION } from "../../decide/host/names";
-import { DEPARTING_TAINT, hasDepartingTaint, taintId, parseTaint } from "../../decide/host/taints";
+import { taintId, parseTaint } from "../../decide/host/taints";
 import { hasWorkingKubelet } from "../../decide/state/readiness";
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { tolerates } from "../../model/system-pods";
@@ -72,18 +72,11 @@ async function pollTaintEvictions(
     };
 }
 
-/** Removes the taints that pulumi-mke sets before and after a drain. */
-export async function removeDrainTaints(operation: Operation, node: NodeObject | undefined): Promise<void> {
-    await removeEvictTaint(operation, node);
-    if (node === undefined || !hasDepartingTaint(node)) return;
-    await changeTaints(operation, ({ taints }) => taints.filter(({ key }) => key !== DEPARTING_TAINT.key));
-}
-
 /**
  * Removes the eviction taint. The taint is read from the Node's annotation rather than from `drain.evictTaint`, which
  * may have changed since the drain.
  */
-async function removeEvictTaint(operation: Operation, node: NodeObject | undefined): Promise<void> {
+export async function removeEvictTaint(operation: Operation, node: NodeObject | undefined): Promise<void> {
     const recordedTaint = node?.annotations[EVICT_TAINT_ANNOTATION];
     if (recordedTaint === undefined) return;
     await operation.heldLock.assertHeld();
