@@ -11,9 +11,10 @@ import type { Effect, RecordSource } from "./effect";
 import { moveEffect } from "./move";
 import { softTaintEffect } from "./soft-taint";
 import { withdrawalEffect } from "./withdrawal";
+import { workloadsEffect } from "./workloads";
 
 /** In the reverse of the order in which an operation causes them. */
-const EFFECTS: readonly Effect[] = [moveEffect, cordonEffect, softTaintEffect, withdrawalEffect];
+const EFFECTS: readonly Effect[] = [moveEffect, cordonEffect, softTaintEffect, workloadsEffect, withdrawalEffect];
 
 export async function findEffects(source: RecordSource): Promise<OpenEffect[]> {
     const effects: OpenEffect[] = [];

@@ -102,6 +102,8 @@ async function removeNode(operation: Operation, removal: Removal, sequence: Remo
         if (!needsNodeDeletion) await slots.releaseAll();
         await runSteps(operation, sequence.finish);
         await awaitWorkloadsAfterRemoval(operation);
+        // Records of other Nodes may be left over from a replacement that the user has reverted.
+        if (handover && handover.kind !== "delete-first") await settleEffects(operation, "reverted");
         await slots.releaseAll();
     } catch (error) {
         await slots.releaseAll({ error });

@@ -12,6 +12,7 @@
  */
 import { ownershipMarkerOf } from "../decide/state/identity";
 import type { RepairKind, RepairAction } from "../decide/tables/repair-actions";
+import { settleEffects } from "../effects";
 import { findMemberByAddress } from "../model/addresses";
 import { memberIdToHex } from "../model/cluster";
 import { takeBaseline } from "../stages/health/baseline";
@@ -25,7 +26,6 @@ import { registerWithMke } from "./mke";
 import { pipeline, step } from "./pipeline";
 import { runAfterUpgrade } from "../stages/hooks";
 import { completeUpgrade, hasUnfinishedUpgrade } from "../stages/upgrade/progress";
-import { awaitWorkloadsAfterRevert } from "../stages/workloads/recovery";
 import { waitForNodeAndProcesses } from "./restart";
 import { returnToService } from "./return-to-service";
 
@@ -42,7 +42,7 @@ export const reconcileNode = pipeline((operation: HostOperation, action: RepairK
     (hasUnfinishedUpgrade(operation) || ownershipMarkerOf(operation.hostFacts)?.operation?.kind === "remove") &&
         step(returnToService, { stoppedHost: operation, isDrained: true }),
     // After such a revert, wait for the evicted workloads to recover.
-    ownershipMarkerOf(operation.hostFacts) && awaitWorkloadsAfterRevert,
+    ownershipMarkerOf(operation.hostFacts) && (() => settleEffects(operation, "reverted")),
     // Finish an interrupted upgrade. `releaseRolloutTurn` removes the annotations that make other nodes wait for this
     // node. With `[]`, it clears only the unfinished updates that the Node already records.
     hasUnfinishedUpgrade(operation) && [runAfterUpgrade, completeUpgrade, step(releaseRolloutTurn, [])],

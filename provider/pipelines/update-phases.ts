@@ -10,6 +10,7 @@ import { podNetworkDrift } from "../decide/host/pod-network";
 import { causesDisruption, blockingWorkOf, withoutRepairs } from "../decide/plans/change-sequence";
 import { listExemptChecks } from "../decide/settings/cluster-checks";
 import { ownershipMarkerOf } from "../decide/state/identity";
+import { settleEffects } from "../effects";
 import { optionsOf } from "../model/defaults";
 import { findNodeByName } from "../model/node-lookup";
 import type { TurnKind } from "../model/rollout-turn";
@@ -36,7 +37,7 @@ import { changeNode } from "./change-node";
 import { drainInSlot } from "./drain";
 import { pipeline, step } from "./pipeline";
 import { startsK0s } from "./reconcile-node";
-import { awaitWorkloadsAfterStart, awaitWorkloadsAfterRevert } from "../stages/workloads/recovery";
+import { awaitWorkloadsAfterStart } from "../stages/workloads/recovery";
 import { recordWorkloads } from "../stages/workloads/record-workloads";
 import type { UpdatePhases } from "./run-phases";
 import { runStopHooks } from "./restart";
@@ -102,8 +103,8 @@ export function phasesOf(operation: HostOperation, update: CheckedUpdate): Updat
                     step(spreadToKubelets, update),
                     settleTakeovers,
                 ],
-            // An interrupted removal had left the Node cordoned.
-            !needsTurn && update.repair.uncordon && awaitWorkloadsAfterRevert,
+            // An interrupted removal may have evicted workloads.
+            update.repair.hasOpenEffects && !update.staysInMaintenance && (() => settleEffects(operation, "reverted")),
         ],
     };
 }

@@ -17,7 +17,9 @@ export type Occasion =
     /** No operation is running, and Pulumi starts no further delete because of a failure or Ctrl-C. */
     | "stopped"
     /** No operation is running, so the run may be over. */
-    | "idle";
+    | "idle"
+    /** A node is back in service after an abandoned removal, or the node that was to replace it has left. */
+    | "reverted";
 
 export type Settlement = "finish" | "undo" | "leave";
 
@@ -32,6 +34,8 @@ export interface Standing {
     readonly isInScope?: boolean;
     /** Otherwise the run that caused it is dead, because Pulumi runs one update of a stack at a time. */
     readonly isOfThisRun?: boolean;
+    /** Nothing that the program has yet to do can keep the evicted workloads from recovering. */
+    readonly canRecover?: boolean;
 }
 
 type Rule = (standing: Standing) => Settlement;
@@ -66,4 +70,5 @@ export const SETTLEMENT_RULES: Readonly<Record<EffectKind, Partial<Record<Occasi
         // A later drain of this run restores the taints.
         idle: undoAll,
     },
+    workloads: { reverted: ({ canRecover }) => (canRecover === true ? "finish" : "leave") },
 };

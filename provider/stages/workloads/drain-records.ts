@@ -14,7 +14,7 @@ const UNRECOVERED_LABEL = "pulumi-mke/unrecovered";
 /** Selects the Leases of records with `isUnrecovered`. */
 export const UNRECOVERED_SELECTOR = `${UNRECOVERED_LABEL}=true`;
 
-export async function readDrainRecords(kube: Kube): Promise<DrainRecord[]> {
+export async function readDrainRecords(kube: Pick<Kube, "leases">): Promise<DrainRecord[]> {
     const records = await readLeaseRecords(kube, DRAIN_RECORD_ANNOTATION);
     return records.filter(
         ({ workloads, lostClaims }) => Array.isArray(workloads) && Array.isArray(lostClaims),

@@ -12,7 +12,6 @@ import { TimeoutError } from "../../basics/errors";
 import { awaitedPodsOf, awaitsNodeDeletion, mayProceed, type Policy } from "../../decide/workloads/protection";
 import { applyMinReadyTime, findShortfall, type Shortfall } from "../../decide/workloads/recovery";
 import { isStillAwaited } from "../../decide/workloads/rules";
-import { inServiceNodeNames } from "../../decide/workloads/successors";
 import { findNodeByName } from "../../model/node-lookup";
 import { type DrainRecord, workloadName } from "../../model/workloads";
 import { type Operation, runsWorkloads } from "../operation";
@@ -31,7 +30,7 @@ import { bestEffort } from "../../basics/best-effort";
 import { allowSlowStarts, type PodPollResult, waitForDrainedPods } from "./slow-starts";
 
 const WAIT_STAGE = "waiting for workloads";
-const ONLY_WARN: Policy = { protection: "none", kind: undefined };
+export const ONLY_WARN: Policy = { protection: "none", kind: undefined };
 
 /**
  * The first wait of a removal: the Node is drained but still exists, so the removal can be undone. Returns true if some
@@ -63,36 +62,6 @@ export async function awaitWorkloadsAfterRemoval(operation: Operation): Promise<
         await deleteDrainRecord(cluster.kube, nodeRecord);
     }
     await reportMoves(operation);
-    // Records of other Nodes may be left over from a replacement that the user has reverted.
-    if (drainRecords.some((record) => record !== nodeRecord) && handover.kind !== "delete-first")
-        await awaitWorkloadsAfterRevert(operation);
-}
-
-/**
- * Handles the drain records that an abandoned removal leaves behind. For example, w2 is to replace w1, but the pods
- * drained from w1 fail on w2. The user reverts the program, so w1 stays and w2 is removed. This function then waits for
- * the workloads in w1's record, and deletes the record.
- */
-export async function awaitWorkloadsAfterRevert(operation: Operation): Promise<void> {
-    const {
-        cluster: { kube },
-        clusterFacts,
-        inputs,
-        departures,
-    } = operation;
-    const drainRecords = runsWorkloads(operation) ? await readDrainRecords(kube) : [];
-    if (drainRecords.length === 0) return;
-    // The program's Nodes that are schedulable and have no unfinished change. The list is empty while any Node still
-    // awaits removal, because an evicted pod may be stuck on that Node (w2 in the example).
-    const retainedNodeNames = inServiceNodeNames(
-        { ...clusterFacts, nodes: await kube.nodes() },
-        inputs.owner,
-        departures(),
-    );
-    for (const drainRecord of drainRecords.filter(({ nodeName }) => retainedNodeNames.includes(nodeName))) {
-        await waitForWorkloads(operation, drainRecord, { policy: ONLY_WARN });
-        await deleteDrainRecord(kube, drainRecord);
-    }
 }
 
 /**
@@ -136,7 +105,7 @@ interface WaitRule {
  * Polls the workloads in the drain record. A shortfall that stops the operation fails the wait at its timeout, and any
  * other ends in a warning. Returns true if it has ignored a shortfall. A workload that has recovered is not read again.
  */
-const waitForWorkloads = loggedStage(
+export const waitForWorkloads = loggedStage(
     WAIT_STAGE,
     ({ drain }) => drain.timeout,
     async (operation: Operation, drainRecord: DrainRecord, rule: WaitRule, deadline: Deadline) => {
