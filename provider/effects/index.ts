@@ -10,11 +10,19 @@ import { cordonEffect } from "./cordon";
 import type { Effect, RecordSource } from "./effect";
 import { moveEffect } from "./move";
 import { softTaintEffect } from "./soft-taint";
+import { turnEffect } from "./turn";
 import { withdrawalEffect } from "./withdrawal";
 import { workloadsEffect } from "./workloads";
 
 /** In the reverse of the order in which an operation causes them. */
-const EFFECTS: readonly Effect[] = [moveEffect, cordonEffect, softTaintEffect, workloadsEffect, withdrawalEffect];
+const EFFECTS: readonly Effect[] = [
+    moveEffect,
+    cordonEffect,
+    softTaintEffect,
+    workloadsEffect,
+    withdrawalEffect,
+    turnEffect,
+];
 
 export async function findEffects(source: RecordSource): Promise<OpenEffect[]> {
     const effects: OpenEffect[] = [];

@@ -3,7 +3,7 @@ import { haveCommonAddress } from "./addresses";
 import type { Drift } from "./drift";
 import type { Role } from "./inputs";
 
-export type EffectKind = "cordon" | "move" | "withdrawal" | "soft-taint" | "workloads";
+export type EffectKind = "cordon" | "move" | "withdrawal" | "soft-taint" | "workloads" | "turn";
 
 export interface OpenEffect {
     readonly kind: EffectKind;

@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from "node:util";
 import { bestEffort } from "../basics/best-effort";
 import { MkeError, RefusedError, reasonOf, withAdvice } from "../basics/errors";
 import { shortList } from "../basics/text";
+import { settleEffects } from "../effects";
 import { compareSettingValues, namesWithEffect, refuseFixedSettings } from "../model/settings/changes";
 import { isOutage } from "../decide/settings/cluster-checks";
 import { inputsBeforeEdit, inputsWithSettings } from "../decide/settings/revert";
@@ -18,7 +19,6 @@ import { lastGoodSettingsOf, settingsWithVariables } from "../decide/tasks/chang
 import { acceptDegradedCommand } from "../model/health";
 import { type OperationRecord, RECONFIGURE } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
-import { TURN_ANNOTATIONS } from "../model/rollout-turn";
 import { measureBalancerRotation, waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { requireReferencedFiles } from "../stages/files/files-in-use";
@@ -42,7 +42,6 @@ import {
     recordReconfigure,
     writeHostMarker,
 } from "../stages/record-operation";
-import { annotateNodeOrMember } from "../stages/record-update";
 import { compareSettings } from "../stages/service/dry-run-reconfigure";
 import { describeKeptRelease, listProtectedCharts } from "../stages/service/helm-takeovers";
 import { requireRestartable, rewriteDynamicConfig } from "../stages/service/reconfigure-service";
@@ -174,7 +173,7 @@ async function revertHarmfulSettings(operation: HostOperation, update: UpdateCon
     const hosts = [operation.inputs, ...operation.inputs.cluster.controllers].map(({ host }) => host);
     const waiver = `To apply the settings without this check, run ${acceptDegradedCommand(hosts)} with \`--refresh\`.`;
     // The next run starts at the first controller, which this annotation would block.
-    const releaseTurn = (): Promise<void> => annotateNodeOrMember(operation, { [TURN_ANNOTATIONS.restart]: null });
+    const releaseTurn = (): Promise<void> => settleEffects(operation, "rolled-back");
     // The old settings are the ones that have broken the cluster.
     if (trial.inherited.length > 0 || trial.isUndo) {
         if (trial.isUndo) await bestEffort(endTrialIfNodeIsDown(operation, trial));

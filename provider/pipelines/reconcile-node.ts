@@ -19,7 +19,6 @@ import { takeBaseline } from "../stages/health/baseline";
 import { markAdopted } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import type { HostOperation } from "../stages/operation";
-import { releaseRolloutTurn } from "../stages/record-update";
 import { startService } from "../stages/service/install-service";
 import { restartToRegisterNode, waitForService } from "../stages/service/wait-for-service";
 import { registerWithMke } from "./mke";
@@ -27,7 +26,7 @@ import { pipeline, step } from "./pipeline";
 import { runAfterUpgrade } from "../stages/hooks";
 import { completeUpgrade, hasUnfinishedUpgrade } from "../stages/upgrade/progress";
 import { waitForNodeAndProcesses } from "./restart";
-import { returnToService } from "./return-to-service";
+import { returnToService, releaseRolloutTurn } from "./return-to-service";
 
 /** Repairs the node, cleans up after an interrupted upgrade or removal, and records this resource as the owner. */
 export const reconcileNode = pipeline((operation: HostOperation, action: RepairKind) => [
@@ -44,8 +43,8 @@ export const reconcileNode = pipeline((operation: HostOperation, action: RepairK
     // After such a revert, wait for the evicted workloads to recover.
     ownershipMarkerOf(operation.hostFacts) && (() => settleEffects(operation, "reverted")),
     // Finish an interrupted upgrade. `releaseRolloutTurn` removes the annotations that make other nodes wait for this
-    // node. With `[]`, it clears only the unfinished updates that the Node already records.
-    hasUnfinishedUpgrade(operation) && [runAfterUpgrade, completeUpgrade, step(releaseRolloutTurn, [])],
+    // node.
+    hasUnfinishedUpgrade(operation) && [runAfterUpgrade, completeUpgrade, releaseRolloutTurn],
     // With any action except "adopt", k0s may have restarted since the host was probed.
     step(registerExistingNode, action !== "adopt"),
 ]);

@@ -17,14 +17,13 @@ import { CommandError, messageOf, reasonOf, TimeoutError, withAdvice } from "../
 import { bestEffort } from "../basics/best-effort";
 import { omitUndefined } from "../basics/omit-undefined";
 import { ownershipMarkerOf } from "../decide/state/identity";
+import { settleEffects } from "../effects";
 import { usesDynamicConfig } from "../model/flags";
 import { HEALTH_CHECK } from "../model/health";
 import { type OperationRecord, RECONFIGURE } from "../model/host";
 import { findNodeByName } from "../model/node-lookup";
-import { TURN_ANNOTATIONS } from "../model/rollout-turn";
 import { ENCRYPTION } from "../model/settings/table";
 import { waitForProcesses } from "../stages/health/processes";
-import { annotateNodeOrMember } from "../stages/record-update";
 import type { ReconfigurePlan } from "../stages/service/plan-reconfigure";
 import { extendLockLease } from "../stages/hold-lock";
 import {
@@ -234,8 +233,7 @@ export async function restoreSettings(
     // Clear the annotation that makes other nodes wait for this restart. Suppose that c1 accepted the new settings and
     // c2 was rolled back. When the user reverts the program, Pulumi updates c1 first, and c2's annotation would block
     // c1.
-    if (operation.kind === "controller")
-        await bestEffort(annotateNodeOrMember(operation, { [TURN_ANNOTATIONS.restart]: null }));
+    if (operation.kind === "controller") await bestEffort(settleEffects(operation, "rolled-back"));
     const exception = encryptedFiles && ` ${ENCRYPTION_STAYS}`;
     return `Its old settings were restored, and k0s runs with them.${exception ?? ""}`;
 }

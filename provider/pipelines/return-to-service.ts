@@ -7,8 +7,8 @@ import { hasWorkingKubelet } from "../decide/state/readiness";
 import { settleEffects } from "../effects";
 import { UNCORDON_STAGE } from "../effects/cordon";
 import { runAfterStart } from "../stages/hooks";
-import type { HostContext, Operation } from "../stages/operation";
-import { action } from "../stages/stage";
+import type { HostContext, Operation, HostOperation } from "../stages/operation";
+import { stage, action } from "../stages/stage";
 import { blameLostTargets } from "../stages/volumes/lost-targets";
 import { runOn, pipeline, type Steps } from "./pipeline";
 import { CORDON_ANNOTATION } from "../decide/host/names";
@@ -72,3 +72,16 @@ export async function returnToServiceOnError(
         return error.withAddedAdvice(`${nodeName} may still be cordoned or out of its load balancer.`);
     }
 }
+
+/** Ends the turn, and those of earlier interrupted runs. This unblocks the other nodes. */
+export const releaseRolloutTurn = stage(
+    "completing the change",
+    ({ timeouts }) => timeouts.api,
+    async (operation: HostOperation) => {
+        await operation.heldLock.assertHeld();
+        await settleEffects(operation, "verified");
+        // Makes the next write of the marker file drop the baseline.
+        operation.progress.marker.baseline = undefined;
+    },
+    { retriesApi: true },
+);

@@ -28,7 +28,7 @@ import { reconcileLabels, reconcileTaints, reconcileControlPlaneTaint } from "..
 import { clearPendingSettings } from "../stages/node/pending-settings";
 import { waitForPendingChecks } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
-import { recordRolloutTurn, releaseRolloutTurn } from "../stages/record-update";
+import { recordRolloutTurn } from "../stages/record-update";
 import { protectReleases, settleTakeovers } from "../stages/service/helm-takeovers";
 import { completeUpgrade, hasUnfinishedUpgrade, recordUpgrade } from "../stages/upgrade/progress";
 import { changesControllerSettings, spreadToKubelets } from "./cluster-settings";
@@ -41,7 +41,7 @@ import { awaitWorkloadsAfterStart } from "../stages/workloads/recovery";
 import { recordWorkloads } from "../stages/workloads/record-workloads";
 import type { UpdatePhases } from "./run-phases";
 import { runStopHooks } from "./restart";
-import { returnToService } from "./return-to-service";
+import { returnToService, releaseRolloutTurn } from "./return-to-service";
 
 /** An update whose checks have passed, and which therefore knows whether its new settings need a restart. */
 export interface CheckedUpdate extends UpdateContext {
@@ -203,7 +203,7 @@ const finishTurn = pipeline((operation: HostOperation, update: CheckedUpdate) =>
         mayHaveStoppedPods && step(awaitWorkloadsAfterStart, !isMaintenanceAbandoned),
         endsUpgrade(operation, update) && completeUpgrade,
         maintenance && [!isMaintenanceAbandoned && runVerification, step(completeMaintenance, maintenance)],
-        step(releaseRolloutTurn, blockingWork),
+        releaseRolloutTurn,
     ];
 });
 

@@ -7,10 +7,10 @@
  */
 import type { Annotations } from "../adapters/kube";
 import type { Deadline } from "../basics/deadline";
-import { findNodeOrEtcdMember, unfinishedUpdatesOnNode } from "../decide/state/unfinished-update";
+import { findNodeOrEtcdMember } from "../decide/state/unfinished-update";
 import { parseOwner } from "../model/owner";
 import { TURN_ANNOTATIONS, type TurnKind } from "../model/rollout-turn";
-import { type HostOperation, nodeInCluster, runsWorkloads } from "./operation";
+import { type HostOperation, runsWorkloads, type Operation } from "./operation";
 import { updateMarker } from "./record-operation";
 import { stage } from "./stage";
 
@@ -39,23 +39,9 @@ export const recordRolloutTurn = stage(
     { retriesApi: true },
 );
 
-/** Removes the annotations, including those of earlier interrupted runs. This unblocks the other nodes. */
-export const releaseRolloutTurn = stage(
-    "completing the change",
-    ({ timeouts }) => timeouts.api,
-    async (operation: HostOperation, work: readonly TurnKind[]) => {
-        await operation.heldLock.assertHeld();
-        const workToClear = [...work, ...unfinishedUpdatesOnNode(nodeInCluster(operation))];
-        await setTurnAnnotations(operation, workToClear, () => null);
-        // Makes the next write of the marker file drop the baseline.
-        operation.progress.marker.baseline = undefined;
-    },
-    { retriesApi: true },
-);
-
 /** Sets one annotation for each kind of work. The value `null` deletes the annotation. */
-async function setTurnAnnotations(
-    operation: HostOperation,
+export async function setTurnAnnotations(
+    operation: Operation,
     work: readonly TurnKind[],
     valueOf: (work: TurnKind) => string | null,
 ): Promise<void> {
@@ -65,9 +51,9 @@ async function setTurnAnnotations(
 }
 
 /** Annotates the Node. A controller without a kubelet has no Node, so its EtcdMember object is annotated instead. */
-export async function annotateNodeOrMember(operation: HostOperation, annotations: Annotations): Promise<void> {
+export async function annotateNodeOrMember(operation: Operation, annotations: Annotations): Promise<void> {
     const { cluster, nodeName } = operation;
-    const object = findNodeOrEtcdMember(nodeInCluster(operation));
+    const object = findNodeOrEtcdMember({ ...operation, cluster: operation.clusterFacts });
     if (!runsWorkloads(operation))
         return object && cluster.kube.patchEtcdMember(object.name, object.uid, { annotations });
     if ((await cluster.kube.node(nodeName)) !== undefined) await cluster.kube.annotateNode(nodeName, annotations);

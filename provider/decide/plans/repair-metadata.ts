@@ -23,7 +23,9 @@ const REWRITE_METADATA = "adopt";
  * `scenario` classifies the host's k0s installation. A host that is not installed in this cluster is not checked.
  */
 export function planMetadataRepair(situation: RepairSituation, scenario: Scenario): Repair {
-    const { host, cluster, nodeName, state, owner, effects = [] } = situation;
+    const { host, cluster, nodeName, state, owner } = situation;
+    // An open turn is reported together with the marker's record of it.
+    const effects = (situation.effects ?? []).filter(({ kind }) => kind !== "turn");
     const noRepair: Repair = { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
     if (!isInstalledInThisCluster(scenario)) return noRepair;
     const marker = ownershipMarkerOf(host);

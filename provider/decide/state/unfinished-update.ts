@@ -23,7 +23,7 @@ export function findNodeOrEtcdMember({
     cluster,
     nodeName,
     peerAddress,
-}: NodeInCluster): NodeObject | EtcdMemberObject | undefined {
+}: Omit<NodeInCluster, "host">): NodeObject | EtcdMemberObject | undefined {
     const member = findMemberByAddress(cluster.members, peerAddress);
     return (
         findNodeByName(cluster.nodes, nodeName) ??

@@ -19,7 +19,11 @@ export type Occasion =
     /** No operation is running, so the run may be over. */
     | "idle"
     /** A node is back in service after an abandoned removal, or the node that was to replace it has left. */
-    | "reverted";
+    | "reverted"
+    /** The node has passed all its checks after a change. */
+    | "verified"
+    /** A controller's change of settings has been given up. */
+    | "rolled-back";
 
 export type Settlement = "finish" | "undo" | "leave";
 
@@ -71,4 +75,6 @@ export const SETTLEMENT_RULES: Readonly<Record<EffectKind, Partial<Record<Occasi
         idle: undoAll,
     },
     workloads: { reverted: ({ canRecover }) => (canRecover === true ? "finish" : "leave") },
+    // A node that has failed its checks holds the rollout until it passes them.
+    turn: { verified: ({ isOwn }) => (isOwn ? "finish" : "leave"), "rolled-back": undoOwn },
 };
