@@ -1,12 +1,13 @@
 import { rowLog } from "./basics/diagnostics";
 import { trackOperation } from "./basics/engine";
-import type { Log } from "./basics/log";
+import { type Log, silentLog } from "./basics/log";
 import { expandControllers } from "./inputs/controllers";
 import { awaitsMachine, withMachineDefaults } from "./inputs/machine-defaults";
 import { withSelectedDefaults } from "./model/defaults";
 import type { StoredInputs, NodeKind } from "./model/inputs";
 import type { CheckResult } from "./inputs/check";
 import { nodeKey } from "./model/owner";
+import { previewsLive } from "./model/preview-mode";
 import { parseResourceId } from "./run/program";
 import type { DiffResult } from "./state/diff";
 import type { RawObject } from "./model/raw-object";
@@ -54,6 +55,19 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
         // A result without an ID makes Pulumi remove the resource from its state.
         if (refreshedId === undefined || props === undefined) return {};
         return { id: refreshedId, props: load.state().encodeOutputs(withPendingUpgrade(props)) };
+    };
+    /** With a live preview, adds what an interrupted run has left on the node to its stored outputs, as drift. */
+    const withUnfinishedChanges = async (id: string, stored: RawObject, news: RawObject): Promise<RawObject> => {
+        const isChecked = run.program.intentOf(parseResourceId(news)) !== undefined;
+        if (!isChecked || !previewsLive(news) || load.migrations().hasNewerSchema(stored)) return stored;
+        const olds = migrate(stored);
+        // Read before this run's first change, even if this node has no use for the result.
+        await load.unfinished().readTracesOnce(run, olds);
+        if (olds.status === "joining" || load.diff().diff(stored, news, silentLog).replaces.length > 0) return stored;
+        const observed = await load.unfinished().refreshIfUnfinished(run, id, olds);
+        if (observed === undefined) return stored;
+        run.outputs.refreshed.set(olds.token, observed);
+        return load.state().encodeOutputs({ ...olds, ...observed });
     };
     /** Logs the result and duration of `action`. Time spent queued behind other nodes is not counted. */
     const withResultLog = async <T>(
@@ -118,8 +132,9 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
             return { inputs, failures };
         },
 
-        diff: (_id, olds, news) =>
+        diff: (id, stored, news) =>
             withoutDuplicateError(resourceNameOf(news), async () => {
+                const olds = await withUnfinishedChanges(id, stored, news);
                 const migratedOlds = load.state().readNodeOutputs(olds);
                 // `delete` looks up the current settings by the stored `owner` (the resource's identity). Renaming or
                 // moving the resource changes `owner`, so record the settings under both values.
@@ -190,7 +205,8 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
 
         async update(id, olds, news) {
             recordInRun(news);
-            const storedOutputs = migrate(olds);
+            const migrated = migrate(olds);
+            const storedOutputs = { ...migrated, ...run.outputs.refreshed.get(migrated.token) };
             const checkedInputs = stripHiddenInputs(news);
             // The status `joining` means that the create did not finish.
             const resumesJoin = storedOutputs.status === "joining";
@@ -231,6 +247,7 @@ const load = {
     deleteFirst: () =>
         require("./operations/delete/delete-before-replace") as typeof import("./operations/delete/delete-before-replace"),
     settle: () => require("./operations/settle-run") as typeof import("./operations/settle-run"),
+    unfinished: () => require("./operations/find-unfinished") as typeof import("./operations/find-unfinished"),
     read: () => require("./operations/read") as typeof import("./operations/read"),
     update: () => require("./operations/update/update") as typeof import("./operations/update/update"),
     delete: () => require("./operations/delete/delete") as typeof import("./operations/delete/delete"),

@@ -1,10 +1,21 @@
 import type { Kube, LeaseObject } from "../adapters/kube";
 import { omitUndefined } from "../basics/omit-undefined";
+import type { LockTrace } from "../model/effects";
 import type { OperationRecord } from "../model/host";
 import type { ObservedLock } from "../model/report";
-import { isFree, leaseNameOf, LOCK_NAMESPACE, type OperationLock, ownerOfHolder, HELD_FROM_ANNOTATION } from "./leases";
+import {
+    isFree,
+    leaseNameOf,
+    LOCK_NAMESPACE,
+    type OperationLock,
+    ownerOfHolder,
+    HELD_FROM_ANNOTATION,
+    isHeldByThisProcess,
+    lockedNodeName,
+} from "./leases";
 import { findRecordOrLatest, parseAllRecords, type RecordSubject } from "./records";
 import { ageInSeconds } from "./acquire-errors";
+import { isSlotLease } from "./slots";
 
 /**
  * A lock's Lease records unfinished operations in its annotations. Without taking the lock, this reads the record for
@@ -53,4 +64,12 @@ export function listUnfinishedOperations(
     leases: readonly LeaseObject[],
 ): { readonly record: OperationRecord; readonly isLockHeld: boolean }[] {
     return leases.flatMap((lease) => parseAllRecords(lease).map((record) => ({ record, isLockHeld: !isFree(lease) })));
+}
+
+/** One trace for each recorded operation, and one for a holder, which may have changed a label without a record. */
+export function listLockTraces(lease: LeaseObject): LockTrace[] {
+    if (isSlotLease(lease) || isHeldByThisProcess(lease)) return [];
+    const lock = { nodeName: lockedNodeName(lease), owner: ownerOfHolder(lease.holder) };
+    const traces = parseAllRecords(lease).map((record) => ({ ...lock, record }));
+    return isFree(lease) && traces.length > 0 ? traces : [...traces, lock];
 }

@@ -1,6 +1,7 @@
 /** An "effect" is a temporary change to the cluster, such as a cordon. It is "open" until a run has finished or undone it. */
 import { haveCommonAddress } from "./addresses";
 import type { Drift } from "./drift";
+import type { OperationRecord } from "./host";
 import type { Role } from "./inputs";
 
 export type EffectKind = "cordon" | "move" | "withdrawal" | "soft-taint" | "workloads" | "turn";
@@ -23,4 +24,13 @@ export function isEffectOn(
 ): boolean {
     if (peerAddress === undefined) return node.role !== "controller" && nodeName === node.nodeName;
     return node.role !== "worker" && haveCommonAddress([peerAddress], [node.peerAddress ?? ""]);
+}
+
+/** A lock's Lease is deleted when its operation succeeds, so one that remains is the trace of an unfinished operation. */
+export interface LockTrace {
+    /** The locked worker. Undefined for the control plane's lock. */
+    readonly nodeName: string | undefined;
+    /** The resource that holds the lock, or "". */
+    readonly owner: string;
+    readonly record?: OperationRecord;
 }

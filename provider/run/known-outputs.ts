@@ -1,4 +1,5 @@
 import type { NodeObject } from "../model/cluster";
+import type { ObservedOutputs } from "../model/outputs";
 import type { NodeOutputs } from "../state/outputs";
 import { ControllerStates } from "./controller-states";
 
@@ -11,6 +12,8 @@ type NodeName = Pick<NodeObject, "name" | "machineId">;
 export class KnownOutputs {
     /** The program's controllers by resource, with the steps that Pulumi plans for them. */
     readonly controllers = new ControllerStates();
+    /** By `token`: what `diff` has observed of a node with an unfinished change. Pulumi does not pass that to `update`. */
+    readonly refreshed = new Map<string, ObservedOutputs>();
     private readonly byNode = new Map<string, { readonly outs: NodeOutputs; readonly wasStored: boolean }>();
 
     /** The result of a create or update has the current credentials, so stored outputs never replace it. */

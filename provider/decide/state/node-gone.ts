@@ -28,7 +28,7 @@ export function isNodeGone(situation: NodePresenceFacts): boolean {
     );
 }
 
-function isBlankHost({ units, data }: HostFacts): boolean {
+export function isBlankHost({ units, data }: HostFacts): boolean {
     const hasUnit = units.controller !== undefined || units.worker !== undefined;
     return !hasUnit && !data.pki && !data.etcdMember && !data.kubeletConf;
 }

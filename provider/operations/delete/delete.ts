@@ -26,6 +26,7 @@ import {
     isLastController,
 } from "../../decide/tasks/remove";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
+import { recoveryCommand } from "../../model/preview-mode";
 import { removeLastController } from "../../pipelines/destroy-cluster";
 import { withCredentials } from "../../run/permissions";
 import type { Component } from "../../run/program";
@@ -52,9 +53,6 @@ import { deleteContextOf } from "./delete-context";
 import { waitForResumedRemovals, waitUntilNotReady, handoverOf } from "./handover";
 import type { Handover } from "../../model/handover";
 
-/** Pulumi saves no outputs from a failed delete, so the state shows a healthy node until the next refresh. */
-const KEEP_NODE_ADVICE =
-    "To keep this node after all, put it back into the program and run `pulumi up --refresh`: a plain `up` would not repair it.";
 const ENGINE_HANG_ADVICE =
     "With `--continue-on-error`, Pulumi does not exit after this failure: press Ctrl-C once no operation is running.";
 
@@ -80,13 +78,14 @@ export async function remove(run: Run, state: NodeOutputs): Promise<void> {
     run.withdrawalsOf(state.clusterId).delete(state.memberId ?? "");
 }
 
-function withAdviceOnFailure(error: MkeError, { run, state, progress }: NodeToDelete): MkeError {
+function withAdviceOnFailure(error: MkeError, { run, inputs, state, progress }: NodeToDelete): MkeError {
     const mayHang = run.program.findDeleteBeforeReplace(state) !== undefined && !run.isCancelled;
     // `hostChanged`: the delete may have written to the host. `hasStartedChanges`: the delete has started to apply its
     // plan, and may have changed the cluster. A refusal counts as a change only if `hostChanged` is set.
     const hasChanged = progress.hostChanged || (progress.hasStartedChanges && !(error instanceof RefusedError));
     const advice: string[] = [];
-    if (hasChanged && progress.isBackInService !== true) advice.push(KEEP_NODE_ADVICE);
+    if (hasChanged && progress.isBackInService !== true)
+        advice.push(`To keep this node after all, put it back into the program and run ${recoveryCommand(inputs)}.`);
     if (mayHang) advice.push(ENGINE_HANG_ADVICE);
     return advice.length === 0 ? error : error.withAddedAdvice(advice.join(" "));
 }

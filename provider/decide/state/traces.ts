@@ -1,0 +1,87 @@
+/** Interprets the traces of earlier runs: open effects, and locks that were never released. */
+import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
+import { DeclaredNodeIndex } from "../../model/declared-node-index";
+import { type LockTrace, type OpenEffect, isEffectOn } from "../../model/effects";
+import { type HostFacts, type OperationRecord, RECONFIGURE } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
+import type { DeclaredNode } from "../../model/manifest";
+import { findNodeByName } from "../../model/node-lookup";
+import type { ObservedOutputs } from "../../model/outputs";
+import { parseOwner, stackOfOwner } from "../../model/owner";
+import { listSettingsToLoad } from "../settings/workers";
+import { isOtherMachine, ownershipMarkerOf } from "./identity";
+import { isBlankHost } from "./node-gone";
+import { k0sUnitOf } from "./scenario";
+
+export interface Traces extends Pick<ClusterFacts, "nodes" | "etcdMembers"> {
+    readonly effects: readonly OpenEffect[];
+    readonly locks: readonly LockTrace[];
+}
+
+type StoredNode = ObservedOutputs & Pick<NodeInputs, "role" | "owner" | "host" | "installFlags" | "defaults">;
+
+export function listEffectsOn(node: StoredNode, { effects }: Traces): OpenEffect[] {
+    const isInStack = ({ owner = node.owner }: OpenEffect): boolean => stackOfOwner(owner) === stackOfOwner(node.owner);
+    return effects.filter((effect) => isEffectOn(node, effect) && isInStack(effect));
+}
+
+/**
+ * Whether an earlier run has left the node unfinished. After "ask-host", `confirmsInterruption` decides. `traces` is
+ * undefined if the cluster is unreachable, perhaps because that run stopped a controller that the API needs.
+ */
+export function judgeTraces(node: StoredNode, traces: Traces | undefined): "unfinished" | "ask-host" | "clean" {
+    const isWorker = node.role === "worker";
+    if (traces === undefined) return isWorker ? "clean" : "ask-host";
+    const isOwnLock = ({ owner, nodeName, record }: LockTrace): boolean => {
+        if (record !== undefined) return record.owner === node.owner && record.target === node.host;
+        return isWorker ? nodeName === node.nodeName : nodeName === undefined && owner === node.owner;
+    };
+    if (listEffectsOn(node, traces).length > 0 || traces.locks.some(isOwnLock)) return "unfinished";
+    // Release 0.10.0 recorded the controllers that another one rolled back only in their markers.
+    const mayBeRolledBack = !isWorker && traces.locks.some(({ record }) => record?.kind === RECONFIGURE);
+    return mayBeRolledBack || hasLeft(node, traces) || mustLoadSettings(node, traces, node.installFlags)
+        ? "ask-host"
+        : "clean";
+}
+
+/** True if the stored machine is in the middle of a change, or if a removal has erased it, marker included. */
+export function confirmsInterruption(host: HostFacts, node: StoredNode, traces: Traces | undefined): boolean {
+    if (isOtherMachine(host, node)) return false;
+    const marker = ownershipMarkerOf(host);
+    if (marker?.operation !== undefined || marker?.baseline !== undefined) return true;
+    if (traces === undefined) return false;
+    if (marker === undefined) return hasLeft(node, traces) && isBlankHost(host);
+    return mustLoadSettings(node, traces, k0sUnitOf(host)?.args ?? []);
+}
+
+function hasLeft({ role, nodeName, memberId }: StoredNode, { nodes, etcdMembers }: Traces): boolean {
+    return role === "worker"
+        ? findNodeByName(nodes, nodeName) === undefined
+        : etcdMembers.every((object) => object.memberId !== tryParseMemberId(memberId));
+}
+
+function mustLoadSettings(node: StoredNode, { nodes }: Traces, flags: readonly string[]): boolean {
+    return listSettingsToLoad(findNodeByName(nodes, node.nodeName), node, flags).length > 0;
+}
+
+/** The unfinished joins of this stack that have put a node into the cluster, and whose host the program no longer lists. */
+export function findAbandonedJoins(
+    { locks, nodes, etcdMembers }: Traces,
+    owner: string,
+    declaredNodes: readonly DeclaredNode[],
+): OperationRecord[] {
+    return locks.flatMap(({ record, nodeName }) => {
+        if (record?.kind !== "add" || stackOfOwner(record.owner) !== stackOfOwner(owner)) return [];
+        const kind = nodeName === undefined ? "controller" : "worker";
+        const { disposition } = new DeclaredNodeIndex(declaredNodes).match(kind, { ...record, host: record.target });
+        const isInCluster = [...nodes, ...etcdMembers].some(({ name }) => name === (nodeName ?? record.nodeName));
+        return isInCluster && (disposition === "dropped" || disposition === "replaced") ? record : [];
+    });
+}
+
+export function describeAbandonedJoin({ owner, target, nodeName = target }: OperationRecord): string {
+    return (
+        `${nodeName} (${target}) is in the cluster, but not in the program: the join of ${JSON.stringify(parseOwner(owner).name)} ` +
+        "was interrupted before Pulumi stored it. To remove it, run `pulumi up` with that change again, and revert the change afterwards."
+    );
+}
