@@ -138,13 +138,13 @@ const distributeImageBundles = pipeline(
                 ...receivers.map((receiver) => runOn(receiver, around<InstallContext>(rethrowAsRefusal, steps))),
             );
         const waitForImports = onReceivers(waitForImageImport);
-        const checkOrPostpone = async (): Promise<void> => {
+        const checkOrPostpone = async (_: unknown): Promise<void> => {
             const version = await findRequiredImageVersion(cluster, to);
             const check = (): Promise<void> => waitForImports({}).then(() => warnOfMissingImages(machines, version));
             if (precedesBackup && receivers.length > 0) (backups.pendingImports ??= []).push(check);
             else await check();
         };
-        return [onReceivers(queuedCopy), action<unknown, [], void>(checkOrPostpone, waitForImports.titles)];
+        return [onReceivers(queuedCopy), action(checkOrPostpone, waitForImports.titles)];
     },
 );
 

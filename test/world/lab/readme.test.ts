@@ -144,7 +144,7 @@ describeOnOwnLab("the README's nodes, on an existing cluster", { controllers: [c
             "pulumi up",
         ];
 
-        assert.match(await runAsNewUser(folder, script.join("\n")), /Refreshing[^]*warning: .*c2/);
+        assert.match(await runAsNewUser(folder, script.join("\n")), /c2: drift: /);
 
         await assertCluster({ controllers: [c1, c2], workers: [w1], blank: [c3] });
     });
