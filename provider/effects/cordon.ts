@@ -6,7 +6,8 @@ import { otherDrift } from "../model/drift";
 import { includeInBalancers } from "../stages/node/balancer-exclusion";
 import { removeEvictTaint } from "../stages/node/evict-taint";
 import { type Operation, runsWorkloads } from "../stages/operation";
-import { nothingToDo, stage } from "../stages/stage";
+import { nothingToDo, stage, type Outcome } from "../stages/stage";
+import { COMMAND_SECONDS } from "../stages/timing";
 import { type Effect, foundOnNode } from "./effect";
 
 export const UNCORDON_STAGE = "un-cordoning";
@@ -18,7 +19,7 @@ export const cordonEffect: Effect<NodeObject> = {
             describeCordon(node).map((text) => foundOnNode(node, node, otherDrift(`Node ${node.name} ${text}`))),
         ),
     assess: (_, node) => ({ isKubeletDown: !hasWorkingKubelet(node) }),
-    settle: (operation) => uncordonNode(operation, "own"),
+    settle: (operation) => removeOwnCordon(operation),
 };
 
 /**
@@ -35,23 +36,30 @@ function describeCordon({ annotations, unschedulable }: NodeObject): string[] {
     }).flatMap(([annotation, text]) => (annotation in annotations ? text : []));
 }
 
-/**
- * With "own", an administrator's cordon stays, so that it outlasts an upgrade. "any" is for a joining node, which may
- * have inherited the cordoned Node object of a removed node (MKE 4 "Add nodes", "Un-cordon").
- */
+/** A joining node may have inherited the cordoned Node object of a removed node (MKE 4 "Add nodes", "Un-cordon"). */
 export const uncordonNode = stage(
     UNCORDON_STAGE,
+    COMMAND_SECONDS,
+    (operation: Operation) => uncordon(operation, "any"),
+    { retriesApi: true },
+);
+
+/** An administrator's cordon stays, so that it outlasts an upgrade. */
+const removeOwnCordon = stage(
+    UNCORDON_STAGE,
     ({ timeouts }) => timeouts.api,
-    async (operation: Operation, cordons: "own" | "any") => {
-        const { cluster, heldLock, nodeName } = operation;
-        const node = runsWorkloads(operation) ? await cluster.kube.node(nodeName) : undefined;
-        if (node === undefined) return nothingToDo("there is no Node");
-        await removeEvictTaint(operation, node);
-        await includeInBalancers(operation, node);
-        const isCordoned = CORDON_ANNOTATION in node.annotations || (cordons === "any" && node.unschedulable);
-        if (!isCordoned) return nothingToDo("not cordoned");
-        await heldLock.assertHeld();
-        await cluster.kube.setUnschedulable(nodeName, false, { [CORDON_ANNOTATION]: null });
-    },
+    (operation: Operation) => uncordon(operation, "own"),
     { retriesApi: true, runsAfterEngineExit: true },
 );
+
+async function uncordon(operation: Operation, cordons: "own" | "any"): Promise<Outcome> {
+    const { cluster, heldLock, nodeName } = operation;
+    const node = runsWorkloads(operation) ? await cluster.kube.node(nodeName) : undefined;
+    if (node === undefined) return nothingToDo("there is no Node");
+    await removeEvictTaint(operation, node);
+    await includeInBalancers(operation, node);
+    const isCordoned = CORDON_ANNOTATION in node.annotations || (cordons === "any" && node.unschedulable);
+    if (!isCordoned) return nothingToDo("not cordoned");
+    await heldLock.assertHeld();
+    await cluster.kube.setUnschedulable(nodeName, false, { [CORDON_ANNOTATION]: null });
+}

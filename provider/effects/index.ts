@@ -60,7 +60,7 @@ export async function settleEffects(
 
 /** Takes the Nodes and EtcdMembers from facts, and the rest from the API. */
 export function recordsOf(
-    kube: Kube,
+    kube: Pick<Kube, "leases" | "clusterAnnotations">,
     { nodes, etcdMembers }: Pick<ClusterFacts, "nodes" | "etcdMembers">,
 ): RecordSource {
     return {

@@ -142,7 +142,7 @@ const bringIntoService = pipeline((_: HostOperation, memberId: bigint, upgrade: 
     waitForNodeAndProcesses,
     upgrade && step(verifyVersion, upgrade),
     requireLockHeld,
-    step(uncordonNode, "any"),
+    uncordonNode,
     step(verifyMembership, { added: memberId }),
     step(registerWithMke, { membershipChanged: true }),
     relabelSelinux,

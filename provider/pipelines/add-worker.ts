@@ -34,13 +34,7 @@ export const addWorker = pipeline<HostOperation>(() => [
     installJoinBinary,
     labelSelinux,
     writeInitialEnvironment,
-    around(withJoinToken, [
-        installService,
-        startService,
-        waitForJoiningNode,
-        requireLockHeld,
-        step(uncordonNode, "any"),
-    ]),
+    around(withJoinToken, [installService, startService, waitForJoiningNode, requireLockHeld, uncordonNode]),
     finishJoin,
 ]);
 
@@ -49,7 +43,7 @@ export const resumeWorkerJoin = pipeline<HostOperation>(() => [
     startService,
     waitForNode,
     requireLockHeld,
-    step(uncordonNode, "any"),
+    uncordonNode,
     finishJoin,
 ]);
 

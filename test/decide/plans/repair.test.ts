@@ -23,6 +23,7 @@ import {
     unit,
 } from "../build";
 import { annotated, c3, others, situation, w1 } from "../repair-situation";
+import { findEffects, recordsOf } from "../../../provider/effects";
 
 const messagesOf = (drift: readonly Drift[]) => drift.map(({ message }) => message);
 
@@ -199,22 +200,26 @@ describe("repair", () => {
         assert.equal(planNodeRepair(situation("c3", stopped(c3), {})).shouldRecheck, false);
     });
 
-    it("uncordons only Nodes that pulumi-mke cordoned", () => {
+    const planWithEffects = async (facts: RepairSituation) =>
+        planNodeRepair({ ...facts, effects: await findEffects(recordsOf(NO_RECORDS, facts.cluster)) });
+    const NO_RECORDS = { leases: () => Promise.resolve([]), clusterAnnotations: () => Promise.resolve({}) };
+
+    it("uncordons only Nodes that pulumi-mke cordoned", async () => {
         const cordoned = (annotations: Record<string, string>) => ({
             nodes: [
                 ...others,
                 node("w1", { unschedulable: true, annotations: { [OWNER_ANNOTATION]: OWNER, ...annotations } }),
             ],
         });
-        const ours = planNodeRepair(situation("w1", w1, cordoned({ [CORDON_ANNOTATION]: "operation-1" })));
+        const ours = await planWithEffects(situation("w1", w1, cordoned({ [CORDON_ANNOTATION]: "operation-1" })));
         assert.deepEqual([ours.action, ours.uncordon, ours.drift.length], ["adopt", true, 1]);
-        const theirs = planNodeRepair(situation("w1", w1, cordoned({})));
+        const theirs = await planWithEffects(situation("w1", w1, cordoned({})));
         assert.deepEqual([theirs.action, theirs.uncordon, theirs.drift], ["nothing", false, []]);
     });
 
-    it("removes a stale cordon annotation from an uncordoned Node", () => {
+    it("removes a stale cordon annotation from an uncordoned Node", async () => {
         const annotations = { [OWNER_ANNOTATION]: OWNER, [CORDON_ANNOTATION]: "operation-1" };
-        const marked = planNodeRepair(situation("w1", w1, { nodes: [...others, node("w1", { annotations })] }));
+        const marked = await planWithEffects(situation("w1", w1, { nodes: [...others, node("w1", { annotations })] }));
         assert.deepEqual([marked.action, marked.uncordon], ["adopt", true]);
         assert.deepEqual(messagesOf(marked.drift), ["Node w1 has a stale pulumi-mke cordon annotation"]);
     });

@@ -90,21 +90,18 @@ describe("draining a node", () => {
         const cordoned = cluster();
         const nodes = cordoned.nodes.map((node) => ({ ...node, unschedulable: true }));
         const world = buildOperation({ cluster: { ...cordoned, nodes } });
-        await uncordonNode(world.operation, "any");
-        assert.deepEqual(world.calls, ["kube node c3", "kube setUnschedulable c3 false"]);
+        await uncordonNode(world.operation);
+        assert.deepEqual(world.calls, ["kube node c3", "lock assertHeld", "kube setUnschedulable c3 false"]);
         const marked = nodes.map((node) => ({
             ...node,
             unschedulable: false,
             annotations: { "pulumi-mke/cordoned": "operation-0" },
         }));
         const left = buildOperation({ cluster: { ...cordoned, nodes: marked } });
-        await uncordonNode(left.operation, "any");
+        await uncordonNode(left.operation);
         assert.deepEqual(left.kube.nodes.find(({ name }) => name === "c3")?.annotations, {});
         const free = buildOperation();
-        assert.deepEqual(
-            await stageOutcome(free, (operation) => uncordonNode(operation, "any")),
-            nothingToDo("not cordoned"),
-        );
+        assert.deepEqual(await stageOutcome(free, uncordonNode), nothingToDo("not cordoned"));
         assert.deepEqual(free.calls, ["kube node c3"]);
     });
 
