@@ -41,9 +41,10 @@ export const methods = {
     },
 
     /** Returns the preview's duration, and the sum of the peak memory of the program, the CLI and the provider. */
-    preview: (kind: StackKind, setup: StackSetup) =>
+    preview: (kind: StackKind, setup: StackSetup, mode: "offline" | "live") =>
         withEngine(setup.cli, HIDE_OUTPUT, async (engine) => {
             await engine.command("stack", "import", "--file", join(setup.stateFolder, kind));
+            process.env["PULUMI_MKE_PREVIEW"] = mode;
             const peaks = new Map<number, number>();
             const timer = setInterval(() => {
                 for (const { pid } of engine.processes()) peaks.set(pid, Math.max(peaks.get(pid) ?? 0, peakMiB(pid)));
