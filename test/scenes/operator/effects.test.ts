@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import { RESOURCES } from "../../world/sim";
+import { isEviction, type Scene } from "../../world/engine/scene";
+import { describeScenes } from "./scenes";
+
+const OFFLINE = { cp: "c1", pools: { pool: "w1 w2" } };
+const LIVE = { ...OFFLINE, plane: { defaults: "v1" } } as const;
+
+async function killShrink(scene: Scene): Promise<void> {
+    scene.apps.add({ name: "web", replicas: 2, on: ["w1", "w2"] });
+    scene.once(isEviction, scene.kill);
+    await scene.tryUp({ pools: { pool: "w1" } });
+}
+
+async function plannedSteps(scene: Scene): Promise<string[]> {
+    assert.equal(await scene.preview(), "");
+    return scene.outcomes.map(({ method }) => method);
+}
+
+describeScenes("the search of `diff` for open effects", __filename, [
+    {
+        title: "a live preview announces the cordon of a killed shrink, and one `up` lifts it",
+        start: LIVE,
+        async play(scene) {
+            await killShrink(scene);
+            assert.deepEqual(await plannedSteps(scene), ["update"]);
+            assert.match(scene.log.join("\n"), /Node w2 is still cordoned/);
+            await scene.up();
+            assert.deepEqual([scene.usable, await plannedSteps(scene)], [["c1", "w1", "w2"], []]);
+        },
+    },
+    {
+        title: "an offline preview plans nothing until a refresh",
+        start: OFFLINE,
+        async play(scene) {
+            await killShrink(scene);
+            assert.deepEqual(await plannedSteps(scene), []);
+            await scene.refresh();
+            assert.deepEqual(await plannedSteps(scene), ["update"]);
+        },
+    },
+    {
+        title: "an unreachable cluster plans nothing, and the preview says so",
+        start: LIVE,
+        async play(scene) {
+            await killShrink(scene);
+            scene.sim.getHost("c1").powerOff();
+            assert.deepEqual(await plannedSteps(scene), []);
+            assert.equal(scene.log.filter((line) => line.includes("not checked for changes")).length, 1);
+        },
+    },
+    {
+        title: "an administrator's cordon and a dead worker are no effects",
+        start: LIVE,
+        async play(scene) {
+            scene.sim.cluster.store.update(RESOURCES.nodes, "w1", (node) => {
+                node.spec = { ...node.spec, unschedulable: true };
+            });
+            scene.sim.getHost("w2").powerOff();
+            await scene.wait();
+            assert.deepEqual(await plannedSteps(scene), []);
+        },
+    },
+    {
+        title: "a revert does not succeed while the half-drained node is unreachable",
+        start: LIVE,
+        async play(scene) {
+            await killShrink(scene);
+            scene.sim.getHost("w2").powerOff();
+            assert.match(await scene.tryUp(), /Run again once SSH works/);
+        },
+    },
+]);
