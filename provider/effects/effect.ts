@@ -1,5 +1,5 @@
 import type { Kube } from "../adapters/kube";
-import type { Settlement, Standing } from "../decide/tables/settlement";
+import type { Occasion, Settlement, Standing } from "../decide/tables/settlement";
 import type { NodeObject } from "../model/cluster";
 import type { Drift } from "../model/drift";
 import type { EffectKind, OpenEffect } from "../model/effects";
@@ -17,7 +17,7 @@ export interface Effect<T = unknown> {
     /** Finds and describes the open effects. */
     find(source: RecordSource): Promise<Found<T>[]>;
     /** The facts that this kind's rules need besides `isOwn`. */
-    assess?(operation: Operation, record: T): Partial<Standing> | Promise<Partial<Standing>>;
+    assess?(operation: Operation, record: T, occasion: Occasion): Partial<Standing> | Promise<Partial<Standing>>;
     /** Must be idempotent, and delete each record last. */
     settle(operation: Operation, records: readonly T[], settlement: Exclude<Settlement, "leave">): Promise<void>;
 }

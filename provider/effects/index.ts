@@ -9,6 +9,7 @@ import { retryTransientApiErrors } from "../stages/stage";
 import { cordonEffect } from "./cordon";
 import type { Effect, RecordSource } from "./effect";
 import { moveEffect } from "./move";
+import { settingsEffect } from "./settings";
 import { softTaintEffect } from "./soft-taint";
 import { turnEffect } from "./turn";
 import { withdrawalEffect } from "./withdrawal";
@@ -21,6 +22,7 @@ const EFFECTS: readonly Effect[] = [
     softTaintEffect,
     workloadsEffect,
     withdrawalEffect,
+    settingsEffect,
     turnEffect,
 ];
 
@@ -47,7 +49,9 @@ export async function settleEffects(
             const records = { finish: new Set(), undo: new Set(), leave: new Set() };
             for (const found of await effect.find(source)) {
                 const isOwn = isEffectOn({ ...operation, role }, { ...found, kind });
-                records[rule({ isOwn, ...(await effect.assess?.(operation, found.record)) })].add(found.record);
+                records[rule({ isOwn, ...(await effect.assess?.(operation, found.record, occasion)) })].add(
+                    found.record,
+                );
             }
             return records;
         };

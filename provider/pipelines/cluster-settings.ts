@@ -19,11 +19,12 @@ import { lastGoodSettingsOf, settingsWithVariables } from "../decide/tasks/chang
 import { acceptDegradedCommand } from "../model/health";
 import { type OperationRecord, RECONFIGURE } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
+import { previewsLive, recoveryCommand } from "../model/preview-mode";
 import { measureBalancerRotation, waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { requireReferencedFiles } from "../stages/files/files-in-use";
 import { writeManagedFiles } from "../stages/files/managed-files";
-import { waitForWorkingCluster, endTrialIfNodeIsDown, observeHarm } from "../stages/health/cluster-trial";
+import { waitForWorkingCluster, observeHarm } from "../stages/health/cluster-trial";
 import { waitForProcesses } from "../stages/health/processes";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import { reconcileControlPlaneTaint } from "../stages/node/mark-node";
@@ -171,16 +172,16 @@ async function revertHarmfulSettings(operation: HostOperation, update: UpdateCon
     if (trial === undefined || settings === undefined || !mayBeCausedBySettings(harm)) return harm;
     const controllers = operation.peers?.listControllers("queued") ?? [];
     const hosts = [operation.inputs, ...operation.inputs.cluster.controllers].map(({ host }) => host);
-    const waiver = `To apply the settings without this check, run ${acceptDegradedCommand(hosts)} with \`--refresh\`.`;
+    const waiver = `To apply the settings without this check, run ${acceptDegradedCommand(hosts)}${previewsLive(operation.inputs) ? "" : " with `--refresh`"}.`;
     // The next run starts at the first controller, which this annotation would block.
     const releaseTurn = (): Promise<void> => settleEffects(operation, "rolled-back");
     // The old settings are the ones that have broken the cluster.
     if (trial.inherited.length > 0 || trial.isUndo) {
-        if (trial.isUndo) await bestEffort(endTrialIfNodeIsDown(operation, trial));
+        if (trial.isUndo) await bestEffort(settleEffects(operation, "unrecovered"));
         await bestEffort(releaseTurn());
         return withAdvice(
             harm,
-            `An earlier change of settings left the cluster like this, so nothing was rolled back. Another controller may still have that change: run \`pulumi up --refresh\`. ${waiver}`,
+            `An earlier change of settings left the cluster like this, so nothing was rolled back. Another controller may still have that change: run ${recoveryCommand(operation.inputs)}. ${waiver}`,
         );
     }
     const ownInputs = inputsWithSettings(
@@ -205,12 +206,12 @@ async function revertHarmfulSettings(operation: HostOperation, update: UpdateCon
         }
         await unmarkPendingSettings(operation, namesWithEffect(reconfigure.value?.changes ?? [], "workers"));
         await waitForWorkingCluster(operation, trial, { isRecovery: true }).catch(async (error: unknown) => {
-            await bestEffort(endTrialIfNodeIsDown(operation, trial));
+            await bestEffort(settleEffects(operation, "unrecovered"));
             throw error;
         });
     } catch (error) {
         const outcome = `The rollback reached ${shortList(reverted) || "no controller"}, and the cluster has not recovered: ${reasonOf(error)}.`;
-        return withAdvice(harm, `${outcome} Revert the edit and run \`pulumi up --refresh\`.`);
+        return withAdvice(harm, `${outcome} Revert the edit and run ${recoveryCommand(operation.inputs)}.`);
     }
     const kept = ((await bestEffort(listProtectedCharts(operation))) ?? [])
         .filter(({ isEmpty }) => isEmpty)

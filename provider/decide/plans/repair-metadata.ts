@@ -4,6 +4,7 @@ import { ownershipMarkerOf, determineOwnership } from "../state/identity";
 import type { Scenario } from "../tables/matrix";
 import { LABELS_ANNOTATION } from "../host/names";
 import { ownershipAnnotationsOf } from "./plan-common";
+import { RECONFIGURE } from "../../model/host";
 import { otherDrift } from "../../model/drift";
 import { unrepairableDrift, REPAIR_DEFAULTS, type Repair, type RepairSituation } from "./repair-plan";
 import { isInstalledInThisCluster, findNodeOfHost } from "../state/scenario";
@@ -24,8 +25,9 @@ const REWRITE_METADATA = "adopt";
  */
 export function planMetadataRepair(situation: RepairSituation, scenario: Scenario): Repair {
     const { host, cluster, nodeName, state, owner } = situation;
-    // An open turn is reported together with the marker's record of it.
-    const effects = (situation.effects ?? []).filter(({ kind }) => kind !== "turn");
+    // An open turn or trial is reported together with the marker's record of it.
+    const reported = ownershipMarkerOf(host)?.operation?.kind === RECONFIGURE ? ["turn", "settings"] : ["turn"];
+    const effects = (situation.effects ?? []).filter(({ kind }) => !reported.includes(kind));
     const noRepair: Repair = { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
     if (!isInstalledInThisCluster(scenario)) return noRepair;
     const marker = ownershipMarkerOf(host);

@@ -23,7 +23,9 @@ export type Occasion =
     /** The node has passed all its checks after a change. */
     | "verified"
     /** A controller's change of settings has been given up. */
-    | "rolled-back";
+    | "rolled-back"
+    /** The cluster fails its checks even with the old settings. */
+    | "unrecovered";
 
 export type Settlement = "finish" | "undo" | "leave";
 
@@ -40,6 +42,8 @@ export interface Standing {
     readonly isOfThisRun?: boolean;
     /** Nothing that the program has yet to do can keep the evicted workloads from recovering. */
     readonly canRecover?: boolean;
+    /** The cluster passes the checks that it passed before a change of settings. */
+    readonly isClusterWorking?: boolean;
 }
 
 type Rule = (standing: Standing) => Settlement;
@@ -48,6 +52,12 @@ const undoIf = (condition: boolean | undefined): Settlement => (condition === tr
 const undoOwn: Rule = ({ isOwn }) => undoIf(isOwn);
 const undoAll: Rule = ({ isInScope }) => undoIf(isInScope);
 const undoAbandoned: Rule = ({ isInScope, isOfThisRun }) => undoIf(isInScope && !isOfThisRun);
+/**
+ * A Node that stays down under the old settings has died of another cause. An open trial would blame every later update
+ * for it, including the run that replaces the node.
+ */
+const endTrial: Rule = ({ isClusterWorking, isKubeletDown }) =>
+    isClusterWorking === true || isKubeletDown === true ? "finish" : "leave";
 
 /** On an occasion without a rule, the effect is left, and its records are not even read. */
 export const SETTLEMENT_RULES: Readonly<Record<EffectKind, Partial<Record<Occasion, Rule>>>> = {
@@ -75,6 +85,7 @@ export const SETTLEMENT_RULES: Readonly<Record<EffectKind, Partial<Record<Occasi
         idle: undoAll,
     },
     workloads: { reverted: ({ canRecover }) => (canRecover === true ? "finish" : "leave") },
+    settings: { reverted: endTrial, unrecovered: endTrial },
     // A node that has failed its checks holds the rollout until it passes them.
     turn: { verified: ({ isOwn }) => (isOwn ? "finish" : "leave"), "rolled-back": undoOwn },
 };

@@ -7,6 +7,7 @@ import { RefusedError } from "../../basics/errors";
 import { compareDeclaredSettings } from "../../model/settings/changes";
 import { hasDrift } from "../../model/drift";
 import type { StoredInputs } from "../../model/inputs";
+import { recoveryCommand } from "../../model/preview-mode";
 import type { NodeOutputs, WorkerSettingsRevision } from "../../state/outputs";
 import { needsUpgrade } from "../../state/pending-upgrade";
 import { isBehind, nextRevision } from "../../state/worker-settings";
@@ -42,12 +43,12 @@ export function requireNoDeferredCutOff(controllers: readonly ControllerState[],
     if (deferred !== undefined) throw deferredError(worker ?? deferred, deferred.nodeName);
 }
 
-function deferredError({ host }: NodeOutputs, deferredNode: string): RefusedError {
+function deferredError(node: NodeOutputs, deferredNode: string): RefusedError {
     return new RefusedError({
         stage: "waiting for its turn",
-        host,
+        host: node.host,
         what: `the update of ${deferredNode} was deferred, but workers may lose the API until every node has the new settings`,
-        advice: "Fix the cause that the warning names, then run `pulumi up --refresh`. To update another node first, add `--target`.",
+        advice: `Fix the cause that the warning names, then run ${recoveryCommand(node)}. To update another node first, add \`--target\`.`,
         topic: "k0s-settings",
     });
 }

@@ -28,7 +28,7 @@ import { ACCEPT_DEGRADED_ENV, type NodeHealth, filterHealth } from "../../model/
 import { RECONFIGURE } from "../../model/host";
 import { parseAllRecords } from "../../lock/records";
 import { isHealthWaived } from "../node/node-host";
-import type { HostOperation } from "../operation";
+import type { HostOperation, Operation } from "../operation";
 import { stopDroppedTakeovers } from "../service/helm-takeovers";
 import type { ReconfigurePlan } from "../service/plan-reconfigure";
 import { loggedStage, nothingToDo, stage, stageValue, withWarning } from "../stage";
@@ -146,7 +146,9 @@ function hasSuccessor({ peers, heldLock, inputs }: HostOperation): boolean {
     );
 }
 
-async function selectScope(operation: HostOperation): Promise<ObservationScope> {
+async function selectScope(
+    operation: Operation & { readonly target?: HostView | undefined },
+): Promise<ObservationScope> {
     const { clusterFacts, peers, departures, nodeName, target } = operation;
     const { inFlightNodeNames } = departures();
     const nodes = clusterFacts.nodes.filter(({ name }) => !inFlightNodeNames.includes(name));
@@ -195,7 +197,6 @@ export const waitForWorkingCluster = loggedStage(
         { isRecovery }: { readonly isRecovery: boolean },
         deadline: Deadline,
     ) => {
-        const { cluster } = operation;
         // A controller that still has such a chart applies it again when it becomes the leader.
         const dropped = (await stopDroppedTakeovers(operation)).map((name) => `Chart/${name}`);
         if (trial === undefined) return nothingToDo("no settings are on trial");
@@ -212,23 +213,30 @@ export const waitForWorkingCluster = loggedStage(
                 deadline,
             );
         if (postponed.length > 0) return withWarning(`left to the next controller's update: ${shortList(postponed)}`);
-        await cluster.kube.annotateCluster({ [CLUSTER_BASELINE_ANNOTATION]: null });
+        await endTrial(operation);
         return isHealthWaived(operation) ? withWarning(`skipped for ${ACCEPT_DEGRADED_ENV}`) : "it works";
     },
     { retriesApi: true },
 );
 
-export async function observeHarm(operation: HostOperation, trial: ClusterTrial): Promise<NodeHealth> {
+export async function observeHarm(
+    operation: Operation,
+    trial: ObservationScope & ClusterBaseline,
+): Promise<NodeHealth> {
     return findHarm(clusterHealthOf(await observeTrial(operation, trial)), trial.tolerated);
 }
 
-/**
- * A Node that stays down under the old settings has died of another cause. An open trial would blame every later update
- * for it, including the run that replaces the node.
- */
-export async function endTrialIfNodeIsDown(operation: HostOperation, trial: ClusterTrial): Promise<void> {
-    if (Object.keys(await observeHarm(operation, trial)).some((check) => check.startsWith("Node/")))
-        await operation.cluster.kube.annotateCluster({ [CLUSTER_BASELINE_ANNOTATION]: null });
+/** Warns of the checks that have failed since an unfinished trial began, and returns their names. */
+export async function reportLastingHarm(operation: Operation, baseline: ClusterBaseline): Promise<string[]> {
+    if (isHealthWaived(operation)) return [];
+    const harm = await observeHarm(operation, { ...(await selectScope(operation)), ...baseline });
+    const what = describe(operation, collectReasons(harm));
+    if (what !== "") operation.log.warn(`failing since an unfinished change of settings: ${what}`);
+    return Object.keys(harm);
+}
+
+export function endTrial({ cluster }: Operation): Promise<void> {
+    return cluster.kube.annotateCluster({ [CLUSTER_BASELINE_ANNOTATION]: null });
 }
 
 function watchCluster(
@@ -293,7 +301,7 @@ function watchCluster(
     });
 }
 
-function describe({ inputs }: HostOperation, reasons: readonly string[]): string {
+function describe({ inputs }: Operation, reasons: readonly string[]): string {
     return shortList(
         reasons.map((reason) => redactComponentMessage(reason, inputs)),
         undefined,

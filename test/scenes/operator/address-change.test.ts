@@ -90,7 +90,6 @@ describeScenes("a new external address with unmanaged workers", __filename, [
             addSecondBalancer(scene);
             scene.once((event) => isScript("service")(event) && event.host === "c2", scene.kill);
             await scene.tryUp(NEW_BALANCER, { env: { PULUMI_MKE_ALLOW_SETTING_CHANGE: "spec.api.externalAddress" } });
-            await scene.refresh();
             await scene.up();
             for (const { spec } of configsOf(scene)) assert.equal(spec?.api?.externalAddress, BALANCER_ADDRESS);
             assert.equal(scene.stack.state.get("token")?.outs["joinAddress"], `https://${BALANCER_ADDRESS}:6443`);

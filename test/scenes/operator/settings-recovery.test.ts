@@ -3,6 +3,7 @@ import { atNth, type Matcher, serviceActionOf } from "../../world/engine/events"
 import { leftovers } from "../../world/engine/leftovers";
 import { ran, type Scene } from "../../world/engine/scene";
 import { clusterFaults, controllersOf, holdersOf, storedDrift, withSpec } from "../../world/engine/settings";
+import { RESOURCES } from "../../world/sim";
 import { Manifests } from "../../world/sim/k0s/manifests";
 import { patchCoreDns } from "../../world/support/k0s-config";
 import { describeScenes } from "./scenes";
@@ -38,6 +39,11 @@ describeScenes("one plain up after an unfinished change of settings", __filename
         async play(scene) {
             deployUnderC3(scene);
             assert.match(await scene.tryUp(BAD_DNS), /restored on c3, c1, c2, and the cluster works again/);
+            assert.equal(await scene.preview(BAD_DNS), "");
+            assert.ok(
+                scene.outcomes.some(({ node }) => node === "cp-n1"),
+                "a retry must update the restored peer",
+            );
             const since = scene.sim.now;
             await scene.up();
             assert.deepEqual([count(scene, isRestart), count(scene, ran(DELAY))], [6, 3]);
@@ -53,7 +59,6 @@ describeScenes("one plain up after an unfinished change of settings", __filename
             scene.on(atNth(3, isRestart, scene.kill));
             await scene.tryUp(BAD_DNS);
             await scene.wait(30);
-            await scene.refresh();
             assert.equal(manifests.isDnsWorking, false);
             await scene.up();
             assert.deepEqual([clusterFaults(scene, manifests), count(scene, ran(DELAY, "c1"))], [[], 1]);
@@ -68,7 +73,6 @@ describeScenes("one plain up after an unfinished change of settings", __filename
             scene.on(atNth(2, isRestart, scene.kill));
             await scene.tryUp({ ...argument("v"), per: { c2: argument("no-such-flag").plane } });
             await scene.wait(30);
-            await scene.refresh();
             await scene.up();
             assertSettled(scene, "extraArgs");
         },
@@ -81,10 +85,26 @@ describeScenes("one plain up after an unfinished change of settings", __filename
             scene.once(isRestart, scene.kill);
             await scene.tryUp(withSpec({ workerProfiles: [{ name: "default", values: { maxPods: 200 } }] }));
             await scene.wait(30);
-            await scene.refresh();
             await scene.up();
             assert.equal(scene.sim.cluster.kubelets.get("c1")?.loadedSpec?.workerProfiles, undefined);
             assertSettled(scene, "maxPods");
+        },
+    },
+    {
+        title: "a trial that no update has ended stays open until the cluster works",
+        start: ONE,
+        async play(scene) {
+            const manifests = new Manifests(scene.sim.cluster);
+            scene.sim.cluster.store.update(RESOURCES.namespaces, "kube-system", ({ metadata }) => {
+                metadata.annotations = { "pulumi-mke/before-settings": '{"tolerated":[],"operationId":"1"}' };
+            });
+            manifests.isDnsWorking = false;
+            await scene.up();
+            assert.match(scene.warnings, /since an unfinished change of settings: the cluster's DNS/);
+            assert.equal(leftovers(scene.sim, []).length, 1);
+            manifests.isDnsWorking = true;
+            await scene.up();
+            assert.deepEqual([leftovers(scene.sim, ["c1"]), count(scene, isRestart)], [[], 0]);
         },
     },
 ]);
