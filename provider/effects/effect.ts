@@ -7,9 +7,13 @@ import { OWNER_ANNOTATION } from "../model/node-identity";
 import type { Operation } from "../stages/operation";
 
 /** Where the records of effects are read: the API, or facts that have already been gathered. */
-export type RecordSource = Pick<Kube, "nodes" | "etcdMembers" | "leases" | "clusterAnnotations">;
+export type RecordSource = Pick<Kube, "nodes" | "etcdMembers" | "leases" | "clusterAnnotations" | "now">;
 
-export type Found<T> = Omit<OpenEffect, "kind"> & { readonly record: T };
+export type Found<T> = Omit<OpenEffect, "kind"> & {
+    readonly record: T;
+    /** The record is too old to justify an update. It is settled only along with others. */
+    readonly hasExpired?: boolean;
+};
 
 /** One entry of the list of effects. `T` is its record. */
 export interface Effect<T = unknown> {

@@ -30,7 +30,8 @@ export async function findEffects(source: RecordSource): Promise<OpenEffect[]> {
     const effects: OpenEffect[] = [];
     // In sequence, to reuse one connection.
     for (const effect of EFFECTS)
-        for (const { record: _, ...found } of await effect.find(source)) effects.push({ ...found, kind: effect.kind });
+        for (const { record: _, hasExpired, ...found } of await effect.find(source))
+            if (!hasExpired) effects.push({ ...found, kind: effect.kind });
     return effects;
 }
 
@@ -64,12 +65,13 @@ export async function settleEffects(
 
 /** Takes the Nodes and EtcdMembers from facts, and the rest from the API. */
 export function recordsOf(
-    kube: Pick<Kube, "leases" | "clusterAnnotations">,
+    kube: Pick<Kube, "leases" | "clusterAnnotations" | "now">,
     { nodes, etcdMembers }: Pick<ClusterFacts, "nodes" | "etcdMembers">,
 ): RecordSource {
     return {
         nodes: () => Promise.resolve(nodes),
         etcdMembers: () => Promise.resolve(etcdMembers),
+        now: () => kube.now(),
         leases: (namespace, selector) => kube.leases(namespace, selector),
         clusterAnnotations: () => kube.clusterAnnotations(),
     };

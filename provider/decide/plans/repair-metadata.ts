@@ -45,16 +45,16 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     if (marker === undefined) drift.push("the host has no ownership marker");
     if (node !== undefined && nodeOwnership?.owner === undefined)
         drift.push(`Node ${nodeName} has no owner annotation`);
-    drift.push(...effects.map((effect) => effect.drift.message));
+    // A removal that was undone keeps the record of its workloads for a retry, although the node itself has no drift.
+    drift.push(...effects.filter(({ kind }) => kind !== "workloads").map((effect) => effect.drift.message));
     drift.push(
         ...apiServerAnnotationDrift(host, node),
         ...labelDrift(node, situation.labels),
         ...taintDrift(node, situation.taints),
     );
-    if (drift.length === 0) return noRepair;
     return {
         drift: drift.map(otherDrift),
-        action: REWRITE_METADATA,
+        action: drift.length === 0 ? "nothing" : REWRITE_METADATA,
         uncordon: effects.some(({ kind }) => kind === "cordon"),
         ...(effects.length > 0 && { hasOpenEffects: true }),
         shouldRecheck: false,

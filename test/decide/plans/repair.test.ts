@@ -202,7 +202,11 @@ describe("repair", () => {
 
     const planWithEffects = async (facts: RepairSituation) =>
         planNodeRepair({ ...facts, effects: await findEffects(recordsOf(NO_RECORDS, facts.cluster)) });
-    const NO_RECORDS = { leases: () => Promise.resolve([]), clusterAnnotations: () => Promise.resolve({}) };
+    const NO_RECORDS = {
+        now: () => 0,
+        leases: () => Promise.resolve([]),
+        clusterAnnotations: () => Promise.resolve({}),
+    };
 
     it("uncordons only Nodes that pulumi-mke cordoned", async () => {
         const cordoned = (annotations: Record<string, string>) => ({

@@ -6,9 +6,9 @@ import { describeScenes } from "./scenes";
 const OFFLINE = { cp: "c1", pools: { pool: "w1 w2" } };
 const LIVE = { ...OFFLINE, plane: { defaults: "v1" } } as const;
 
-async function killShrink(scene: Scene): Promise<void> {
+async function interruptShrink(scene: Scene, interrupt = scene.kill): Promise<void> {
     scene.apps.add({ name: "web", replicas: 2, on: ["w1", "w2"] });
-    scene.once(isEviction, scene.kill);
+    scene.once(isEviction, interrupt);
     await scene.tryUp({ pools: { pool: "w1" } });
 }
 
@@ -22,7 +22,7 @@ describeScenes("the search of `diff` for open effects", __filename, [
         title: "a live preview announces the cordon of a killed shrink, and one `up` lifts it",
         start: LIVE,
         async play(scene) {
-            await killShrink(scene);
+            await interruptShrink(scene);
             assert.deepEqual(await plannedSteps(scene), ["update"]);
             assert.match(scene.log.join("\n"), /Node w2 is still cordoned/);
             await scene.up();
@@ -30,10 +30,20 @@ describeScenes("the search of `diff` for open effects", __filename, [
         },
     },
     {
+        title: "the workloads of a cancelled drain are due for a check until their record expires",
+        start: LIVE,
+        async play(scene) {
+            await interruptShrink(scene, scene.cancel);
+            assert.deepEqual(await plannedSteps(scene), ["update"]);
+            await scene.wait(3600);
+            assert.deepEqual(await plannedSteps(scene), []);
+        },
+    },
+    {
         title: "an offline preview plans nothing until a refresh",
         start: OFFLINE,
         async play(scene) {
-            await killShrink(scene);
+            await interruptShrink(scene);
             assert.deepEqual(await plannedSteps(scene), []);
             await scene.refresh();
             assert.deepEqual(await plannedSteps(scene), ["update"]);
@@ -43,7 +53,7 @@ describeScenes("the search of `diff` for open effects", __filename, [
         title: "an unreachable cluster plans nothing, and the preview says so",
         start: LIVE,
         async play(scene) {
-            await killShrink(scene);
+            await interruptShrink(scene);
             scene.sim.getHost("c1").powerOff();
             assert.deepEqual(await plannedSteps(scene), []);
             assert.equal(scene.log.filter((line) => line.includes("not checked for changes")).length, 1);
@@ -65,7 +75,7 @@ describeScenes("the search of `diff` for open effects", __filename, [
         title: "a revert does not succeed while the half-drained node is unreachable",
         start: LIVE,
         async play(scene) {
-            await killShrink(scene);
+            await interruptShrink(scene);
             scene.sim.getHost("w2").powerOff();
             assert.match(await scene.tryUp(), /Run again once SSH works/);
         },

@@ -71,8 +71,7 @@ describeScenes("the volumes of a broken node", __filename, [
     }),
     afterStop("serve again if a cancelled removal is reverted", async (scene, db) => {
         scene.once(MOVE_STEPS["the last copy"], scene.cancel);
-        assert.match(await scene.tryUp({ pools: { pool: "- w2" } }), /cancelled.*up --refresh/s);
-        await scene.refresh();
+        assert.match(await scene.tryUp({ pools: { pool: "- w2" } }), /cancelled.*program and run `pulumi up`/s);
         await scene.up();
         await assertServesFrom(scene, db, "w1");
     }),
