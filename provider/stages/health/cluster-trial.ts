@@ -54,7 +54,7 @@ export interface ClusterTrial extends ObservationScope, ClusterBaseline {
     readonly inherited: readonly string[];
     /** An earlier run applied the same settings to this controller, and did not finish their trial. */
     readonly isRetry: boolean;
-    /** The update returns from an unfinished trial to this controller's last good settings, so it cannot be rolled back. */
+    /** The update returns from an unfinished change to this controller's last good settings, so it cannot be rolled back. */
     readonly isUndo: boolean;
     /** The update retries an edit whose rollback was interrupted. Only the run's last controller can reach all that still have it. */
     readonly followsRollback: boolean;
@@ -89,6 +89,7 @@ export const beginClusterTrial = stage(
         if (plan === undefined || (recorded === undefined && !plan.restart && plan.dynamicConfig === undefined))
             return stageValue<ClusterTrial | undefined>(undefined, nothingToDo("k0s already has these settings"));
         const { changes } = plan;
+        const ownRecord = ownershipMarkerOf(hostFacts)?.operation;
         const scope = await selectScope(operation);
         const { dnsConfigVersion, problems } = await findLastingProblems(operation, scope, recorded);
         const before = recorded ?? { tolerated: Object.keys(problems), dnsConfigVersion, operationId: id };
@@ -97,14 +98,15 @@ export const beginClusterTrial = stage(
             ...new Set([...before.tolerated.filter((check) => check in problems), ...listExemptChecks(changes)]),
         ];
         const harm = findHarm(problems, tolerated);
-        // CoreDNS may have yet to load the Corefile of the unfinished change.
+        // CoreDNS may have yet to load the Corefile of another controller's unfinished change.
         const lookupsAtRisk =
-            dnsConfigVersion !== before.dnsConfigVersion && hasSuccessor(operation) ? [...scope.sources.keys()] : [];
+            dnsConfigVersion !== before.dnsConfigVersion && (ownRecord === undefined || hasSuccessor(operation))
+                ? [...scope.sources.keys()]
+                : [];
         const inherited = isRetry
             ? []
             : [...new Set([...Object.keys(harm), ...lookupsAtRisk.map((name) => `DNS/${name}`)])];
-        const followsRollback =
-            isRetry && ownershipMarkerOf(hostFacts)?.operation?.isReverted === true && hasSuccessor(operation);
+        const followsRollback = isRetry && ownRecord?.isReverted === true && hasSuccessor(operation);
         const baseline = {
             ...before,
             tolerated,
@@ -127,7 +129,7 @@ export const beginClusterTrial = stage(
             inherited,
             isRetry,
             followsRollback,
-            isUndo: recorded !== undefined && plan.isLastGood === true,
+            isUndo: (recorded ?? ownRecord) !== undefined && plan.isLastGood === true,
             isOutage: isOutage(harm, scope.nodeNames),
         });
     },

@@ -52,16 +52,15 @@ describeScenes("one plain up after an unfinished change of settings", __filename
         },
     },
     {
-        title: "the revert of a killed run ends its outage without the balancer's delay",
+        title: "a revert that brings a killed edit into effect continues, and skips the balancer's delay",
         start: THREE,
         async play(scene) {
             const manifests = deployUnderC3(scene);
-            scene.on(atNth(3, isRestart, scene.kill));
+            // The revert restarts c3 before c2, which then leads with the edit.
+            scene.once((event) => event.host === "c3" && serviceActionOf(event) === "reread", scene.kill);
             await scene.tryUp(BAD_DNS);
-            await scene.wait(30);
-            assert.equal(manifests.isDnsWorking, false);
             await scene.up();
-            assert.deepEqual([clusterFaults(scene, manifests), count(scene, ran(DELAY, "c1"))], [[], 1]);
+            assert.deepEqual([clusterFaults(scene, manifests), count(scene, ran(DELAY, "c2"))], [[], 1]);
             assertSettled(scene, "broken");
         },
     },
