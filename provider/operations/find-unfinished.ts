@@ -23,7 +23,8 @@ import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../lock/leases";
 import { listLockTraces } from "../lock/read-locks";
 import { otherDrift } from "../model/drift";
 import type { ObservedOutputs } from "../model/outputs";
-import { Run } from "../run/run";
+import { parseUpgradeRecord } from "../model/upgrade";
+import type { Run } from "../run/run";
 import { type NodeOutputs, diagnosticRowOf, inputsFromOutputs } from "../state/outputs";
 import { pickObservedOutputs } from "./observed-outputs";
 import { read } from "./read";
@@ -71,7 +72,10 @@ async function readTraces(run: Run, olds: NodeOutputs): Promise<Traces | undefin
         try {
             const objects = { nodes: await kube.nodes(), etcdMembers: await kube.etcdMembers() };
             const locks = (await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR)).flatMap(listLockTraces);
-            return { ...objects, locks, effects: await findEffects(recordsOf(kube, objects)) };
+            const annotations = await kube.clusterAnnotations();
+            const source = { ...recordsOf(kube, objects), clusterAnnotations: () => Promise.resolve(annotations) };
+            const isUpgrading = parseUpgradeRecord(annotations) !== undefined;
+            return { ...objects, locks, isUpgrading, effects: await findEffects(source) };
         } finally {
             close();
         }

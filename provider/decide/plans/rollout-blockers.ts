@@ -14,8 +14,9 @@ import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
 import { optionsOf } from "../../model/defaults";
 import type { NodeInputs } from "../../model/inputs";
 import { isOlder, minorsBehind } from "../../model/k0s-version";
-import { isControllerNode } from "../../model/node-identity";
-import { parseOwner } from "../../model/owner";
+import { isControllerNode, OWNER_ANNOTATION } from "../../model/node-identity";
+import { parseOwner, stackOfOwner } from "../../model/owner";
+import { recoveryCommand } from "../../model/preview-mode";
 import { TURN_ANNOTATIONS, type TurnKind, listUnfinishedUpdates } from "../../model/rollout-turn";
 import {
     clusterProblems,
@@ -43,12 +44,6 @@ export interface RolloutSituation extends NodeInCluster {
      */
     readonly departing: Pick<HealthExemptions, "nodeNames" | "memberIds">;
 }
-
-/**
- * Advice for when another node's update is unfinished. A killed run saves no state, so if the user then reverts the
- * program, Pulumi sees no diff and does not update the interrupted node.
- */
-const INTERRUPTED_RUN_ADVICE = "If this run does not update that node, run `pulumi up --refresh` in its stack.";
 
 /**
  * Blocks this node if another node's update has failed in this run, or was left unfinished by an earlier run. If this
@@ -130,10 +125,15 @@ function unfinishedUpdateBlockers({ cluster, inputs, nodeName, inProgress, depar
     const describe = (kind: string, object: NodeObject | EtcdMemberObject): Problem[] => {
         if (exemptNames.includes(object.name)) return [];
         const updates = listBlockingUpdates(object, inputs.owner);
+        // Another stack may have no live preview, and then sees no diff after it has reverted a killed run.
+        const owner = object.annotations[OWNER_ANNOTATION] ?? inputs.owner;
+        const isOtherStack = stackOfOwner(owner) !== stackOfOwner(inputs.owner);
         return updates.map((update) => ({
             what: `the ${update} of ${kind} ${object.name} has not completed`,
             transient: false,
-            advice: [INTERRUPTED_RUN_ADVICE],
+            advice: [
+                `If this run does not update that node, run ${recoveryCommand(isOtherStack ? {} : inputs)} in its stack.`,
+            ],
             obstacle: { nodes: [object.name], tolerated: 0 },
             ...(update === "restart" && { restartedNode: object.name }),
         }));

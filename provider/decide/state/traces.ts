@@ -8,6 +8,8 @@ import type { DeclaredNode } from "../../model/manifest";
 import { findNodeByName } from "../../model/node-lookup";
 import type { ObservedOutputs } from "../../model/outputs";
 import { parseOwner, stackOfOwner } from "../../model/owner";
+import { LABELS_ANNOTATION, TAINTS_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
+import { parseTaint, taintId } from "../host/taints";
 import { listSettingsToLoad } from "../settings/workers";
 import { isOtherMachine, ownershipMarkerOf } from "./identity";
 import { isBlankHost } from "./node-gone";
@@ -16,9 +18,13 @@ import { k0sUnitOf } from "./scenario";
 export interface Traces extends Pick<ClusterFacts, "nodes" | "etcdMembers"> {
     readonly effects: readonly OpenEffect[];
     readonly locks: readonly LockTrace[];
+    /** An upgrade has not reached all controllers. */
+    readonly isUpgrading?: boolean;
 }
 
-type StoredNode = ObservedOutputs & Pick<NodeInputs, "role" | "owner" | "host" | "installFlags" | "defaults">;
+type StoredNode = ObservedOutputs &
+    Pick<NodeInputs, "role" | "owner" | "host" | "installFlags" | "defaults"> &
+    Partial<Pick<NodeInputs, "labels" | "taints">>;
 
 export function listEffectsOn(node: StoredNode, { effects }: Traces): OpenEffect[] {
     const isInStack = ({ owner = node.owner }: OpenEffect): boolean => stackOfOwner(owner) === stackOfOwner(node.owner);
@@ -37,6 +43,8 @@ export function judgeTraces(node: StoredNode, traces: Traces | undefined): "unfi
         return isWorker ? nodeName === node.nodeName : nodeName === undefined && owner === node.owner;
     };
     if (listEffectsOn(node, traces).length > 0 || traces.locks.some(isOwnLock)) return "unfinished";
+    if (hasUnstoredMetadata(node, traces)) return "unfinished";
+    if (!isWorker && traces.isUpgrading === true) return "ask-host";
     // Release 0.10.0 recorded the controllers that another one rolled back only in their markers.
     const mayBeRolledBack = !isWorker && traces.locks.some(({ record }) => record?.kind === RECONFIGURE);
     return mayBeRolledBack || hasLeft(node, traces) || mustLoadSettings(node, traces, node.installFlags)
@@ -51,7 +59,17 @@ export function confirmsInterruption(host: HostFacts, node: StoredNode, traces: 
     if (marker?.operation !== undefined || marker?.baseline !== undefined) return true;
     if (traces === undefined) return false;
     if (marker === undefined) return hasLeft(node, traces) && isBlankHost(host);
+    if (traces.isUpgrading === true && host.status.state === "responding" && host.status.version !== node.k0sVersion)
+        return true;
     return mustLoadSettings(node, traces, k0sUnitOf(host)?.args ?? []);
+}
+
+/** True if a run added a label or taint, and was killed before Pulumi stored it. Manual edits leave no such record. */
+function hasUnstoredMetadata({ nodeName, token, labels = {}, taints = [] }: StoredNode, { nodes }: Traces): boolean {
+    const { annotations = {} } = findNodeByName(nodes, nodeName) ?? {};
+    const stored = [...Object.keys(labels), ...taints.map(parseTaint).map(taintId)];
+    const recorded = [LABELS_ANNOTATION, TAINTS_ANNOTATION].flatMap((key) => annotations[key]?.match(/[^,]+/g) ?? []);
+    return annotations[TOKEN_ANNOTATION] === token && recorded.some((id) => !stored.includes(id));
 }
 
 function hasLeft({ role, nodeName, memberId }: StoredNode, { nodes, etcdMembers }: Traces): boolean {

@@ -4,12 +4,13 @@ import { leftovers } from "../../world/engine/leftovers";
 import { BALANCER_HOOKS, type Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
 import { K0S_VERSION } from "../../world/sim/cluster-setup";
-import { isRestart, upgradeTo } from "../../world/support/upgrade";
+import { isRestart, NEXT_PATCH, upgradeTo } from "../../world/support/upgrade";
 import { failingPod } from "../rollout/harm";
 import { describeScenes, type SceneCase } from "./scenes";
 
 const all = { defaults: "v1", restartTriggers: [1] } as const;
 const SMALL = { cp: "c1", pools: { pool: "w1 w2" }, all };
+const isLockRelease: Matcher = ({ detail }) => /^DELETE .*pulumi-mke-(node|control-plane)/.test(detail);
 
 function restartOf(name: string): Matcher {
     return (event) => isRestart(event) && event.host === name;
@@ -19,7 +20,6 @@ async function killAt(scene: Scene, matches: Matcher, edit: Partial<SceneProgram
     scene.once(matches, scene.kill);
     await scene.tryUp(edit);
     await scene.wait(30);
-    await scene.refresh();
 }
 
 describeScenes("the revert of a killed update", __filename, [
@@ -61,6 +61,26 @@ describeScenes("the revert of a killed update", __filename, [
             },
         }),
     ),
+    {
+        title: "finds a label that only Pulumi's state lacks",
+        start: SMALL,
+        async play(scene) {
+            await killAt(scene, isLockRelease, { per: { w1: { labels: { tier: "gold" } } } });
+            assert.match(JSON.stringify(scene.node("w1")), /gold/);
+            await scene.up();
+            assert.doesNotMatch(JSON.stringify(scene.node("w1")), /tier/);
+        },
+    },
+    {
+        title: "reports a controller's upgrade that only Pulumi's state lacks",
+        start: { cp: "c1 c2 c3", role: "controller", all },
+        async play(scene) {
+            await killAt(scene, isLockRelease, { plane: upgradeTo(scene.sim, NEXT_PATCH) });
+            assert.equal(scene.stack.state.get("cp-n1")?.outs["k0sVersion"], K0S_VERSION);
+            await scene.up();
+            assert.match(scene.warnings, /an unfinished upgrade left the controllers/);
+        },
+    },
     {
         title: "returns a controller to service whose new minor version has started",
         start: { ...SMALL, plane: { upgrade: "in-place", k0s: { version: K0S_VERSION } } },
