@@ -1,4 +1,4 @@
-import { type Deadline, waitFor } from "../../basics/deadline";
+import type { Deadline, PollResult } from "../../basics/deadline";
 import { CORDON_ANNOTATION } from "../../decide/host/names";
 import { RefusedError } from "../../basics/errors";
 import type { HeldLock } from "../../lock";
@@ -68,12 +68,7 @@ export interface DrainConditions extends DrainScope {
  * budgets (observed.md 13). `drain.onFailure` decides whether a timeout stops the removal. The drain continues only
  * while the operation holds both its lock and its drain slot.
  */
-export const drainNode = loggedStage(
-    DRAIN_STAGE,
-    ({ drain }) => drain.timeout,
-    (operation: Operation, conditions: DrainConditions, deadline: Deadline) =>
-        withDrainPolicy(operation, () => evictAll(operation, conditions, deadline), conditions.selects),
-);
+export const drainNode = loggedStage(DRAIN_STAGE, ({ drain }) => drain.timeout, evictAll);
 
 async function evictAll(
     operation: Operation,
@@ -86,27 +81,22 @@ async function evictAll(
         await drainSlot.assertHeld();
     };
     const drain = new Drain(cluster.kube, nodeName, inputs.drain, assertHeld, scope);
-    return waitFor<Outcome>({
-        stage: DRAIN_STAGE,
-        host: nodeName,
-        deadline,
-        interval: 500,
-        isReversible: protectsWorkloads(operation.handover),
-        advice: `Check the disruption budgets, finalizers and webhooks of these pods, or ${timeoutAdvice(operation)}.`,
-        poll: async () => {
-            await assertHeld();
-            if ((await watch?.hasKubeletStopped()) === true)
-                return { done: "stopped: the kubelet went down during the drain" };
-            const result = await drain.runRound();
-            if ("done" in result) return result;
-            // A budget releases the next pod once the replacement of the previous one is Ready.
-            await allowSlowStarts(operation, deadline, async () => {
-                const held = drain.remainingPods.filter(({ deleting }) => !deleting);
-                return readPodsOfBudgets(cluster.kube, held, await cluster.kube.disruptionBudgets());
-            });
-            return {
-                pendingReason: result.pendingReason + allowGracePeriods(operation, drain.remainingPods, deadline),
-            };
-        },
-    });
+    const poll = async (): Promise<PollResult<Outcome>> => {
+        await assertHeld();
+        if ((await watch?.hasKubeletStopped()) === true)
+            return { done: "stopped: the kubelet went down during the drain" };
+        const result = await drain.runRound();
+        if ("done" in result) return result;
+        // A budget releases the next pod once the replacement of the previous one is Ready.
+        await allowSlowStarts(operation, deadline, async () => {
+            const held = drain.remainingPods.filter(({ deleting }) => !deleting);
+            return readPodsOfBudgets(cluster.kube, held, await cluster.kube.disruptionBudgets());
+        });
+        return {
+            pendingReason: result.pendingReason + allowGracePeriods(operation, drain.remainingPods, deadline),
+        };
+    };
+    const isReversible = protectsWorkloads(operation.handover);
+    const advice = `Check the disruption budgets, finalizers and webhooks of these pods, or ${timeoutAdvice(operation)}.`;
+    return withDrainPolicy(operation, { stage: DRAIN_STAGE, deadline, isReversible, advice, poll }, scope.selects);
 }

@@ -10,6 +10,7 @@ import { describeLosses } from "../workloads/refuse-losses";
 import { readRemainingPods } from "../workloads/evidence";
 import { erasurePolicyOf, overrideCommand, BLOCKED_MOVE_ADVICE } from "../workloads/overrides";
 import type { PodFilter } from "./drain-round";
+import { waitFor, type WaitOptions } from "../../basics/deadline";
 
 /**
  * Runs `wait`, a step of a node's drain. If the step times out, the operation fails if `drain.onFailure` is "fail", or
@@ -17,11 +18,11 @@ import type { PodFilter } from "./drain-round";
  */
 export async function withDrainPolicy(
     operation: Operation,
-    wait: () => Promise<Outcome>,
+    wait: WaitOptions<Outcome>,
     selects?: PodFilter,
 ): Promise<Outcome> {
     try {
-        return await wait();
+        return await waitFor({ host: operation.nodeName, interval: 500, ...wait });
     } catch (error) {
         const { inputs, nodeName } = operation;
         if (!(error instanceof TimeoutError) || inputs.drain.onFailure === "fail") throw error;

@@ -1,15 +1,15 @@
 /** `drain.evictTaint` removes the pods that a drain leaves running, such as those of DaemonSets. */
 import { isDeepStrictEqual } from "node:util";
-import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import type { Deadline, PollResult } from "../../basics/deadline";
 import { ApiError } from "../../basics/errors";
 import { formatCount, shortList } from "../../basics/text";
-import { EVICT_TAINT_ANNOTATION } from "../../decide/host/names";
-import { taintId, parseTaint } from "../../decide/host/taints";
+import { EVICT_TAINT_ANNOTATION, TAINTS_ANNOTATION } from "../../decide/host/names";
+import { taintId, parseTaint, type TaintsChange } from "../../decide/host/taints";
 import { hasWorkingKubelet } from "../../decide/state/readiness";
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { tolerates } from "../../model/system-pods";
 import type { Operation } from "../operation";
-import { loggedStage, onlyIf, type Outcome } from "../stage";
+import { loggedStage, onlyIf, type Outcome, nothingToDo } from "../stage";
 import { withDrainPolicy } from "./drain-policy";
 import { allowGracePeriods } from "./grace-periods";
 import { isGone } from "../../decide/workloads/pod-outlook";
@@ -29,9 +29,7 @@ export const applyEvictTaint = onlyIf(
             await addTaint(operation, taint);
             const advice = "Check the finalizers and grace periods of these pods, or raise `drain.timeout`.";
             const poll = (): Promise<PollResult<Outcome>> => pollTaintEvictions(operation, taint, deadline);
-            return withDrainPolicy(operation, () =>
-                waitFor({ stage: STAGE, host: operation.nodeName, deadline, interval: 500, advice, poll }),
-            );
+            return withDrainPolicy(operation, { stage: STAGE, deadline, advice, poll });
         },
     ),
 );
@@ -84,19 +82,31 @@ export async function removeEvictTaint(operation: Operation, node: NodeObject | 
     await operation.cluster.kube.annotateNode(operation.nodeName, { [EVICT_TAINT_ANNOTATION]: null });
 }
 
-/** Kubernetes itself sets and removes taints at any moment, so a conflict is retried. */
 export async function changeTaints(
-    { cluster: { kube }, nodeName }: Pick<Operation, "cluster" | "nodeName">,
+    operation: Pick<Operation, "cluster" | "nodeName">,
     change: (node: NodeObject) => readonly NodeTaint[],
 ): Promise<void> {
-    for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
-        const node = await kube.node(nodeName);
-        if (node === undefined) return;
+    await updateTaints(operation, STAGE, (node) => {
         const taints = change(node);
         // A concurrent drain may have made the same change.
-        if (isDeepStrictEqual(taints, node.taints)) return;
-        if (await kube.taintNode(nodeName, taints, node.resourceVersion)) return;
+        return { taints: isDeepStrictEqual(taints, node.taints) ? undefined : taints };
+    });
+}
+
+/** Kubernetes itself sets and removes taints at any moment, so a conflict is retried. */
+export async function updateTaints(
+    { cluster: { kube }, nodeName }: Pick<Operation, "cluster" | "nodeName">,
+    stage: string,
+    plan: (node: NodeObject) => Partial<TaintsChange>,
+): Promise<Outcome> {
+    for (let attempt = 1; attempt <= MAX_ATTEMPTS; attempt += 1) {
+        const node = await kube.node(nodeName);
+        if (node === undefined) return nothingToDo("there is no Node");
+        const { taints, annotation } = plan(node);
+        if (taints === undefined && annotation === undefined) return nothingToDo("up to date");
+        const annotations = annotation === undefined ? undefined : { [TAINTS_ANNOTATION]: annotation };
+        if (await kube.taintNode(nodeName, taints ?? node.taints, node.resourceVersion, annotations)) return;
     }
     const what = `Node ${nodeName} was modified by another client during each of ${MAX_ATTEMPTS} attempts`;
-    throw new ApiError({ stage: STAGE, what, retryable: true });
+    throw new ApiError({ stage, what, retryable: true });
 }

@@ -9,16 +9,13 @@ import {
     LABELS_ANNOTATION,
     OWNER_ANNOTATION,
     POOL_ANNOTATION,
-    TAINTS_ANNOTATION,
     TOKEN_ANNOTATION,
 } from "../../decide/host/names";
-import { planTaintsChange, type TaintsChange, hasNoTaints, planControlPlaneTaint } from "../../decide/host/taints";
+import { planTaintsChange, hasNoTaints, planControlPlaneTaint } from "../../decide/host/taints";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { joinRecordOf } from "../../decide/tasks/changes";
-import { ApiError } from "../../basics/errors";
 import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
-import type { NodeObject } from "../../model/cluster";
 import type { NodeSettings } from "../../model/host";
 import { findNodeByName } from "../../model/node-lookup";
 import { annotateReplacedNodes } from "../health/successors";
@@ -29,8 +26,9 @@ import { loggedStage, nothingToDo, type Outcome, stage, onlyIf } from "../stage"
 import { COMMAND_SECONDS } from "../timing";
 import { MACHINE_ANNOTATION } from "../../model/node-identity";
 import { reprobe } from "../reprobe";
+import { updateTaints } from "./evict-taint";
 
-const TAINT_ATTEMPTS = 5;
+const TAINTS_STAGE = "reconciling taints";
 
 const MARK_STAGE = "marking the node";
 
@@ -92,7 +90,7 @@ export const reconcileLabels = loggedStage("reconciling labels", COMMAND_SECONDS
 
 /** `previous`: the taints of the previous inputs. */
 export const reconcileTaints = loggedStage(
-    "reconciling taints",
+    TAINTS_STAGE,
     COMMAND_SECONDS,
     (operation: Operation, previous: readonly string[]) => applyTaints(operation, { previous, shouldSetAll: true }),
     { retriesApi: true },
@@ -149,7 +147,9 @@ function applyTaints(
     operation: Operation,
     options: { readonly previous: readonly string[]; readonly shouldSetAll: boolean },
 ): Promise<Outcome> {
-    return changeTaints(operation, (node) => planTaintsChange(node, { wanted: operation.inputs.taints, ...options }));
+    return updateTaints(operation, TAINTS_STAGE, (node) =>
+        planTaintsChange(node, { wanted: operation.inputs.taints, ...options }),
+    );
 }
 
 /** k0s taints a controller's Node unless it has `--no-taints`, but only when the Node registers. */
@@ -162,30 +162,10 @@ export const reconcileControlPlaneTaint = onlyIf(
         );
     },
     loggedStage(
-        "reconciling taints",
+        TAINTS_STAGE,
         COMMAND_SECONDS,
         (operation: HostOperation, _: NodeSettings) =>
-            changeTaints(operation, (node) => planControlPlaneTaint(node, operation.inputs)),
+            updateTaints(operation, TAINTS_STAGE, (node) => planControlPlaneTaint(node, operation.inputs)),
         { retriesApi: true },
     ),
 );
-
-async function changeTaints(
-    { cluster, nodeName }: Operation,
-    plan: (node: NodeObject) => TaintsChange,
-): Promise<Outcome> {
-    for (let attempt = 1; attempt <= TAINT_ATTEMPTS; attempt += 1) {
-        const node = await cluster.kube.node(nodeName);
-        if (node === undefined) return nothingToDo("there is no Node");
-        const { taints, annotation } = plan(node);
-        if (taints === undefined && annotation === undefined) return nothingToDo("up to date");
-        const annotations = omitUndefined({ [TAINTS_ANNOTATION]: annotation });
-        // Kubernetes changes taints concurrently, so a conflict is retried.
-        if (await cluster.kube.taintNode(nodeName, taints ?? node.taints, node.resourceVersion, annotations)) return;
-    }
-    throw new ApiError({
-        stage: "reconciling taints",
-        what: `Node ${nodeName} was modified by another client during each of ${TAINT_ATTEMPTS} attempts`,
-        retryable: true,
-    });
-}

@@ -24,31 +24,19 @@ const POD_CIDR_STAGE = "checking the pod CIDR";
  */
 const MAX_RESTARTS = 3;
 
+type NodeWait = Pick<WaitOptions<NodeObject>, "stage" | "deadline" | "isUninterruptible">;
+
 /**
  * Waits until this machine has registered the Node and, unless the `waitFor` input is "registered", until the Node is
  * Ready and runs pods. Does nothing for a controller without a kubelet, which has no Node.
  */
-export const waitForNode = withPodNetworkCheck(
-    loggedStage(
-        STAGE,
-        ({ timeouts }) => timeouts.ready,
-        (operation: HostOperation, deadline: Deadline) => waitForNodeAndPods(operation, {}, deadline),
-    ),
-);
+export const waitForNode = defineNodeWait({});
 
 /**
  * Like `waitForNode`, but keeps waiting even if Pulumi exits. The join token is revoked when this wait ends, so ending
  * it early would leave the kubelet unable to register.
  */
-export const waitForJoiningNode = withPodNetworkCheck(
-    loggedStage(
-        STAGE,
-        ({ timeouts }) => timeouts.ready,
-        (operation: HostOperation, deadline: Deadline) =>
-            waitForNodeAndPods(operation, { isUninterruptible: true }, deadline),
-        { runsAfterEngineExit: true },
-    ),
-);
+export const waitForJoiningNode = defineNodeWait({ isUninterruptible: true });
 
 interface RecheckOptions extends Pick<PodWaitOptions, "mayLoseDaemonSetPods"> {
     /** A user's hook has run since the last health check, and may have broken the node. */
@@ -80,8 +68,15 @@ export const waitForPendingChecks = onlyIf(
     ),
 );
 
-/** Runs `checkPodNetwork` before `wait`. The second callback lists the titles of both without running them. */
-function withPodNetworkCheck(wait: Action<HostOperation>): Action<HostOperation> {
+/** Runs `checkPodNetwork` before the wait. The second callback lists the titles of both without running them. */
+function defineNodeWait(options: Pick<NodeWait, "isUninterruptible">): Action<HostOperation> {
+    const wait = loggedStage(
+        STAGE,
+        ({ timeouts }) => timeouts.ready,
+        (operation: HostOperation, deadline: Deadline) =>
+            waitForNodeAndPods(operation, { ...options, stage: STAGE, deadline }),
+        { runsAfterEngineExit: options.isUninterruptible === true },
+    );
     return action(
         async (operation: HostOperation) => {
             await checkPodNetwork(operation);
@@ -104,29 +99,16 @@ const checkPodNetwork = onlyIf(
         POD_CIDR_STAGE,
         ({ timeouts }) => timeouts.ready,
         async (operation: HostOperation, deadline: Deadline) => {
-            let latestNode: NodeObject | undefined;
-            const node = await waitWithDiagnosis<NodeObject>(operation, {
-                stage: POD_CIDR_STAGE,
-                deadline,
-                poll: async () => {
-                    latestNode = await operation.cluster.kube.node(operation.nodeName);
-                    return checkRegistration(operation, latestNode, deadline, checkPodCidrsAssigned);
-                },
-                advice: () => troubleshootingAdvice(operation, latestNode),
-            });
-            return repairPodNetwork(operation, node, { stage: POD_CIDR_STAGE, deadline });
+            const wait = { stage: POD_CIDR_STAGE, deadline };
+            return repairPodNetwork(operation, await waitForRegistration(operation, wait, checkPodCidrsAssigned), wait);
         },
     ),
 );
 
-async function waitForNodeAndPods(
-    operation: HostOperation,
-    options: Pick<WaitOptions<NodeObject>, "isUninterruptible">,
-    deadline: Deadline,
-): Promise<Outcome> {
+async function waitForNodeAndPods(operation: HostOperation, firstWait: NodeWait): Promise<Outcome> {
     if (!runsWorkloads(operation)) return nothingToDo("a plain controller has no Node");
-    const wait = { stage: STAGE, deadline };
-    let node = await waitForNodeReady(operation, { ...wait, ...options });
+    const wait = { stage: STAGE, deadline: firstWait.deadline };
+    let node = await waitForNodeReady(operation, firstWait);
     // A host that was reset may still have routes for its old pod CIDRs. `checkPodNetwork` skips such a host, because
     // it would wait for pod CIDRs that the new cluster may never assign.
     if (staleRoutes(operation.hostFacts.podNetwork, node).length > 0) await repairPodNetwork(operation, node, wait);
@@ -140,25 +122,12 @@ async function waitForNodeAndPods(
     return node.ready ? `${node.name} is Ready` : `registered; ${describeNotReady(node)}`;
 }
 
-function waitForNodeReady(
-    operation: HostOperation,
-    wait: Pick<WaitOptions<NodeObject>, "stage" | "deadline" | "isUninterruptible">,
-): Promise<NodeObject> {
-    let latestNode: NodeObject | undefined;
-    return waitWithDiagnosis<NodeObject>(operation, {
-        ...wait,
-        poll: async () => {
-            latestNode = await operation.cluster.kube.node(operation.nodeName);
-            return checkRegistration(operation, latestNode, wait.deadline, (node) =>
-                node.ready || isRegistrationEnough(operation, node)
-                    ? { done: node }
-                    : { pendingReason: describeNotReady(node) },
-            );
-        },
-        readPods: async (limit) =>
-            latestNode && hasWorkingKubelet(latestNode) ? collectPodEvidence(operation, latestNode, limit) : undefined,
-        advice: () => troubleshootingAdvice(operation, latestNode),
-    });
+function waitForNodeReady(operation: HostOperation, wait: NodeWait): Promise<NodeObject> {
+    const checkReady = (node: NodeObject): PollResult<NodeObject> =>
+        node.ready || isRegistrationEnough(operation, node)
+            ? { done: node }
+            : { pendingReason: describeNotReady(node) };
+    return waitForRegistration(operation, { ...wait, diagnosesPods: true }, checkReady);
 }
 
 function troubleshootingAdvice({ kind, target, nodeName }: HostOperation, node: NodeObject | undefined): string {
@@ -168,23 +137,32 @@ function troubleshootingAdvice({ kind, target, nodeName }: HostOperation, node: 
     return `${advice} If this program installs the CNI after the nodes, set \`waitFor: "registered"\`.`;
 }
 
-/** One poll of a wait. Stays pending until this machine has registered the Node; then `checkRegisteredNode` decides. */
-async function checkRegistration(
+/** Waits until this machine has registered the Node; then `checkRegisteredNode` decides. */
+function waitForRegistration(
     operation: HostOperation,
-    node: NodeObject | undefined,
-    deadline: Deadline,
+    { diagnosesPods, ...wait }: NodeWait & { readonly diagnosesPods?: true },
     checkRegisteredNode: (node: NodeObject) => PollResult<NodeObject>,
-): Promise<PollResult<NodeObject>> {
-    if (node?.ready !== true) throwIfNodeRenamed(operation);
-    if (node === undefined) {
-        await failIfCrashLooping(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
-        return { pendingReason: `Node ${operation.nodeName} is not registered` };
-    }
-    // The Node may still describe an earlier machine, until the new kubelet updates it.
-    if (node.machineId !== "" && node.machineId !== operation.hostFacts.machineId) {
-        return { pendingReason: `Node ${node.name} still belongs to machine ${node.machineId}` };
-    }
-    return checkRegisteredNode(node);
+): Promise<NodeObject> {
+    let node: NodeObject | undefined;
+    return waitWithDiagnosis<NodeObject>(operation, {
+        ...wait,
+        poll: async () => {
+            node = await operation.cluster.kube.node(operation.nodeName);
+            if (node?.ready !== true) throwIfNodeRenamed(operation);
+            if (node === undefined) {
+                await failIfCrashLooping(operation, { stage: STAGE, restarts: MAX_RESTARTS }, wait.deadline);
+                return { pendingReason: `Node ${operation.nodeName} is not registered` };
+            }
+            // The Node may still describe an earlier machine, until the new kubelet updates it.
+            if (node.machineId !== "" && node.machineId !== operation.hostFacts.machineId) {
+                return { pendingReason: `Node ${node.name} still belongs to machine ${node.machineId}` };
+            }
+            return checkRegisteredNode(node);
+        },
+        readPods: async (limit) =>
+            diagnosesPods && node && hasWorkingKubelet(node) ? collectPodEvidence(operation, node, limit) : undefined,
+        advice: () => troubleshootingAdvice(operation, node),
+    });
 }
 
 /**
