@@ -12,7 +12,7 @@ import { checkReachability } from "../stages/checks/check-reachability";
 import { checkVersionsToInstall } from "../stages/checks/check-versions";
 import { checkKonnectivity } from "../stages/checks/load-balancing";
 import { replanIfHostRenamed } from "../stages/checks/new-host";
-import { type PreflightTarget, preflight } from "../stages/checks/preflight";
+import { type PreflightTarget, preflight, joinVersionOf } from "../stages/checks/preflight";
 import { checkJoinerSettings } from "../stages/checks/setting-effects";
 import { usesUntestedSource, testBinaryTransfer, verifySource } from "../stages/checks/verify-source";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
@@ -176,10 +176,6 @@ function compatibilityChecks({ inputs, clusterFacts, cluster }: HostOperation): 
             step(checkRunningImages, upgrade),
         ]
     );
-}
-
-function joinVersionOf({ inputs, cluster }: PreflightTarget): string {
-    return inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion;
 }
 
 function stepsOf(checks: readonly JoinCheck[], context: JoinContext): Steps<HostOperation> {

@@ -34,17 +34,13 @@ export class RemovalSlots {
     }
 
     async releaseDrainSlot(failure?: Failure): Promise<void> {
-        const release = this.releaseDrain;
-        this.releaseDrain = undefined;
-        await release?.(failure);
+        await this.releaseDrain?.(failure);
     }
 
     /** Pass the `failure`, if any, so that the run records it before the next node gets the slot. */
     async releaseAll(failure?: Failure): Promise<void> {
         await this.releaseDrainSlot(failure);
-        const release = this.releasePool;
-        this.releasePool = undefined;
-        await release?.(failure);
+        await this.releasePool?.(failure);
     }
 }
 
@@ -53,7 +49,7 @@ async function mayRelocateVolumes({ cluster, clusterFacts, inputs, nodeName }: O
     return hasVolumeRule(inputs.drain, "recreate", "abandon") || mayMoveVolumes(cluster.kube, inputs.drain, node);
 }
 
-/** Enters `withSlot`, and stays inside it until `release` is called. */
+/** Enters `withSlot`, and stays inside it until `release` is first called. */
 function hold<T>(withSlot: (run: (held: T) => Promise<void>) => Promise<void>): Promise<{ held: T; release: Release }> {
     return new Promise((onHeld, onRefused) => {
         const exited: Promise<void> = withSlot(async (held) => {

@@ -165,7 +165,7 @@ export interface ReplacementOrder {
     /** False if the replacement is caused only by unknown values, which may turn out to be unchanged. */
     readonly isCertain: boolean;
     /** The number of controllers, if it can be derived from the program. */
-    readonly voters: number | undefined;
+    readonly voters?: number | undefined;
     /** What happens to the old host instead of a removal. */
     readonly oldHostOutcome?: string | undefined;
 }

@@ -6,12 +6,9 @@
  * inputs and outputs are unavailable. This file approximates them from pulumi-mke's annotations in the cluster, and
  * from the inputs of a node that remains in the program, such as w1.
  */
-import { openHost } from "../adapters/ssh/pool";
 import { Deadline } from "../basics/deadline";
 import { omitUndefined } from "../basics/omit-undefined";
 import { MkeError, reasonOf } from "../basics/errors";
-import { silentLog } from "../basics/log";
-import { connectCluster, type HelperRequest } from "../cluster/helper";
 import { readCachedCluster } from "../cluster/snapshot-cache";
 import { risksLeakingCredentials } from "../decide/plans/early-copy";
 import { livenessOf, findNodeAndMember } from "../decide/state/dead-nodes";
@@ -33,8 +30,8 @@ import { willBeReplaced } from "../decide/workloads/successors";
 import type { Departure } from "./departures";
 import { dryRunStrandingWarning } from "../stages/workloads/refuse-losses";
 import { findStrandedVolumes } from "../stages/workloads/volume-evidence";
-
-const READ_CLUSTER_SECONDS = 60;
+import { withCluster, type ClusterRequest } from "../cluster/with-cluster";
+import { READ_CLUSTER_SECONDS } from "../operations/reconcile/probe-host";
 
 export interface DeletedNode extends Departure {
     readonly kind: NodeKind;
@@ -53,8 +50,7 @@ export async function checkDelete(
     const subject = removalSubject(deleted.host);
     const request = readOnlyClusterRequest(check, remainingNodeInputs);
     const deadline = Deadline.afterSeconds(READ_CLUSTER_SECONDS);
-    const connection = await connectCluster(request, deadline);
-    try {
+    await withCluster(request, deadline, async (connection) => {
         const cluster = await readCachedCluster(connection, deadline);
         const node = findRecordedNode(deleted, cluster);
         if (node === undefined) {
@@ -113,13 +109,11 @@ export async function checkDelete(
             report.warn(dryRunStrandingWarning(describeVolume(volume, node.nodeName)));
         const drain = { nodeName: node.nodeName, settings: undefined, isRemoval: true };
         await report.checkDrain(connection.kube, drain, { earlierSteps: [], isTentative: true });
-    } finally {
-        connection.close();
-    }
+    });
 }
 
 /** Describes how to reach the cluster of `inputs` through one of its controllers (the "helper"). */
-function readOnlyClusterRequest({ run }: LivePreviewContext, inputs: NodeInputs): HelperRequest {
+function readOnlyClusterRequest({ run }: LivePreviewContext, inputs: NodeInputs): ClusterRequest {
     const expectedCluster = omitUndefined({
         clusterId: inputs.cluster.id,
         caFingerprint: inputs.cluster.caFingerprint,
@@ -127,11 +121,8 @@ function readOnlyClusterRequest({ run }: LivePreviewContext, inputs: NodeInputs)
     return {
         candidates: listHelperCandidates(newNode(run, inputs, {}), expectedCluster.clusterId),
         expectedCluster,
-        openHost,
-        target: undefined,
         isReadOnlyCaller: true,
         unresponsiveHosts: run.unresponsiveHosts,
-        log: silentLog,
         dataDir: inputs.dataDir,
     };
 }

@@ -38,6 +38,7 @@ import {
     outageWarning,
     LOST_HOST_EFFECT,
     RETAINED_EFFECT,
+    type ReplacementOrder,
 } from "./effects";
 import type { PlannedChange } from "./planned-change";
 import { recallPreviousControllers } from "./previous-controllers";
@@ -329,12 +330,6 @@ class ChangeReview {
         if (this.intentOf(sourceInputs)?.phase !== "preview" || !isLivePreviewEnabled(inputs)) return;
         await (require("./live") as typeof import("./live")).previewLive(this.run, change);
     }
-}
-
-interface ReplacementOrder {
-    readonly deletesFirst: boolean;
-    /** False if all inputs that would force the replacement are still unknown, so it may not take place. */
-    readonly isCertain: boolean;
 }
 
 /** What an explicit `drain.onFailure: "continue"` does to a program that also asks for strict protection. */

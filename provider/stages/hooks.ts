@@ -19,9 +19,11 @@ import type { InstallContext, HostContext } from "./operation";
 import { type TimeLimit, loggedStage, onlyIf, stage } from "./stage";
 
 type Hook = keyof HookInputs;
+type HookContext = HostContext & Partial<Pick<InstallContext, "wasAlreadyChanged">>;
 
 const hookTimeout: TimeLimit = ({ timeouts }) => timeouts.hook;
 const ifConfigured = (hook: Hook) => (context: Pick<HostContext, "inputs">) => hasHook(context, hook);
+const bodyOf = (hook: Hook) => (context: HookContext, deadline: Deadline) => runHook(context, hook, deadline);
 
 export function hasHook({ inputs }: Pick<HostContext, "inputs">, hook: Hook): boolean {
     return (inputs.hooks[hook] ?? []).length > 0;
@@ -41,57 +43,51 @@ const STORED_HOOK_ADVICE =
     "again.";
 const COMPONENT_ADVICE = "Or correct it in the component's `hooks`, where `[]` skips it, and run `pulumi up` again.";
 
+/** What the user should do after each hook's failure. */
+function adviceByHook({ currentHooks, wasAlreadyChanged = true }: HookContext): Record<Hook, Advice> {
+    // `currentHooks` is set only if the hooks come from the state.
+    const stopAdvice = `k0s was not stopped. ${currentHooks ? STORED_HOOK_ADVICE : RERUN_ADVICE}`;
+    return {
+        beforeAdd: [nothingChangedNote(wasAlreadyChanged), RERUN_ADVICE],
+        afterAdd: `The node has joined. ${RERUN_ADVICE}`,
+        beforeRemove: [nothingChangedNote(wasAlreadyChanged), STORED_HOOK_ADVICE],
+        afterRemove: `The node has left the cluster. ${STORED_HOOK_ADVICE}`,
+        beforeUpgrade: `k0s was not restarted, and the rollout has stopped. ${RERUN_ADVICE}`,
+        afterUpgrade: "No further node is upgraded until this hook has passed.",
+        leaveBalancer: stopAdvice,
+        beforeStop: stopAdvice,
+        afterStart: RERUN_ADVICE,
+    };
+}
+
 /** Runs before the first change of a join. */
 export const runBeforeAdd = onlyIf(
     ifConfigured("beforeAdd"),
-    loggedStage("running beforeAdd", hookTimeout, (operation: InstallContext, deadline: Deadline) =>
-        runHook(operation, "beforeAdd", [nothingChangedNote(operation.wasAlreadyChanged), RERUN_ADVICE], deadline),
-    ),
+    loggedStage("running beforeAdd", hookTimeout, bodyOf("beforeAdd")),
 );
 
 /** Runs before the join is marked complete, so the next run repeats a failed hook. */
 export const runAfterAdd = onlyIf(
     ifConfigured("afterAdd"),
-    loggedStage("running afterAdd", hookTimeout, (operation: InstallContext, deadline: Deadline) =>
-        runHook(operation, "afterAdd", `The node has joined. ${RERUN_ADVICE}`, deadline),
-    ),
+    loggedStage("running afterAdd", hookTimeout, bodyOf("afterAdd")),
 );
 
 /** Runs before the first change of a removal. */
 export const runBeforeRemove = onlyIf(
     ifConfigured("beforeRemove"),
-    stage(
-        "running beforeRemove",
-        hookTimeout,
-        (context: HostContext & Partial<Pick<InstallContext, "wasAlreadyChanged">>, deadline: Deadline) =>
-            runHook(
-                context,
-                "beforeRemove",
-                [nothingChangedNote(context.wasAlreadyChanged ?? true), STORED_HOOK_ADVICE],
-                deadline,
-            ),
-    ),
+    stage("running beforeRemove", hookTimeout, bodyOf("beforeRemove")),
 );
 
 /** Runs while the host is still marked as owned by this resource, so the next run repeats a failed hook. */
 export const runAfterRemove = onlyIf(
     ifConfigured("afterRemove"),
-    loggedStage("running afterRemove", hookTimeout, (context: HostContext, deadline: Deadline) =>
-        runHook(context, "afterRemove", `The node has left the cluster. ${STORED_HOOK_ADVICE}`, deadline),
-    ),
+    loggedStage("running afterRemove", hookTimeout, bodyOf("afterRemove")),
 );
 
 /** Runs when a rolling upgrade reaches this node, before the backup and the drain. */
 export const runBeforeUpgrade = onlyIf(
     ifConfigured("beforeUpgrade"),
-    loggedStage("running beforeUpgrade", hookTimeout, (context: HostContext, deadline: Deadline) =>
-        runHook(
-            context,
-            "beforeUpgrade",
-            `k0s was not restarted, and the rollout has stopped. ${RERUN_ADVICE}`,
-            deadline,
-        ),
-    ),
+    loggedStage("running beforeUpgrade", hookTimeout, bodyOf("beforeUpgrade")),
 );
 
 /**
@@ -100,32 +96,21 @@ export const runBeforeUpgrade = onlyIf(
  */
 export const runAfterUpgrade = onlyIf(
     ifConfigured("afterUpgrade"),
-    loggedStage("running afterUpgrade", hookTimeout, (context: HostContext, deadline: Deadline) =>
-        runHook(context, "afterUpgrade", "No further node is upgraded until this hook has passed.", deadline),
-    ),
+    loggedStage("running afterUpgrade", hookTimeout, bodyOf("afterUpgrade")),
 );
 
 /** A hook that precedes a stop of k0s is skipped unless k0s is running and responsive. */
 const ifRunning = (hook: Hook) => (context: HostContext) =>
     hasHook(context, hook) && context.hostFacts.status.state === "responding";
 
-const runStopHook = (hook: Hook) => (context: HostContext, deadline: Deadline) =>
-    // `currentHooks` is set only if the hooks come from the state.
-    runHook(
-        context,
-        hook,
-        `k0s was not stopped. ${context.currentHooks ? STORED_HOOK_ADVICE : RERUN_ADVICE}`,
-        deadline,
-    );
-
 export const runLeaveBalancer = onlyIf(
     ifRunning("leaveBalancer"),
-    loggedStage("running leaveBalancer", hookTimeout, runStopHook("leaveBalancer")),
+    loggedStage("running leaveBalancer", hookTimeout, bodyOf("leaveBalancer")),
 );
 
 export const runBeforeStop = onlyIf(
     ifRunning("beforeStop"),
-    loggedStage("running beforeStop", hookTimeout, runStopHook("beforeStop")),
+    loggedStage("running beforeStop", hookTimeout, bodyOf("beforeStop")),
 );
 
 export const runAfterStart = onlyIf(
@@ -133,7 +118,7 @@ export const runAfterStart = onlyIf(
     loggedStage(
         "running afterStart",
         hookTimeout,
-        (context: HostContext, deadline: Deadline) => runHook(context, "afterStart", RERUN_ADVICE, deadline),
+        bodyOf("afterStart"),
         // This hook completes a restart, so it runs even if the Pulumi engine has exited.
         { runsAfterEngineExit: true },
     ),
@@ -147,14 +132,14 @@ export function describeSkippedHooks({ hooks }: Pick<NodeInputs, "hooks">): stri
 
 /**
  * Runs a hook's commands from the node's inputs. If they fail and `currentHooks` has different
- * commands, runs those as well. `advice` tells the user what to do after a failure.
+ * commands, runs those as well.
  */
-async function runHook(context: HostContext, hook: Hook, advice: Advice, deadline: Deadline): Promise<string> {
+async function runHook(context: HookContext, hook: Hook, deadline: Deadline): Promise<string> {
     const errorContext = {
         stage: `running ${hook}`,
         commandsInput: `hooks.${hook}`,
         timeoutInput: "timeouts.hook",
-        advice,
+        advice: adviceByHook(context)[hook],
     };
     const storedCommands = context.inputs.hooks[hook] ?? [];
     const currentCommands = context.currentHooks?.[hook];

@@ -33,9 +33,8 @@ const STAGE = "recording the operation";
  * controller, also drops its addresses from the cluster's list of removed controllers.
  */
 export const recordJoin = stage(STAGE, COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
-    const record = buildOperationRecord(operation, "add");
-    const markerRecord = { ...record, ...joinInputsOf(operation) };
-    await writeOperationRecord(operation, { host: operation, record, markerRecord }, deadline);
+    const record = { ...buildOperationRecord(operation, "add"), ...joinInputsOf(operation) };
+    await writeOperationRecord(operation, operation, record, deadline);
     if (operation.kind === "controller") await clearRemovalRecords(operation);
 });
 
@@ -47,12 +46,7 @@ export function joinInputsOf({ inputs }: HostContext): Pick<OperationRecord, "se
 /**
  * Records a removal. `host` is the same operation with access to the host, or undefined if the host is left untouched.
  */
-export const recordRemoval = stage(
-    STAGE,
-    COMMAND_SECONDS,
-    (operation: Operation, host: HostOperation | undefined, record: OperationRecord, deadline: Deadline) =>
-        writeOperationRecord(operation, { host, record }, deadline),
-);
+export const recordRemoval = stage(STAGE, COMMAND_SECONDS, writeOperationRecord);
 
 /**
  * Clears the record of a removal that was rolled back. The removal may have overwritten the marker's record of another
@@ -81,31 +75,22 @@ export const undoRemovalRecord = stage(
 export const recordReconfigure = stage(
     STAGE,
     COMMAND_SECONDS,
-    (operation: HostOperation, { settings, ...record }: OperationRecord, deadline: Deadline) =>
-        writeOperationRecord(
-            operation,
-            { host: operation, record, markerRecord: { ...record, ...omitUndefined({ settings }) } },
-            deadline,
-        ),
+    (operation: HostOperation, record: OperationRecord, deadline: Deadline) =>
+        writeOperationRecord(operation, operation, record, deadline),
 );
 
-/** Writes the record to the Lease, and then to the marker. */
+/** Writes the record to the Lease, and then to the marker. Only the marker gets the settings and labels. */
 async function writeOperationRecord(
     operation: Operation,
-    { host, record, markerRecord = record }: RecordRequest,
+    host: HostOperation | undefined,
+    record: OperationRecord,
     deadline: Deadline,
 ): Promise<void> {
     // Throws if the user has pressed Ctrl-C. After this call, the operation completes despite Ctrl-C.
     beginChange(STAGE);
-    await operation.heldLock.record(record);
-    if (host !== undefined) await writeHostMarker(host, markerRecord, deadline);
-}
-
-interface RecordRequest {
-    readonly host: HostOperation | undefined;
-    readonly record: OperationRecord;
-    /** The record to write to the host's marker, if it differs from the one in the lock's Lease. */
-    readonly markerRecord?: OperationRecord;
+    const { settings: _settings, labels: _labels, ...leaseRecord } = record;
+    await operation.heldLock.record(leaseRecord);
+    if (host !== undefined) await writeHostMarker(host, record, deadline);
 }
 
 /**

@@ -29,6 +29,7 @@ import { type HostOperation, type HostContext, newProgress } from "../../stages/
 import { commandDeadline } from "../../stages/timing";
 import { openOtherControllers, hostOperationOf } from "../reconcile/operation";
 import type { ReconcileRound } from "../reconcile/task";
+import { CONTAINERD_CONFIG } from "../../adapters/k0s/containerd-config";
 
 /** The arguments for the checks of a join that has not started yet. */
 export type FutureJoin = readonly [HostOperation, JoinContext];
@@ -100,8 +101,6 @@ export function predictContextAfterReset<M extends HostContext>(hostContext: M):
         progress: newProgress(),
     };
 }
-
-const CONTAINERD_CONFIG = "/etc/k0s/containerd.toml";
 
 /**
  * Wraps the SSH connection `target` to hide the files that the reset of the old node (`predecessor`) will delete.

@@ -5,12 +5,13 @@ import { LoneControllerError } from "../../cluster/no-helper";
 import { type StoredController, mayResetWithoutStart, planLoneStart } from "../../decide/plans/lone-controller";
 import { isRefusal } from "../../decide/plans/refusal";
 import type { HostContext } from "../../stages/operation";
-import { loggedStage, stage } from "../../stages/stage";
-import { COMMAND_SECONDS } from "../../stages/timing";
+import { stage } from "../../stages/stage";
 import type { RoundOutcome } from "./retry-policy";
 import { type ManagedNode, withSession } from "./session";
 import { hostContextOf, openTarget, probeTarget } from "./target";
 import type { AbandonClusterHandler } from "./task";
+import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
+import { startService } from "../../stages/service/install-service";
 
 /**
  * Handles a cluster whose only ("lone") controller is reachable over SSH, but whose API is down. Operations need the
@@ -40,24 +41,15 @@ export async function recoverLoneController<T>(
         if (abandon === undefined || !mayResetWithoutStart(node.inputs, plan)) throw refusal;
         return { done: await abandon(refusal) };
     }
-    const hostContext = hostContextOf(target, node.inputs, host);
+    // Takes no cluster lock, because the lock is a Lease and the API is down.
+    const hostContext = { ...hostContextOf(target, node.inputs, host), heldLock: MARKER_ONLY_LOCK };
     const startAndWait = async (): Promise<undefined> => {
         // The other kind is "wait": the service is already active, but k0s does not respond yet.
-        if (plan.kind === "start") await startWithoutLock(hostContext);
+        if (plan.kind === "start") await startService(hostContext);
         await waitUntilUsable(hostContext, node);
     };
     return { retryReason: "started-alone", error, beforeRetry: startAndWait };
 }
-
-/** Takes no cluster lock, because the lock is a Lease and the API is down. */
-const startWithoutLock = loggedStage(
-    "starting k0s",
-    COMMAND_SECONDS,
-    async ({ target }: HostContext, deadline: Deadline) => {
-        await target.service("enable", "controller", deadline);
-        await target.service("start", "controller", deadline);
-    },
-);
 
 /** Polls until a connection to the cluster succeeds. */
 const waitUntilUsable = stage(

@@ -1,8 +1,5 @@
-import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
-import { silentLog } from "../../basics/log";
 import { bestEffort } from "../../basics/best-effort";
-import { connectCluster } from "../../cluster/helper";
 import { expandControllers } from "../../inputs/controllers";
 import { haveCommonAddress } from "../../model/addresses";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
@@ -23,6 +20,7 @@ import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
 import { recordResourceOptions } from "../../stages/membership/record-resource";
 import { observe } from "../reconcile/loop";
 import { newNode } from "../reconcile/session";
+import { withCluster } from "../../cluster/with-cluster";
 
 /**
  * Pulumi's `update` for a node. Finishes an interrupted join (status "joining"), repairs drift, applies changed inputs
@@ -89,15 +87,9 @@ export async function requireSameCluster(olds: NodeOutputs, inputs: NodeInputs):
     const hostsOf = ({ cluster }: NodeInputs): string[] => cluster.controllers.map(({ host }) => host);
     if (olds.clusterId === undefined || haveCommonAddress(hostsOf(inputs), hostsOf(inputsFromOutputs(olds)))) return;
     // An empty `expectedCluster` accepts any cluster ID and CA, so that the ID can be compared below.
-    const request = {
-        candidates: inputs.cluster.controllers,
-        target: undefined,
-        expectedCluster: {},
-        openHost,
-        log: silentLog,
-    };
-    const listedCluster = await bestEffort(connectCluster(request, Deadline.afterSeconds(shortTimeoutSeconds(inputs))));
-    listedCluster?.close();
-    const clusterId = listedCluster?.helperControllerFacts.clusterId ?? olds.clusterId;
+    const request = { candidates: inputs.cluster.controllers, expectedCluster: {} };
+    const deadline = Deadline.afterSeconds(shortTimeoutSeconds(inputs));
+    const listed = await bestEffort(withCluster(request, deadline, async (cluster) => cluster.helperControllerFacts));
+    const clusterId = listed?.clusterId ?? olds.clusterId;
     if (clusterId !== olds.clusterId) throw otherClusterError(olds, clusterId);
 }

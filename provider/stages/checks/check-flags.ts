@@ -1,10 +1,10 @@
 import type { Host } from "../../adapters/host";
 import { redactUserValues } from "../../adapters/k0s/redact-values";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import type { HostOperation } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
+import { hostRefusal } from "../refusal";
 
 const STAGE = "checking the flags";
 
@@ -18,14 +18,14 @@ export interface InstalledBinary {
 export const checkFlags = onlyIf(
     ({ inputs }: HostOperation, _: InstalledBinary) => inputs.installFlags.length > 0,
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, binary: InstalledBinary, deadline: Deadline) => {
-        const { kind, inputs, wasAlreadyChanged } = operation;
+        const { kind, inputs } = operation;
         const error = await binary.host.assets.findFlagError(binary.path, kind, inputs.installFlags, deadline);
         if (error === undefined) return;
-        throw new RefusedError({
+        throw hostRefusal(operation, {
             stage: STAGE,
             host: inputs.host,
             what: `k0s rejects \`installFlags\`: ${redactUserValues(error, inputs)}`,
-            advice: [`\`k0s install ${kind} --help\` lists the flags.`, nothingChangedNote(wasAlreadyChanged)],
+            advice: `\`k0s install ${kind} --help\` lists the flags.`,
             topic: "k0s-settings",
         });
     }),

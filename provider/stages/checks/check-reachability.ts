@@ -11,12 +11,13 @@ import { addressesOf, haveCommonAddress, formatHostPort } from "../../model/addr
 import { apiPortOf, apiServerOf, externalHostOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
 import { PORTS } from "../../adapters/k0s/paths";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { ConnectionError, reasonOf, RefusedError, TimeoutError, nothingChangedNote } from "../../basics/errors";
+import { ConnectionError, reasonOf, TimeoutError } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
 import { balancerHookOf, hasHook } from "../hooks";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
+import { hostRefusal } from "../refusal";
 
 /** Milliseconds without a response after which a port counts as blocked. Covers two retransmissions of a SYN. */
 export const PROBE_TIMEOUT = 4000;
@@ -68,12 +69,7 @@ export const checkReachability = stage(
         const balancerFailures = await retryClosedPaths(loadBalancerPaths, balancerDeadline);
         const failures = [...failuresByPath.flat(), ...balancerFailures];
         if (failures.length > 0) {
-            throw new RefusedError({
-                stage: "checking reachability",
-                host: operation.target.address,
-                what: failures.join("; "),
-                advice: [advice, nothingChangedNote(operation.wasAlreadyChanged)],
-            });
+            throw hostRefusal(operation, { stage: "checking reachability", what: failures.join("; "), advice });
         }
         return `${formatCount(paths.length, "path")} open`;
     },

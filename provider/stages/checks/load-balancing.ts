@@ -11,10 +11,9 @@ import { Deadline } from "../../basics/deadline";
 import { readClusterWideConfig } from "../../cluster/startup-config";
 import { envoyWarning } from "../../decide/host/architecture";
 import { konnectivityWarning, kubeProxyWarning } from "../../decide/state/load-balancing";
-import { formatHostPort } from "../../model/addresses";
 import type { ControlPlaneAccess } from "../../model/network";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
-import { PROBE_TIMEOUT } from "./check-reachability";
+import { PROBE_TIMEOUT, describeClosedPaths } from "./check-reachability";
 
 /**
  * Before a join, warns if konnectivity (the tunnel from the API servers to the nodes) may not work. Problems are only
@@ -51,7 +50,7 @@ async function findClosedAgentPaths(operation: HostOperation, { konnectivity }: 
     const { host, port, nodeLocal } = konnectivity;
     // The cluster's konnectivity server is already listening, so a refused outbound connection is a failure. A joining
     // controller is not listening yet, so a refused inbound connection counts as reachable.
-    const outbound = runsWorkloads(operation) ? [{ from: target, to: host, expectsListener: true }] : [];
+    const outbound = runsWorkloads(operation) ? [{ from: target, to: host, port, expectsListener: true }] : [];
     // Test the inbound path only with node-local load balancing, where agents connect directly to each controller.
     // Otherwise a firewall may rightly admit only the external load balancer. The probe runs on the helper, which runs
     // an agent only if it has a Node.
@@ -60,14 +59,9 @@ async function findClosedAgentPaths(operation: HostOperation, { konnectivity }: 
         nodeLocal &&
         clusterFacts.nodes.some(({ machineId }) => machineId === clusterFacts.helperController.machineId);
     const inbound = hasDirectAgentTraffic
-        ? [{ from: cluster.helperController, to: peerAddress, expectsListener: false }]
+        ? [{ from: cluster.helperController, to: peerAddress, port, expectsListener: false }]
         : [];
-    const results = [...outbound, ...inbound].map(async ({ from, to, expectsListener }) => {
-        const result = await from.probePort(to, port, Deadline.after(PROBE_TIMEOUT));
-        const isClosed = result === "blocked" || (expectsListener && result === "refused");
-        return isClosed ? [`${from.address} → ${formatHostPort({ host: to, port })} is ${result}`] : [];
-    });
-    return (await Promise.all(results)).flat();
+    return describeClosedPaths([...outbound, ...inbound], Deadline.after(PROBE_TIMEOUT));
 }
 
 /** Determines the addresses at which konnectivity agents and kube-proxy reach the control plane. */

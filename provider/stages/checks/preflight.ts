@@ -1,12 +1,12 @@
 import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
 import { type ClockReading, preflightFor, preflightProblems } from "../../decide/host/preflight";
-import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import type { HostFacts } from "../../model/host";
 import type { InstallContext, HostContext } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { reprobe } from "../reprobe";
+import { hostRefusal } from "../refusal";
 
 /**
  * The input of the preflight checks. `cluster.kube` is optional, so that a host can be checked before its cluster
@@ -44,14 +44,11 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Pr
         clockReading,
     );
     if (problems.length > 0) {
-        throw new RefusedError({
+        throw hostRefusal(operation, {
             stage: "pre-flight",
             host: host.address,
             what: problems.join("; "),
-            advice: [
-                "Use a host that meets the requirements, or change the thresholds in `preflight`.",
-                nothingChangedNote(operation.wasAlreadyChanged),
-            ],
+            advice: "Use a host that meets the requirements, or change the thresholds in `preflight`.",
         });
     }
 });
@@ -70,4 +67,9 @@ export async function measureHostClock(
     const beforeProbe = kube.now();
     const { clock } = await reprobe({ target, inputs }, deadline);
     return { host: { ...hostFacts, clock }, clockReading: { beforeProbe, afterProbe: kube.now() } };
+}
+
+/** The k0s version that a join installs. */
+export function joinVersionOf({ inputs, cluster }: PreflightTarget): string {
+    return inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion;
 }

@@ -11,9 +11,10 @@ import type { HostOperation } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { prefetchPath } from "../files/prefetch-binary";
-import { hasExplicitSource, transferJoinBinary, versionMismatchError } from "../files/stage-binary";
+import { hasExplicitSource, transferJoinBinary, versionMismatchError, isHelperCompatible } from "../files/stage-binary";
 import { openRegistry } from "../mke/registry-access";
 import { findJoinBinary, checkFlags } from "./check-flags";
+import { joinVersionOf } from "./preflight";
 
 const STAGE = "verifying the registry";
 /** Milliseconds: long enough for a registry to restart, but short enough to report a missing one quickly. */
@@ -28,10 +29,9 @@ function needsDownload(operation: HostOperation): boolean {
     return (ociArtifact ?? downloadUrl) !== undefined && lacksBinary(operation);
 }
 
-function lacksBinary({ inputs: { k0s }, hostFacts: { binary }, cluster }: HostOperation): boolean {
-    return (
-        binary?.path !== k0s.installPath || binary.version !== (k0s.version ?? cluster.helperControllerFacts.k0sVersion)
-    );
+function lacksBinary(operation: HostOperation): boolean {
+    const { binary } = operation.hostFacts;
+    return binary?.path !== operation.inputs.k0s.installPath || binary.version !== joinVersionOf(operation);
 }
 
 /**
@@ -50,10 +50,10 @@ export const testBinaryTransfer = stage(
     "verifying the k0s source",
     ({ timeouts }) => timeouts.binary,
     async (operation: HostOperation, deadline: Deadline) => {
-        const { inputs, target, cluster } = operation;
+        const { inputs, target } = operation;
         const path = prefetchPath(inputs);
         await transferJoinBinary(operation, path, deadline);
-        const desiredVersion = inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion;
+        const desiredVersion = joinVersionOf(operation);
         try {
             const actualVersion = await target.k0sVersion(path, deadline);
             if (actualVersion !== desiredVersion) throw versionMismatchError(operation, actualVersion, desiredVersion);
@@ -65,13 +65,8 @@ export const testBinaryTransfer = stage(
     },
 );
 
-function canCopyFromHelper({ inputs, hostFacts, cluster: { helperControllerFacts } }: HostOperation): boolean {
-    const { version = helperControllerFacts.k0sVersion } = inputs.k0s;
-    return (
-        !hasExplicitSource(inputs) &&
-        version === helperControllerFacts.k0sVersion &&
-        hostFacts.arch === helperControllerFacts.arch
-    );
+function canCopyFromHelper(operation: HostOperation): boolean {
+    return !hasExplicitSource(operation.inputs) && isHelperCompatible(operation);
 }
 
 /**

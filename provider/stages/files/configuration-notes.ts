@@ -3,25 +3,21 @@ import { findEtcdDirectories } from "../../adapters/k0s/host-specific-config";
 import { objectOrEmpty, asString, objectAt } from "../../model/raw-object";
 import type { Deadline } from "../../basics/deadline";
 import { peerNetworkNotes } from "../../decide/host/peer-network";
-import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import { commandDeadline } from "../timing";
 import type { HostOperation } from "../operation";
+import { hostRefusal } from "../refusal";
 
 /**
  * Refuses a join if k0s.yaml is missing on the helper: the existing controller from which the new one copies shared
  * settings, such as service addresses and encryption.
  */
-export function refuseLostConfiguration({ cluster, target, wasAlreadyChanged }: HostOperation, stage: string): void {
-    const { missingConfigPath, helperController } = cluster;
+export function refuseLostConfiguration(operation: HostOperation, stage: string): void {
+    const { missingConfigPath, helperController } = operation.cluster;
     if (missingConfigPath === undefined) return;
-    throw new RefusedError({
+    throw hostRefusal(operation, {
         stage,
-        host: target.address,
         what: `k0s on ${helperController.address} was started with ${missingConfigPath}, and that file is gone: cannot determine the configuration for the new controller`,
-        advice: [
-            "Restore the file on that host; the running configuration is in /run/k0s/k0s.yaml.",
-            nothingChangedNote(wasAlreadyChanged),
-        ],
+        advice: "Restore the file on that host; the running configuration is in /run/k0s/k0s.yaml.",
         topic: "configuration-files",
     });
 }
@@ -48,14 +44,10 @@ export async function refuseEtcdLeftovers(operation: HostOperation, stage: strin
         ...directories.filter((_, index) => (contents[index] ?? []).length > 0),
     ];
     if (leftovers.length === 0) return;
-    throw new RefusedError({
+    throw hostRefusal(operation, {
         stage,
-        host: target.address,
         what: `the host holds the data of an earlier etcd member: ${[...new Set(leftovers)].join(", ")}`,
-        advice: [
-            "Move the data away if it is no longer in use: etcd would start from it instead of joining.",
-            nothingChangedNote(operation.wasAlreadyChanged),
-        ],
+        advice: "Move the data away if it is no longer in use: etcd would start from it instead of joining.",
         topic: "configuration-files",
     });
 }

@@ -77,6 +77,20 @@ export function findMissingDirectories(
     });
 }
 
+/** Reads these files of the helper, and plans their copies with the directories that they need. */
+export async function planCopiesOf(
+    operation: HostOperation,
+    sources: readonly FileFacts[],
+    factsByPath: ReadonlyMap<string, FileOnBothHosts>,
+    { stage, deadline }: { readonly stage: string; readonly deadline: Deadline },
+): Promise<CopyPlan> {
+    const files: PlannedFile[] = [];
+    for (const file of sources)
+        files.push({ ...file, content: await readOnHelper(operation, stage, file.path, deadline) });
+    const paths = sources.map(({ path }) => path);
+    return { files, directories: findMissingDirectories(operation, paths, factsByPath), ownerlessPaths: [] };
+}
+
 /** True if pulumi-mke created this file, according to the host's marker file (`/etc/pulumi-mke/node.json`). */
 export function isManagedFile(operation: HostContext, path: string): boolean {
     return getCreatedItems(operation)?.files.includes(path) === true;

@@ -3,7 +3,6 @@ import type { Host } from "../../adapters/host";
 import { CONTAINERD_DROP_IN_DIR, summarizeDropIn } from "../../adapters/k0s/containerd-config";
 import { readHostFileText } from "../../adapters/local/check-file";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import {
     blocksOperation,
     type DropInProblem,
@@ -22,6 +21,7 @@ import { isContainerdDropIn } from "../../model/upgrade";
 import { type HostContext, type HostOperation, runsWorkloads } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS, commandDeadline } from "../timing";
+import { hostRefusal } from "../refusal";
 
 const STAGE = "checking containerd drop-ins";
 
@@ -81,11 +81,10 @@ export const checkDropIns = onlyIf(
             else log.warn(describeProblems([problem]));
         }
         if (refusals.length === 0) return;
-        throw new RefusedError({
+        throw hostRefusal(operation, {
             stage: STAGE,
-            host: target.address,
             what: `k0s would fail at its next start: ${refusals.join("; ")}`,
-            advice: [`${FIX_ADVICE}, then run again.`, nothingChangedNote(operation.wasAlreadyChanged)],
+            advice: `${FIX_ADVICE}, then run again.`,
         });
     }),
 );

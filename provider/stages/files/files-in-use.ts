@@ -208,6 +208,6 @@ async function readConfig(
     return content === undefined ? undefined : tryParseK0sYaml(content);
 }
 
-function describeReferences(references: readonly Reference[]): string {
+export function describeReferences(references: readonly Reference[]): string {
     return references.map(({ path, from }) => `${path} (${from})`).join(", ");
 }

@@ -17,7 +17,7 @@ import type { FileFacts, PathPermissions } from "../../adapters/host/host-assets
 import { sha256OfFile } from "../../adapters/local/file-checksum";
 import { withSharedFile } from "../../adapters/local/shared-file";
 import type { Deadline } from "../../basics/deadline";
-import { LocalFileError, RefusedError, nothingChangedNote } from "../../basics/errors";
+import { LocalFileError } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
 import { desiredSha256 } from "../../model/files";
 import {
@@ -34,6 +34,7 @@ import { action, loggedStage, nothingToDo, onlyIf, stage, withWarning } from "..
 import { COMMAND_SECONDS } from "../timing";
 import { parentDirectories, isManagedFile } from "./copy-files";
 import { withExistingOwner, toPathPermissions, refuseUnknownOwners } from "./owners";
+import { hostRefusal } from "../refusal";
 
 const CHECK_STAGE = "checking files";
 const COPY_STAGE = "copying files";
@@ -258,20 +259,12 @@ function mayWrite(operation: InstallContext, existing: FileFacts | undefined): b
     return existing.kind === "file" && isManagedFile(operation, existing.path);
 }
 
-function refuseUnmanagedFiles(
-    { target, wasAlreadyChanged }: InstallContext,
-    stageName: string,
-    files: readonly PathPermissions[],
-): void {
+function refuseUnmanagedFiles(operation: InstallContext, stageName: string, files: readonly PathPermissions[]): void {
     if (files.length === 0) return;
-    throw new RefusedError({
+    throw hostRefusal(operation, {
         stage: stageName,
-        host: target.address,
         what: `\`files\` would overwrite files that pulumi-mke did not create: ${files.map(({ path }) => path).join(", ")}`,
-        advice: [
-            "Remove each file from the host, make its content identical (it is then left untouched), or use another path in `files`.",
-            nothingChangedNote(wasAlreadyChanged),
-        ],
+        advice: "Remove each file from the host, make its content identical (it is then left untouched), or use another path in `files`.",
     });
 }
 

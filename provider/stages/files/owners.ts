@@ -1,9 +1,9 @@
 import type { PathPermissions } from "../../adapters/host/host-assets";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import type { HostFile } from "../../model/inputs";
 import type { InstallContext } from "../operation";
 import { getCreatedItems } from "../record-operation";
+import { hostRefusal } from "../refusal";
 
 /** The users that `k0s install controller` creates, each with a group of the same name (k0s 1.36.3). */
 const K0S_USERS = ["etcd", "kube-apiserver", "konnectivity-server", "kube-scheduler", "keepalived"];
@@ -19,12 +19,11 @@ export async function refuseUnknownOwners(
     deadline: Deadline,
 ): Promise<void> {
     if (paths.length === 0) return;
-    const { target, wasAlreadyChanged } = operation;
     const k0sUsers = listK0sUsers(operation);
     const listNonK0sOwners = (owner: "user" | "group"): string[] => [
         ...new Set(paths.map((path) => path[owner]).filter((name) => !k0sUsers.has(name))),
     ];
-    const unknown = await target.assets.findUnknownAccounts(
+    const unknown = await operation.target.assets.findUnknownAccounts(
         { users: listNonK0sOwners("user"), groups: listNonK0sOwners("group") },
         deadline,
     );
@@ -36,11 +35,10 @@ export async function refuseUnknownOwners(
     const affectedPaths = paths.filter(
         ({ user, group }) => unknown.users.includes(user) || unknown.groups.includes(group),
     );
-    throw new RefusedError({
+    throw hostRefusal(operation, {
         stage,
-        host: target.address,
         what: `the host has no ${missingOwners.join(", no ")}, which must own ${affectedPaths.map(({ path }) => path).join(", ")}`,
-        advice: ["Create them on this host, then run again.", nothingChangedNote(wasAlreadyChanged)],
+        advice: "Create them on this host, then run again.",
         topic: "configuration-files",
     });
 }

@@ -4,7 +4,7 @@ import { formatCount } from "../../basics/text";
 import type { HostOperation } from "../operation";
 import { nothingToDo, onlyIf, stage, withWarning } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
-import { findMissingDirectories, inspectBothHosts, readOnHelper, writeCopiedFiles } from "./copy-files";
+import { inspectBothHosts, writeCopiedFiles, planCopiesOf } from "./copy-files";
 import { describeMissingProfileFiles, profileReferencesOf } from "./files-in-use";
 
 const STAGE = "copying the profile's files";
@@ -27,16 +27,10 @@ export const syncProfileFiles = onlyIf(
             return helper?.kind === "file" && !HOST_SPECIFIC_FIELD.test(from) ? [helper] : [];
         });
         const paths = sources.map(({ path }) => path);
-        const files = await Promise.all(
-            sources.map(async (file) => ({
-                ...file,
-                content: await readOnHelper(operation, STAGE, file.path, deadline),
-            })),
-        );
-        const directories = findMissingDirectories(operation, paths, factsByPath);
-        await writeCopiedFiles(operation, { files, directories, ownerlessPaths: [] }, deadline);
+        const plan = await planCopiesOf(operation, sources, factsByPath, { stage: STAGE, deadline });
+        await writeCopiedFiles(operation, plan, deadline);
         const missing = absent.filter(({ path }) => !paths.includes(path));
         if (missing.length > 0) return withWarning(describeMissingProfileFiles(missing));
-        return files.length === 0 ? nothingToDo("nothing to copy") : formatCount(files.length, "file");
+        return paths.length === 0 ? nothingToDo("nothing to copy") : formatCount(paths.length, "file");
     }),
 );

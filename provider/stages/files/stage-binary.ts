@@ -12,6 +12,7 @@ import type { HostOperation, HostContext } from "../operation";
 import { openRegistry, type RegistryContext } from "../mke/registry-access";
 import { loggedStage, nothingToDo, type Outcome } from "../stage";
 import { downloadRelease } from "./release-binary";
+import { joinVersionOf } from "../checks/preflight";
 
 const STAGE = "staging k0s";
 
@@ -34,8 +35,8 @@ export const installJoinBinary = loggedStage(
     STAGE,
     ({ timeouts }) => timeouts.binary,
     (operation: HostOperation, deadline: Deadline) => {
-        const { inputs, target, cluster, prefetchedBinaryPath } = operation;
-        const desiredVersion = inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion;
+        const { target, prefetchedBinaryPath } = operation;
+        const desiredVersion = joinVersionOf(operation);
         return ensureBinary(operation, desiredVersion, deadline, async (path) => {
             const isPrefetched =
                 prefetchedBinaryPath !== undefined &&
@@ -52,14 +53,11 @@ export const installJoinBinary = loggedStage(
  * default source is the official k0s release.
  */
 export function transferJoinBinary(operation: HostOperation, path: string, deadline: Deadline): Promise<string> {
-    const { inputs, hostFacts } = operation;
-    const source = helperBinary(operation);
-    const { version = source.version } = inputs.k0s;
-    const isHelperCompatible = source.version === version && source.arch === hostFacts.arch;
+    const { inputs } = operation;
     return transferBinary(operation, path, deadline, () => {
-        if (isHelperCompatible || inputs.upgrade === undefined)
-            return copyBinaryFrom(source, operation, path, deadline);
-        return downloadRelease(operation, version, path, deadline).catch((error: unknown) => {
+        if (isHelperCompatible(operation) || inputs.upgrade === undefined)
+            return copyBinaryFrom(helperBinary(operation), operation, path, deadline);
+        return downloadRelease(operation, joinVersionOf(operation), path, deadline).catch((error: unknown) => {
             // If `k0s.version` is unset, `withJoinVersion` has dropped the configured version and source as too new for
             // the controllers. The usual advice, to specify a source, would not help.
             if (!(error instanceof CommandError) || inputs.k0s.version !== undefined) throw error;
@@ -176,6 +174,11 @@ export function helperBinary({
         version: helperControllerFacts.k0sVersion,
         arch: helperControllerFacts.arch,
     };
+}
+
+export function isHelperCompatible(operation: HostOperation): boolean {
+    const { version, arch } = helperBinary(operation);
+    return version === joinVersionOf(operation) && arch === operation.hostFacts.arch;
 }
 
 export async function copyBinaryFrom(

@@ -19,7 +19,6 @@ import {
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Topic } from "../../basics/topics";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
 import { refuseEtcdLeftovers, refuseLostConfiguration, logConfigurationNotes } from "./configuration-notes";
 import { type HostOperation, type InstallContext, declarerOf } from "../operation";
@@ -36,6 +35,8 @@ import {
 import { filesOwnedByK0sUsers, refuseUnknownOwners } from "./owners";
 import { stageValue, nothingToDo, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS, CHECK_SECONDS } from "../timing";
+import { hostRefusal } from "../refusal";
+import { describeReferences } from "./files-in-use";
 
 const STAGE = "checking configuration files";
 /** Matches a numeric owner, which means that the host has no such user. */
@@ -289,33 +290,21 @@ function directoryOf(path: string): string {
     return path.slice(0, path.lastIndexOf("/"));
 }
 
-function refuseMissingOrConflicting(
-    { target, cluster, wasAlreadyChanged }: HostOperation,
-    { missing, conflicting }: Findings,
-): void {
-    const describeReferences = (references: readonly FileReference[]): string =>
-        references.map(({ path, from }) => `${path} (${from})`).join(", ");
+function refuseMissingOrConflicting(operation: HostOperation, { missing, conflicting }: Findings): void {
+    const { cluster } = operation;
     if (missing.length > 0) {
-        throw new RefusedError({
+        throw hostRefusal(operation, {
             stage: STAGE,
-            host: target.address,
             what: `the configuration refers to files that exist neither on this host nor on ${cluster.helperController.address}: ${describeReferences(missing)}`,
-            advice: [
-                "Create them on this host or remove the references from the configuration.",
-                nothingChangedNote(wasAlreadyChanged),
-            ],
+            advice: "Create them on this host or remove the references from the configuration.",
             topic: TOPIC,
         });
     }
     if (conflicting.length > 0) {
-        throw new RefusedError({
+        throw hostRefusal(operation, {
             stage: STAGE,
-            host: target.address,
             what: `files on the host differ from those on ${cluster.helperController.address}, and pulumi-mke did not create them: ${describeReferences(conflicting)}`,
-            advice: [
-                "Remove them, make them identical, or use other paths in `k0sConfig`.",
-                nothingChangedNote(wasAlreadyChanged),
-            ],
+            advice: "Remove them, make them identical, or use other paths in `k0sConfig`.",
             topic: TOPIC,
         });
     }

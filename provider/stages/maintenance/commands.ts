@@ -14,31 +14,23 @@ const ifConfigured = (listName: CommandListName) => (machine: HostContext) => co
 
 export const runMaintenanceCommands = onlyIf(
     ifConfigured("commands"),
-    loggedStage(RUN_STAGE, maintenanceTimeout, (machine: HostContext, deadline: Deadline) =>
-        runCommandList(machine, "commands", RUN_STAGE, deadline),
-    ),
+    loggedStage(RUN_STAGE, maintenanceTimeout, bodyOf("commands", RUN_STAGE)),
 );
 
 /** Runs before the maintenance is marked complete, so that a failure stops the rollout to other nodes. */
 export const runVerification = onlyIf(
     ifConfigured("verify"),
-    loggedStage(VERIFY_STAGE, maintenanceTimeout, (machine: HostContext, deadline: Deadline) =>
-        runCommandList(machine, "verify", VERIFY_STAGE, deadline),
-    ),
+    loggedStage(VERIFY_STAGE, maintenanceTimeout, bodyOf("verify", VERIFY_STAGE)),
 );
 
 function commandsOf({ inputs }: HostContext, listName: CommandListName): readonly string[] {
     return inputs.maintenance?.[listName] ?? [];
 }
 
-function runCommandList(
-    machine: HostContext,
-    listName: CommandListName,
-    stage: string,
-    deadline: Deadline,
-): Promise<string> {
+function bodyOf(listName: CommandListName, stage: string) {
     const errorContext = { stage, commandsInput: `maintenance.${listName}`, timeoutInput: "maintenance.timeout" };
-    return runCommands(machine, commandsOf(machine, listName), errorContext, deadline);
+    return (machine: HostContext, deadline: Deadline): Promise<string> =>
+        runCommands(machine, commandsOf(machine, listName), errorContext, deadline);
 }
 
 /** Waits for a command that may still be running from an abandoned maintenance. */

@@ -1,17 +1,10 @@
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import {
-    CommandError,
-    ConnectionError,
-    HostKeyError,
-    reasonOf,
-    RefusedError,
-    TimeoutError,
-    nothingChangedNote,
-} from "../../basics/errors";
+import { CommandError, ConnectionError, HostKeyError, reasonOf, TimeoutError } from "../../basics/errors";
 import type { HostOperation } from "../operation";
 import { stageValue, loggedStage, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { reprobe } from "../reprobe";
+import { hostRefusal } from "../refusal";
 
 const CHECK_STAGE = "checking whether a reboot is required";
 const WAIT_STAGE = "waiting for the host to reboot";
@@ -43,17 +36,13 @@ export const decideReboot = loggedStage(
     },
 );
 
-async function isRebootRequired({ target, wasAlreadyChanged }: HostOperation, deadline: Deadline): Promise<boolean> {
-    const isRequired = await target.isRebootRequired(deadline);
+async function isRebootRequired(operation: HostOperation, deadline: Deadline): Promise<boolean> {
+    const isRequired = await operation.target.isRebootRequired(deadline);
     if (isRequired !== undefined) return isRequired;
-    throw new RefusedError({
+    throw hostRefusal(operation, {
         stage: CHECK_STAGE,
-        host: target.address,
         what: "the host has neither /run/reboot-required, needs-restarting nor zypper to report it",
-        advice: [
-            'Install dnf-plugins-core (with dnf5: dnf5-plugins), or set `maintenance.reboot` to "always" or "never".',
-            nothingChangedNote(wasAlreadyChanged),
-        ],
+        advice: 'Install dnf-plugins-core (with dnf5: dnf5-plugins), or set `maintenance.reboot` to "always" or "never".',
     });
 }
 

@@ -5,20 +5,14 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { CommandError } from "../../basics/errors";
 import { type HostOperation, type HostContext, hasMke } from "../operation";
 import { splitCommandLine } from "../../adapters/host/unit-command";
-import {
-    type CopyPlan,
-    isManagedFile,
-    inspectBothHosts,
-    findMissingDirectories,
-    type PlannedFile,
-    writeCopiedFiles,
-    readOnHelper,
-} from "../files/copy-files";
+import { type CopyPlan, isManagedFile, inspectBothHosts, writeCopiedFiles, planCopiesOf } from "../files/copy-files";
 import { refuseUnknownOwners } from "../files/owners";
 import { recordCreatedItems, getCreatedItems } from "../record-operation";
 import { isDropInDirectory } from "../service/environment";
 import { nothingToDo, onlyIf, stage, action } from "../stage";
 import { commandDeadline } from "../timing";
+import type { FileFacts } from "../../adapters/host/host-assets";
+import { readText } from "../files/drop-ins";
 
 /** The path of MKE 4's etcd maintenance binary (observed.md 13). */
 export const ETCD_MAINTENANCE_PATH = "/usr/local/bin/etcd-maintenance";
@@ -52,9 +46,7 @@ async function findServiceOnHelper(
     if (!(await helperController.exists(ETCD_MAINTENANCE_PATH, deadline))) return undefined;
     const unitFiles = await helperController.assets.findUnitFiles(ETCD_MAINTENANCE_PATH, deadline);
     if (!unitFiles.some(isUnit)) return undefined;
-    const unitContents = await Promise.all(
-        unitFiles.map(async (path) => (await helperController.readFile(path, deadline))?.toString("utf8") ?? ""),
-    );
+    const unitContents = await Promise.all(unitFiles.map((path) => readText(helperController, path, deadline)));
     return { unitFiles, unitContents };
 }
 
@@ -104,19 +96,14 @@ async function planFiles(
     );
     const paths = [...new Set([...referencedPaths, ...unitFiles])].filter((path) => path !== ETCD_MAINTENANCE_PATH);
     const factsByPath = await inspectBothHosts(operation, [...paths, ETCD_MAINTENANCE_PATH], deadline);
-    const files: PlannedFile[] = [];
+    const sources: FileFacts[] = [];
     for (const path of paths) {
         const bothHosts = factsByPath.get(path);
         if (bothHosts?.helper.kind !== "file") continue;
         if (bothHosts.target.kind !== "absent" && !isManagedFile(operation, path)) continue;
-        files.push({ ...bothHosts.helper, content: await readOnHelper(operation, STAGE, path, deadline) });
+        sources.push(bothHosts.helper);
     }
-    const pathsToCopy = files.map(({ path }) => path);
-    const plan = {
-        files,
-        directories: findMissingDirectories(operation, pathsToCopy, factsByPath),
-        ownerlessPaths: [],
-    };
+    const plan = await planCopiesOf(operation, sources, factsByPath, { stage: STAGE, deadline });
     return { plan, binaryExists: factsByPath.get(ETCD_MAINTENANCE_PATH)?.target.kind !== "absent" };
 }
 

@@ -68,18 +68,17 @@ export const leaveBySpec = loggedStage(
         await requestLeave(operation, etcdMember, member.id);
         // Use at most half of the remaining time, because the removal by ID needs time too.
         const stuckDeadline = deadline.within(Math.min(LEAVE_STUCK_AFTER_MS, deadline.remaining / 2));
-        const leaveResult = await waitFor<"left" | "revoked" | "stuck">({
-            stage: STAGE,
-            host: operation.inputs.host,
-            deadline,
-            poll: () => checkLeave(operation, member, stuckDeadline),
-            isUninterruptible: true,
-        });
+        const leaveResult = await pollLeave(operation, deadline, () => checkLeave(operation, member, stuckDeadline));
         if (leaveResult === "left") return `member ${memberIdToHex(member.id)} left`;
         await removeViaEtcdApi(operation, member, deadline);
         return `member ${memberIdToHex(member.id)} removed by ID, because its own leave was ${leaveResult}`;
     },
 );
+
+/** Once a leave has been requested, its outcome must be observed (safety.md 18). */
+function pollLeave<T>({ inputs }: Operation, deadline: Deadline, poll: () => Promise<PollResult<T>>): Promise<T> {
+    return waitFor({ stage: STAGE, host: inputs.host, deadline, isUninterruptible: true, poll });
+}
 
 async function requestLeave(operation: Operation, etcdMember: EtcdMemberObject, memberId: bigint): Promise<void> {
     const patch = { leave: true, annotations: leaveAnnotations(operation, memberId) };
@@ -138,39 +137,27 @@ async function retryEtcdMemberWrite(
     deadline: Deadline,
     write: () => Promise<void>,
 ): Promise<void> {
-    await waitFor<true>({
-        stage: STAGE,
-        host: operation.inputs.host,
-        deadline,
-        isUninterruptible: true,
-        poll: async () => {
-            // If the lock was lost, the host may have rejoined, and this write would make its new member leave.
-            await operation.heldLock.assertHeld();
-            await write();
-            return { done: true };
-        },
+    await pollLeave<true>(operation, deadline, async () => {
+        // If the lock was lost, the host may have rejoined, and this write would make its new member leave.
+        await operation.heldLock.assertHeld();
+        await write();
+        return { done: true };
     });
 }
 
 async function removeViaEtcdApi(operation: Operation, member: Member, deadline: Deadline): Promise<void> {
     await requireRemovable(operation, STAGE, member.id, "member-remove");
     let wasRequested = false;
-    await waitFor<true>({
-        stage: STAGE,
-        host: operation.inputs.host,
-        deadline,
-        isUninterruptible: true,
-        poll: async () => {
-            // Check again before a retry: the previous request may have succeeded although its response was lost, and
-            // the lock may have expired if this process was suspended since.
-            if (wasRequested && !(await isMember(operation, member.id))) return { done: true };
-            if (wasRequested) await requireRemovable(operation, STAGE, member.id, "member-remove");
-            wasRequested = true;
-            await operation.cluster.etcd.removeMember(member.id);
-            return (await isMember(operation, member.id))
-                ? { pendingReason: "etcd still lists the member" }
-                : { done: true };
-        },
+    await pollLeave<true>(operation, deadline, async () => {
+        // Check again before a retry: the previous request may have succeeded although its response was lost, and
+        // the lock may have expired if this process was suspended since.
+        if (wasRequested && !(await isMember(operation, member.id))) return { done: true };
+        if (wasRequested) await requireRemovable(operation, STAGE, member.id, "member-remove");
+        wasRequested = true;
+        await operation.cluster.etcd.removeMember(member.id);
+        return (await isMember(operation, member.id))
+            ? { pendingReason: "etcd still lists the member" }
+            : { done: true };
     });
 }
 

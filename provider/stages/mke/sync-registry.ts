@@ -13,13 +13,13 @@ import {
     type CopyPlan,
     isManagedFile,
     inspectBothHosts,
-    findMissingDirectories,
-    type PlannedFile,
     writeCopiedFiles,
-    readOnHelper,
+    planCopiesOf,
 } from "../files/copy-files";
 import { nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
+import type { FileFacts } from "../../adapters/host/host-assets";
+import { readText } from "../files/drop-ins";
 
 const STAGE = "copying registry settings";
 /**
@@ -69,7 +69,7 @@ async function findRegistryFiles(operation: HostOperation, deadline: Deadline): 
     const configFiles = await Promise.all(
         [...dropInPaths, CONTAINERD_CONFIG].map(async (path) => ({
             path,
-            text: (await helperController.readFile(path, deadline))?.toString("utf8") ?? "",
+            text: await readText(helperController, path, deadline),
         })),
     );
     const settings = await Promise.all(
@@ -139,8 +139,7 @@ async function listHostsDirectoryFiles(
     const hostsTomlPaths = files.filter((path) => path.endsWith("/hosts.toml"));
     const certificatePaths = await Promise.all(
         hostsTomlPaths.map(async (path) => {
-            const text = await helperController.readFile(path, deadline);
-            const settings = await parseRegistrySettings(path, text?.toString("utf8") ?? "");
+            const settings = await parseRegistrySettings(path, await readText(helperController, path, deadline));
             logInvalidToml(
                 operation,
                 { path, ...settings },
@@ -159,22 +158,19 @@ async function planCopies(
     deadline: Deadline,
 ): Promise<{ readonly plan: CopyPlan; readonly preservedPaths: readonly string[] }> {
     const factsByPath = await inspectBothHosts(operation, paths, deadline);
-    const files: PlannedFile[] = [];
+    const sources: FileFacts[] = [];
     const preservedPaths: string[] = [];
     for (const path of paths) {
         const bothHosts = factsByPath.get(path);
         if (bothHosts?.helper.kind !== "file" || path in operation.inputs.files) continue;
         if (bothHosts.target.kind === "absent" || (isManagedFile(operation, path) && hasDifferentContent(bothHosts))) {
-            files.push({ ...bothHosts.helper, content: await readOnHelper(operation, STAGE, path, deadline) });
+            sources.push(bothHosts.helper);
         } else if (hasDifferentContent(bothHosts)) {
             preservedPaths.push(path);
         }
     }
-    const pathsToCopy = files.map(({ path }) => path);
-    return {
-        plan: { files, ownerlessPaths: [], directories: findMissingDirectories(operation, pathsToCopy, factsByPath) },
-        preservedPaths,
-    };
+    const plan = await planCopiesOf(operation, sources, factsByPath, { stage: STAGE, deadline });
+    return { plan, preservedPaths };
 }
 
 function hasDifferentContent({ helper, target }: FileOnBothHosts): boolean {

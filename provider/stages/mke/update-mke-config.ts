@@ -4,7 +4,7 @@ import { ApiError, type Effect, RefusedError, nothingChangedNote } from "../../b
 import { hasMke, type Operation } from "../operation";
 import { mkeHostInputsOf } from "./host-inputs";
 import { pollUntilReleaseReady } from "./scale-mke";
-import { stageValue, loggedStage, nothingToDo, onlyIf, type Outcome, stage, withWarning } from "../stage";
+import { stageValue, loggedStage, nothingToDo, onlyIf, stage, withWarning, type StageValue } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 
 const STAGE = "updating MkeConfig";
@@ -25,14 +25,7 @@ export const dryRunMkeRegistration = onlyIf(
 );
 
 /** Adds or removes the host's entry in MkeConfig's `spec.hosts`. Returns whether the list changed. */
-export const updateMkeConfig = loggedStage(
-    STAGE,
-    ({ timeouts }) => timeouts.addons,
-    async (operation: Operation, planHostsChange: HostsChangePlanner, deadline: Deadline) => {
-        const { changed, outcome } = await updateHostEntry(operation, planHostsChange, deadline);
-        return stageValue(changed, outcome);
-    },
-);
+export const updateMkeConfig = loggedStage(STAGE, ({ timeouts }) => timeouts.addons, updateHostEntry);
 
 /**
  * Updates a running node's flags in `spec.hosts`, because a later `mkectl apply` uses them. Does not wait for MKE's
@@ -47,11 +40,8 @@ export const updateMkeHostFlags = stage(
     },
 );
 
-/** `changed`: this call patched `spec.hosts`. */
-interface ConfigUpdate {
-    readonly changed: boolean;
-    readonly outcome: Outcome;
-}
+/** The value is true if this call patched `spec.hosts`. */
+type ConfigUpdate = StageValue<boolean>;
 
 /**
  * Patches the host's entry, and retries a rejected patch once. MKE's operator reacts to a membership change with a
@@ -92,23 +82,20 @@ async function patchHostEntry(
             const config = await cluster.kube.mke.config();
             if (config === undefined)
                 return {
-                    done: {
-                        changed: false,
-                        outcome: withWarning(`${NO_CONFIG_MESSAGE}, so \`spec.hosts\` is not updated`),
-                    },
+                    done: stageValue(false, withWarning(`${NO_CONFIG_MESSAGE}, so \`spec.hosts\` is not updated`)),
                 };
             const change = planHostsChange(config.hosts, mkeHostInputsOf(operation));
             if (change.kind === "refuse")
                 throw hostEntryError(operation, change.reason, { effect: "Only the MkeConfig update remains." });
             if (change.kind === "nothing") {
                 const outcome = change.needsAttention ? withWarning(change.reason) : nothingToDo(change.reason);
-                return { done: { changed: false, outcome } };
+                return { done: stageValue(false, outcome) };
             }
             // The lock may have expired if this process was suspended during a long wait for the webhook.
             await operation.heldLock.assertHeld();
             const wasPatched = await cluster.kube.mke.patchConfig(config.resourceVersion, change.operations);
             if (!wasPatched) return { pendingReason: "MkeConfig was modified by another client" };
-            return { done: { changed: true, outcome: "done" } };
+            return { done: stageValue(true, "done") };
         },
     });
 }

@@ -1,5 +1,5 @@
 import type { Kube, PodObject } from "../../adapters/kube";
-import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import type { Deadline, PollResult } from "../../basics/deadline";
 import { formatCount, shortList } from "../../basics/text";
 import { hasHeartbeat } from "../../decide/state/liveness";
 import { type AttachedVolume, attachedVolumes, describeStillAttached } from "../../decide/state/attached-volumes";
@@ -40,9 +40,7 @@ export const waitForVolumeDetach = stage(
         };
         const advice = "Check `kubectl get volumeattachments` and the CSI driver's logs, or raise `drain.timeout`.";
         // The `drain.onFailure` input decides whether a timeout is an error or a warning.
-        return withDrainPolicy(operation, () =>
-            waitFor({ stage: STAGE, host: nodeName, deadline, interval: 500, maxInterval: 5000, advice, poll }),
-        );
+        return withDrainPolicy(operation, { stage: STAGE, deadline, maxInterval: 5000, advice, poll });
     },
 );
 

@@ -22,7 +22,7 @@ import { TURN_ANNOTATIONS } from "../../model/rollout-turn";
 import { CLUSTER_UPGRADE_ANNOTATION } from "../../model/upgrade";
 import { DEFAULT_WORKER_PROFILE } from "../../model/worker-config";
 import { loggedStage, stage, withWarning } from "../stage";
-import { CONTROLLER_LOG_ADVICE, type RestoreContext, pollRestoredCluster } from "./restore-context";
+import { type RestoreContext, pollRestoredCluster } from "./restore-context";
 
 const CLEANUP_STAGE = "deleting stale objects";
 const API_ADDRESS_STAGE = "waiting for the new API address";
@@ -32,10 +32,8 @@ export const deleteStaleObjects = loggedStage(
     CLEANUP_STAGE,
     ({ timeouts }) => timeouts.api,
     async (restoration: RestoreContext, deadline: Deadline) => {
-        const unreachedWorkers = await pollRestoredCluster(
-            restoration,
-            { stage: CLEANUP_STAGE, advice: CONTROLLER_LOG_ADVICE, deadline },
-            (cluster) => cleanCluster(restoration, cluster, deadline),
+        const unreachedWorkers = await pollRestoredCluster(restoration, { stage: CLEANUP_STAGE, deadline }, (cluster) =>
+            cleanCluster(restoration, cluster, deadline),
         );
         if (unreachedWorkers.length === 0) return;
         return withWarning(
@@ -134,20 +132,15 @@ export const waitForApiAddress = stage(
     API_ADDRESS_STAGE,
     ({ timeouts }) => timeouts.api,
     async (restoration: RestoreContext, deadline: Deadline) => {
-        await pollRestoredCluster<true>(
-            restoration,
-            { stage: API_ADDRESS_STAGE, advice: CONTROLLER_LOG_ADVICE, deadline },
-            async (cluster) => {
-                if (restoration.plan.settings.apiAccess !== "node-local") return { done: true };
-                const profile = await cluster.kube.mke.workerConfig(DEFAULT_WORKER_PROFILE, restoration.plan.version);
-                const isCurrent =
-                    profile === undefined ||
-                    haveCommonAddress(profile.apiServers, cluster.helperControllerFacts.addresses);
-                return isCurrent
-                    ? { done: true }
-                    : { pendingReason: `the worker profile still lists ${profile.apiServers.join(", ")}` };
-            },
-        );
+        await pollRestoredCluster<true>(restoration, { stage: API_ADDRESS_STAGE, deadline }, async (cluster) => {
+            if (restoration.plan.settings.apiAccess !== "node-local") return { done: true };
+            const profile = await cluster.kube.mke.workerConfig(DEFAULT_WORKER_PROFILE, restoration.plan.version);
+            const isCurrent =
+                profile === undefined || haveCommonAddress(profile.apiServers, cluster.helperControllerFacts.addresses);
+            return isCurrent
+                ? { done: true }
+                : { pendingReason: `the worker profile still lists ${profile.apiServers.join(", ")}` };
+        });
     },
 );
 
@@ -155,11 +148,8 @@ export const waitForRestoredController = loggedStage(
     READINESS_STAGE,
     ({ timeouts }) => timeouts.api,
     async (restoration: RestoreContext, deadline: Deadline) => {
-        await pollRestoredCluster<true>(
-            restoration,
-            { stage: READINESS_STAGE, advice: CONTROLLER_LOG_ADVICE, deadline },
-            async ({ kube }) =>
-                (await kube.isReady("/readyz")) ? { done: true } : { pendingReason: "its API server is not ready" },
+        await pollRestoredCluster<true>(restoration, { stage: READINESS_STAGE, deadline }, async ({ kube }) =>
+            (await kube.isReady("/readyz")) ? { done: true } : { pendingReason: "its API server is not ready" },
         );
     },
 );

@@ -1,11 +1,11 @@
 import type { Archive } from "../../adapters/backup/archive";
 import type { HostOpener } from "../../cluster/shared-controller";
-import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
+import { type PollResult, waitFor, type WaitOptions } from "../../basics/deadline";
 import { MkeError, reasonOf } from "../../basics/errors";
-import { silentLog } from "../../basics/log";
-import { type ClusterConnection, connectCluster } from "../../cluster/helper";
+import type { ClusterConnection } from "../../cluster/helper";
 import type { RestorePlan } from "../../decide/plans/plan-restore";
 import type { InstallContext } from "../operation";
+import { withCluster } from "../../cluster/with-cluster";
 
 export const CONTROLLER_LOG_ADVICE = "Check `journalctl -u k0scontroller` on the host, then run the command again.";
 
@@ -19,25 +19,17 @@ export interface RestoreContext extends InstallContext {
 /** Repeats an idempotent action on the restored cluster until it is done. The API may be unavailable at any point. */
 export function pollRestoredCluster<T>(
     { inputs, archive, openHost }: RestoreContext,
-    { stage, advice, deadline }: { readonly stage: string; readonly advice: string; readonly deadline: Deadline },
+    { stage, deadline, advice = CONTROLLER_LOG_ADVICE }: Pick<WaitOptions<T>, "stage" | "deadline" | "advice">,
     action: (cluster: ClusterConnection) => Promise<PollResult<T>>,
 ): Promise<T> {
     const { host, connection, dataDir, k0s } = inputs;
     const { clusterId, caFingerprint } = archive.facts;
-    const request = {
-        candidates: [{ host, connection }],
-        // Exclude no host from the candidates: the connection goes through the restored controller itself.
-        target: undefined,
-        expectedCluster: { clusterId, caFingerprint },
-        openHost,
-        log: silentLog,
-        dataDir,
-        k0sPath: k0s.installPath,
-    };
+    // The connection goes through the restored controller itself.
+    const controller = { candidates: [{ host, connection }], dataDir, k0sPath: k0s.installPath };
+    const request = { ...controller, expectedCluster: { clusterId, caFingerprint }, openHost };
     const poll = async (): Promise<PollResult<T>> => {
         try {
-            const cluster = await connectCluster(request, deadline);
-            return await action(cluster).finally(() => cluster.close());
+            return await withCluster(request, deadline, action);
         } catch (error) {
             if (error instanceof MkeError) return { pendingReason: error.details.output || reasonOf(error) };
             throw error;

@@ -22,7 +22,7 @@ import type { HostContext } from "../operation";
 import { loggedStage, nothingToDo } from "../stage";
 import { serviceBinaryPath, stagedBinaryPath, stageUpgradeBinary } from "../upgrade/binary";
 import { deleteOldRestoreClaims } from "./hosts";
-import { CONTROLLER_LOG_ADVICE, type RestoreContext, pollRestoredCluster } from "./restore-context";
+import { type RestoreContext, pollRestoredCluster } from "./restore-context";
 
 const REDIRECT_STAGE = "redirecting the worker";
 const DELETE_NODE_STAGE = "deleting the worker's Node";
@@ -149,7 +149,7 @@ export const deleteWorkerNode = loggedStage(
     DELETE_NODE_STAGE,
     ({ timeouts }) => timeouts.api,
     async (worker: HostContext, node: ReachableNode, restoration: RestoreContext, deadline: Deadline) => {
-        const waitOptions = { stage: DELETE_NODE_STAGE, advice: CONTROLLER_LOG_ADVICE, deadline };
+        const waitOptions = { stage: DELETE_NODE_STAGE, deadline };
         const deletedNames = await pollRestoredCluster(restoration, waitOptions, async (cluster) => {
             const nodes = findStaleWorkerNodes(
                 (await readCluster(cluster, {}, deadline)).nodes,

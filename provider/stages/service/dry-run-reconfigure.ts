@@ -1,5 +1,4 @@
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import { refuseRestartIfRenamed } from "../../decide/state/renamed-host";
 import type { StoredNodeSettings } from "../../model/host";
 import { requireReferencedFiles } from "../files/files-in-use";
@@ -7,6 +6,7 @@ import type { HostOperation } from "../operation";
 import { action, stageValue, nothingToDo, stage } from "../stage";
 import { CHECK_SECONDS, commandDeadline } from "../timing";
 import { planReconfigure, validateReconfigure } from "./plan-reconfigure";
+import { hostRefusal } from "../refusal";
 
 const STAGE = "comparing k0s settings";
 
@@ -33,15 +33,9 @@ export const dryRunReconfigure = action(async (operation: HostOperation, previou
     return plan;
 }, compareSettings.titles);
 
-function requireSameNodeName({ hostFacts, nodeName, target, wasAlreadyChanged }: HostOperation): void {
-    const refusal = refuseRestartIfRenamed(hostFacts, nodeName);
+function requireSameNodeName(operation: HostOperation): void {
+    const refusal = refuseRestartIfRenamed(operation.hostFacts, operation.nodeName);
     if (refusal === undefined) return;
     const { what, topic, advice = "" } = refusal;
-    throw new RefusedError({
-        stage: STAGE,
-        host: target.address,
-        what,
-        topic,
-        advice: [advice, nothingChangedNote(wasAlreadyChanged)],
-    });
+    throw hostRefusal(operation, { stage: STAGE, what, topic, advice });
 }

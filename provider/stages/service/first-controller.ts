@@ -11,12 +11,9 @@
 import { buildInstallFlags } from "../../adapters/k0s/install-flags";
 import { TOKEN_PATH } from "../../adapters/k0s/paths";
 import { parseServiceArgs, unitPath, replaceServiceArgs } from "../../adapters/k0s/unit-file";
-import { openHost } from "../../adapters/ssh/pool";
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { MkeError, reasonOf, RefusedError } from "../../basics/errors";
-import { silentLog } from "../../basics/log";
 import { readCluster } from "../../cluster/cluster-view";
-import { connectCluster } from "../../cluster/helper";
 import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
 import { joinRecordOf } from "../../decide/tasks/changes";
 import type { OperationRecord } from "../../model/host";
@@ -29,6 +26,7 @@ import { waitWithDiagnosis } from "./wait-with-diagnosis";
 import { writeOrDeleteFile } from "./file-content";
 import { runK0sInstall, writeBlankToken, writeJoinGuard } from "./install-service";
 import { failIfCrashLooping } from "./crash-loop";
+import { withCluster } from "../../cluster/with-cluster";
 
 /** The first controller of a cluster that does not exist yet. */
 export interface BootstrapNode extends InstallContext {
@@ -104,25 +102,13 @@ async function readClusterId({ inputs }: BootstrapNode, deadline: Deadline): Pro
     const candidates = [{ host, connection }];
     // Connect through the new controller itself. No host is excluded (`target`), and no particular cluster ID or CA is
     // expected.
-    const request = {
-        candidates,
-        target: undefined,
-        expectedCluster: {},
-        openHost,
-        log: silentLog,
-        dataDir,
-        k0sPath: k0s.installPath,
-    };
-    const cluster = await connectCluster(request, deadline);
-    try {
+    return withCluster({ candidates, dataDir, k0sPath: k0s.installPath }, deadline, async (cluster) => {
         const { etcdMembers, helperController } = await readCluster(cluster, {}, deadline);
         const hasEtcdMember = etcdMembers.some(({ memberId }) => memberId === helperController.memberId);
         return hasEtcdMember
             ? { done: helperController.clusterId }
             : { pendingReason: "its EtcdMember does not exist yet" };
-    } finally {
-        cluster.close();
-    }
+    });
 }
 
 /**

@@ -15,6 +15,7 @@ import { loggedStage, stage } from "../stage";
 import { COMMAND_SECONDS, commandDeadline } from "../timing";
 import { withMkeDefaults } from "../../decide/mke/node-defaults";
 import { readMkeDefaults } from "../mke/node-defaults";
+import { joinVersionOf } from "../checks/preflight";
 
 /** Long enough for k0s's own retries of a join (4 min), and short enough that a leftover token expires soon. */
 const TOKEN_LIFETIME_SECONDS = 30 * 60;
@@ -142,12 +143,14 @@ async function hasCloudProvider({ clusterFacts, cluster }: HostOperation): Promi
     return clusterFacts.mke && (await cluster.kube.mke.config())?.cloudProvider === true;
 }
 
+type LockedHost = HostContext & Pick<InstallContext, "heldLock">;
+
 export const startService = loggedStage("starting k0s", COMMAND_SECONDS, enableAndStartK0s);
 
 export const restartService = loggedStage("restarting k0s", ({ timeouts }) => timeouts.stop, restartK0s);
 
 /** Also enables the service, because an interrupted removal may have disabled it. */
-export async function enableAndStartK0s({ target, kind, heldLock }: InstallContext, deadline: Deadline): Promise<void> {
+export async function enableAndStartK0s({ target, kind, heldLock }: LockedHost, deadline: Deadline): Promise<void> {
     await heldLock.assertHeld();
     await target.service("enable", kind, deadline);
     await target.service("start", kind, deadline);
@@ -159,30 +162,25 @@ export async function restartK0s({ target, kind, heldLock }: HostOperation, dead
 }
 
 /** Blanks the token that an interrupted join has left on the host. */
-export async function blankLeftoverToken(
-    { target, hostFacts, kind, inputs, cluster }: HostOperation,
-    deadline: Deadline,
-): Promise<void> {
+export async function blankLeftoverToken(operation: HostOperation, deadline: Deadline): Promise<void> {
+    const { hostFacts } = operation;
     // The file still holds a real token, and pulumi-mke's state file (the marker) shows that it manages this host.
     const hasManagedToken = hostFacts.tokenFile === "token" && hostFacts.marker !== undefined;
-    if (!hasManagedToken || needsTokenAtStart(kind, inputs.k0s.version ?? cluster.helperControllerFacts.k0sVersion))
-        return;
-    await target.writeFile(TOKEN_PATH, BLANK_TOKEN, TOKEN_MODE, deadline);
+    if (hasManagedToken && !needsTokenAtStart(operation)) await writeBlankToken(operation, deadline);
 }
 
 /** Workers of one k0s release decode the join token at every start, so their token file must not be blanked. */
-function needsTokenAtStart(kind: HostOperation["kind"], version: string): boolean {
-    return kind === "worker" && version === VERSION_REQUIRING_JOIN_TOKEN;
+function needsTokenAtStart(operation: HostOperation): boolean {
+    return operation.kind === "worker" && joinVersionOf(operation) === VERSION_REQUIRING_JOIN_TOKEN;
 }
 
 /** Invalidates the token in the cluster and blanks it on the host. The second step runs even if the first fails. */
 async function revokeJoinToken(operation: HostOperation, tokenId: string, deadline: Deadline): Promise<void> {
-    const { cluster, target, kind, inputs } = operation;
-    const { k0sPath, dataDir, k0sVersion } = cluster.helperControllerFacts;
-    const shouldKeepToken = needsTokenAtStart(kind, inputs.k0s.version ?? k0sVersion);
+    const { cluster } = operation;
+    const { k0sPath, dataDir } = cluster.helperControllerFacts;
     try {
         await cluster.helperController.invalidateJoinToken(k0sPath, dataDir, tokenId, deadline);
     } finally {
-        if (!shouldKeepToken) await target.writeFile(TOKEN_PATH, BLANK_TOKEN, TOKEN_MODE, deadline);
+        if (!needsTokenAtStart(operation)) await writeBlankToken(operation, deadline);
     }
 }

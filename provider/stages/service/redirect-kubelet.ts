@@ -15,13 +15,14 @@ import { apiAccessOf, apiServerOf, type HostPort } from "../../adapters/k0s/api-
 import { withServer } from "../../adapters/kube/kubeconfig";
 import { bestEffort } from "../../basics/best-effort";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError, nothingChangedNote } from "../../basics/errors";
+import { RefusedError } from "../../basics/errors";
 import { sampleCertificates } from "../../cluster/external-address";
 import { parseRemovedControllers } from "../../cluster/removed-controllers";
 import type { StaleApiServer } from "../../decide/plans/repair-plan";
 import { haveCommonAddress, formatHostPort } from "../../model/addresses";
 import type { HostOperation } from "../operation";
 import { stageValue, loggedStage, nothingToDo } from "../stage";
+import { hostRefusal } from "../refusal";
 
 const STAGE = "redirecting the kubelet";
 
@@ -81,22 +82,15 @@ export async function planRedirect(
 }
 
 /** A firewall may admit the controllers to a new load balancer, but not this worker. */
-async function requireReachable(
-    { target, wasAlreadyChanged }: HostOperation,
-    server: HostPort,
-    deadline: Deadline,
-): Promise<void> {
+async function requireReachable(operation: HostOperation, server: HostPort, deadline: Deadline): Promise<void> {
+    const { target } = operation;
     // The test is impossible if the worker's sshd forbids forwarding.
     if ((await bestEffort(target.probePort(server.host, server.port, deadline))) === undefined) return;
     if ((await sampleCertificates(target, server)).length > 0) return;
-    throw new RefusedError({
+    throw hostRefusal(operation, {
         stage: STAGE,
-        host: target.address,
         what: `the cluster's new address ${formatHostPort(server)} reaches no API server from this worker`,
-        advice: [
-            "Check its DNS record and firewall rules, then run `pulumi up` again.",
-            nothingChangedNote(wasAlreadyChanged),
-        ],
+        advice: "Check its DNS record and firewall rules, then run `pulumi up` again.",
         topic: "stranded-workers",
     });
 }

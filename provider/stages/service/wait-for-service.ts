@@ -2,7 +2,6 @@ import { findMemberByAddress } from "../../model/addresses";
 import { countVoters, describeMemberHealth } from "../../decide/plans/plan-common";
 import { majority } from "../../decide/plans/quorum";
 import type { Deadline, WaitOptions } from "../../basics/deadline";
-import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import { recordStateBeforeKubelet } from "../node/wait-for-kubelet";
@@ -12,6 +11,7 @@ import { restartK0s } from "./install-service";
 import { failIfCrashLooping } from "./crash-loop";
 import { loggedStage, stage } from "../stage";
 import { reprobe } from "../reprobe";
+import { hostRefusal } from "../refusal";
 
 const STAGE = "waiting for k0s";
 /** k0s counts as crash looping after this many automatic restarts. An explicit start resets systemd's counter. */
@@ -81,12 +81,11 @@ async function requireQuorumDuringRestart(operation: HostOperation, deadline: De
     const otherHealthyVoters = member?.health === "healthy" ? healthy - 1 : healthy;
     // With one or two voters, every restart interrupts quorum, so refusing would make the repair impossible.
     if (voters <= 2 || otherHealthyVoters >= majority(voters)) return;
-    throw new RefusedError({
+    throw hostRefusal(operation, {
         stage: "restarting k0s",
-        host: operation.target.address,
         what: "etcd would lose its quorum while this controller restarts",
         output: facts.members.map(describeMemberHealth).join("\n"),
-        advice: ["Repair the other controllers first.", nothingChangedNote(operation.wasAlreadyChanged)],
+        advice: "Repair the other controllers first.",
         topic: "quorum",
     });
 }
