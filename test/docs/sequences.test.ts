@@ -47,7 +47,7 @@ function stagesInCode(): { readonly names: ReadonlySet<string>; readonly unnamed
 }
 
 function textOf(constant: string, file: string): string | undefined {
-    return new RegExp(`^const ${constant} = "(?<text>[^"]*)";$`, "m").exec(file)?.groups?.["text"];
+    return new RegExp(`^(?:export )?const ${constant} = "(?<text>[^"]*)";$`, "m").exec(file)?.groups?.["text"];
 }
 
 const page = readPage();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { planNodeRepair } from "../../../provider/decide/plans/repair";
+import { type RepairSituation, planNodeRepair } from "../../../provider/decide/plans/repair";
 import type { RepairAction } from "../../../provider/decide/tables/repair-actions";
 import { findChangedNodeName } from "../../../provider/decide/state/renamed-host";
 import type { Drift } from "../../../provider/model/drift";

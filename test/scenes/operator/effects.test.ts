@@ -35,7 +35,13 @@ describeScenes("the search of `diff` for open effects", __filename, [
         async play(scene) {
             await interruptShrink(scene, scene.cancel);
             assert.deepEqual(await plannedSteps(scene), ["update"]);
-            await scene.wait(3600);
+            const { store } = scene.sim.cluster;
+            for (const {
+                metadata: { annotations = {} },
+            } of store.list(RESOURCES.leases)) {
+                const record = annotations["pulumi-mke/workloads"];
+                if (record) annotations["pulumi-mke/workloads"] = record.replace(/"writtenAt":[\d.]+/, '"writtenAt":0');
+            }
             assert.deepEqual(await plannedSteps(scene), []);
         },
     },
