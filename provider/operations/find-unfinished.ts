@@ -56,7 +56,7 @@ async function readTraces(run: Run, olds: NodeOutputs): Promise<Traces | undefin
             ...(inputs.role === "worker" ? [] : [inputs]),
             ...listHelperCandidates(node, olds.clusterId),
         ];
-        const { kube, close } = await connectCluster(
+        const cluster = await connectCluster(
             {
                 candidates: candidates.map(({ host, connection }) => ({ host, connection })),
                 expectedCluster: clusterPinsOf(node),
@@ -70,6 +70,7 @@ async function readTraces(run: Run, olds: NodeOutputs): Promise<Traces | undefin
             deadline,
         );
         try {
+            const { kube } = cluster;
             const objects = { nodes: await kube.nodes(), etcdMembers: await kube.etcdMembers() };
             const locks = (await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR)).flatMap(listLockTraces);
             const annotations = await kube.clusterAnnotations();
@@ -77,7 +78,7 @@ async function readTraces(run: Run, olds: NodeOutputs): Promise<Traces | undefin
             const isUpgrading = parseUpgradeRecord(annotations) !== undefined;
             return { ...objects, locks, isUpgrading, effects: await findEffects(source) };
         } finally {
-            close();
+            cluster.close();
         }
     };
     const deadline = Deadline.afterSeconds(READ_SECONDS);
