@@ -97,12 +97,12 @@ export function phasesOf(operation: HostOperation, update: CheckedUpdate): Updat
         finishing: [
             restartsK0s(update) && clearPendingSettings,
             endsTurn && step(finishTurn, update),
-            // The run's last controller may be one that only finishes an interrupted run's work.
-            operation.kind === "controller" &&
-                (update.changes.settings !== undefined || optionsOf(operation.inputs).revertsInOneRun) && [
+            operation.kind === "controller" && [
+                // The run's last controller may be one that only finishes an interrupted run's work.
+                (update.changes.settings !== undefined || optionsOf(operation.inputs).revertsInOneRun) &&
                     step(spreadToKubelets, update),
-                    settleTakeovers,
-                ],
+                update.changes.settings && settleTakeovers,
+            ],
             // An interrupted removal may have evicted workloads.
             update.repair.hasOpenEffects && !update.staysInMaintenance && (() => settleEffects(operation, "reverted")),
         ],
