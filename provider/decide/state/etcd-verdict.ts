@@ -22,8 +22,7 @@ import {
 } from "../../model/cluster";
 import { haveCommonAddress } from "../../model/addresses";
 import { describeMember } from "./cluster-health";
-import { lookUpMatrixCell } from "../tables/matrix";
-import { etcdOutcomeOf, selectStrictestVerdict } from "../tables/strictest-verdict";
+import { selectStrictestVerdict } from "../tables/strictest-verdict";
 
 /**
  * On an EtcdMember: the hexadecimal ID of the member that pulumi-mke asked to leave. The annotation remains even if
@@ -70,12 +69,13 @@ export function classifyEtcdMembership(subject: VerdictSubject, cluster: Cluster
     const objects = findEtcdMemberObjects(subject, ids, cluster.etcdMembers);
     const evidence = [...describeMembers(members, subject), ...describeObjects(objects)];
     if (hasMemberAtOtherAddress(members, subject)) return { verdict: "VerdictUnknown", evidence };
-    const [firstPair, ...otherPairs] = pairMembersWithObjects(members, objects);
-    if (otherPairs.length > 0) {
+    if (members.length > 1 || objects.length > 1) {
         const ambiguity = members.length > 1 ? "members" : "objects";
-        return { ...classifyAmbiguousPairs([firstPair, ...otherPairs]), evidence, ambiguity };
+        return { ...classifyAmbiguousPairs(pairMembersWithObjects(members, objects)), evidence, ambiguity };
     }
-    return { ...classifyPair(firstPair), evidence, ...firstPair };
+    // A single member and a single object are paired even if their IDs differ.
+    const pair = omitUndefined({ member: members[0], object: objects[0] });
+    return { ...classifyPair(pair), evidence, ...pair };
 }
 
 /** A member and its EtcdMember object. */
@@ -84,16 +84,8 @@ interface MemberObjectPair {
     readonly object?: EtcdMemberObject;
 }
 
-/** Pairs by member ID. A single member and a single object are paired even if their IDs differ. */
-function pairMembersWithObjects(
-    members: readonly Member[],
-    objects: readonly EtcdMemberObject[],
-): readonly [MemberObjectPair, ...MemberObjectPair[]] {
-    const [member] = members;
-    const [object] = objects;
-    if (members.length <= 1 && objects.length <= 1) {
-        return [omitUndefined({ member, object })];
-    }
+/** Pairs by member ID. */
+function pairMembersWithObjects(members: readonly Member[], objects: readonly EtcdMemberObject[]): MemberObjectPair[] {
     const memberIds = new Set(members.map(({ id }) => id));
     const pairs = members.flatMap((listedMember): MemberObjectPair[] => {
         const matchingObjects = objects.filter(({ memberId }) => memberId === listedMember.id);
@@ -102,35 +94,19 @@ function pairMembersWithObjects(
             : matchingObjects.map((etcdMember) => ({ member: listedMember, object: etcdMember }));
     });
     const unmatchedObjects = objects.filter(({ memberId }) => memberId === undefined || !memberIds.has(memberId));
-    const [first = {}, ...otherPairs] = [
-        ...pairs,
-        ...unmatchedObjects.map((etcdMember): MemberObjectPair => ({ object: etcdMember })),
-    ];
-    return [first, ...otherPairs];
+    return [...pairs, ...unmatchedObjects.map((object) => ({ object }))];
 }
-
-/**
- * The scenario (state of the host) and operation for which verdicts are compared. The decision table needs both to say
- * what a verdict does, but neither is known here. So this file uses the table's most permissive case: removing a broken
- * k0s installation that still has a Node (scenario 6). A verdict that fails even this case fails every operation.
- */
-const RANKING_CASE = { scenario: 6, operation: "remove" } as const;
 
 /**
  * Classifies a node that matches several pairs, for example because two EtcdMembers have its address. The operation
  * must fail, because it could change the wrong pair. If the strictest of the pairs' verdicts causes a failure, returns
  * that verdict. Otherwise returns `VerdictUnknown`, which always causes a failure.
  */
-function classifyAmbiguousPairs(pairs: readonly [MemberObjectPair, ...MemberObjectPair[]]): PairVerdict {
-    const [first, ...otherPairs] = pairs;
-    const firstResult = classifyPair(first);
-    const otherResults = otherPairs.map(classifyPair);
-    const otherVerdicts = otherResults.map((result) => result.verdict);
-    const { scenario, operation } = RANKING_CASE;
-    const verdict = selectStrictestVerdict([firstResult.verdict, ...otherVerdicts], scenario, operation);
-    const isFailing = etcdOutcomeOf(lookUpMatrixCell(scenario, verdict, "controller", operation)) === "fail";
-    const isTransientState = [firstResult, ...otherResults].some((result) => result.isTransientState === true);
-    return { verdict: isFailing ? verdict : "VerdictUnknown", ...(isTransientState ? { isTransientState } : {}) };
+function classifyAmbiguousPairs(pairs: readonly MemberObjectPair[]): PairVerdict {
+    const results = pairs.map(classifyPair);
+    const verdict = selectStrictestVerdict(results.map((result) => result.verdict)) ?? "VerdictUnknown";
+    const isTransientState = results.some((result) => result.isTransientState === true);
+    return { verdict, ...(isTransientState ? { isTransientState } : {}) };
 }
 
 function classifyPair({ member, object }: MemberObjectPair): PairVerdict {
