@@ -181,11 +181,6 @@ export class TimeoutError extends MkeError {
     readonly retryable = true;
 }
 
-/** Returns a copy of the error with one more sentence of advice. */
-export function withAdvice(error: CommandError | TimeoutError, sentence: string): CommandError | TimeoutError {
-    return error.withAddedAdvice(sentence);
-}
-
 /** Another operation holds the lock, or this operation has lost it. */
 export class LockError extends MkeError {
     readonly retryable = true;

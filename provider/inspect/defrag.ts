@@ -12,7 +12,7 @@ import { ConnectionError, LockError, MkeError, reasonOf } from "../basics/errors
 import { isOutOfSpace, RAISE_QUOTA_ADVICE } from "../basics/etcd-space";
 import { type Log, prefixedLog } from "../basics/log";
 import type { ClusterConnection } from "../cluster/helper";
-import { checkGuards } from "../decide/plans/guards";
+import { refuseIfK0sctlLocked } from "../decide/plans/guards";
 import { isSpaceAlarm } from "../decide/plans/plan-defrag";
 import { toRefusedError } from "../decide/plans/refusal";
 import { isEtcdNearlyFull } from "../decide/state/warnings";
@@ -164,7 +164,7 @@ async function connectMember(
         { dataDir: helperControllerFacts.dataDir, k0sPath: helperControllerFacts.k0sPath },
         deadline,
     );
-    const refusal = checkGuards({ host: facts });
+    const refusal = refuseIfK0sctlLocked(facts);
     if (refusal !== undefined) throw toRefusedError(refusal, host.address);
     if (facts.status.state !== "responding" || facts.status.role !== "controller") return undefined;
     // etcd often has a volume of its own. The probe measures the file system of the directory that it is given.

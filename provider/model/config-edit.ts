@@ -17,7 +17,7 @@ import {
     startsWithPath,
     withField,
 } from "./config-fields";
-import { type RawObject, isObject, objectOrEmpty, parseJsonObject } from "./raw-object";
+import { type RawObject, isObject, objectOrEmpty, parseJsonObject, isStringArray } from "./raw-object";
 
 /** Its value is JSON in base64, so that a search of k0s.yaml finds only the values that are in effect. */
 const RECORD_PATH = annotationPath("pulumi-mke/replaced-values");
@@ -136,7 +136,7 @@ export function readReplacedValues(config: RawObject): ReplacedValues {
 
 function isReplacedValue(value: unknown): value is ReplacedValue {
     const { path } = objectOrEmpty(value);
-    return Array.isArray(path) && path[0] === "spec" && path.every((key) => typeof key === "string");
+    return isStringArray(path) && path[0] === "spec";
 }
 
 export function withReplacedValues(config: RawObject, record: ReplacedValues): RawObject {

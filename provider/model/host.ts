@@ -1,4 +1,4 @@
-import { objectOrEmpty } from "./raw-object";
+import { objectOrEmpty, isStringArray } from "./raw-object";
 import type { ControllerCertificates } from "./certificates";
 import { tryParseMemberId } from "./cluster";
 import { hostnameOverride } from "./flags";
@@ -313,17 +313,7 @@ const OPERATION_KINDS: readonly unknown[] = [
  * attribute unrelated changes to the operation.
  */
 export function isOperationRecord(value: unknown): value is OperationRecord {
-    const {
-        id,
-        kind,
-        owner,
-        target,
-        nodeName = "",
-        baseline,
-        removing,
-        settings = [],
-        origin,
-    } = (value ?? {}) as Partial<Record<keyof OperationRecord, unknown>>;
+    const { id, kind, owner, target, nodeName = "", baseline, removing, settings = [], origin } = objectOrEmpty(value);
     const isMemberId = (entry: unknown): boolean => tryParseMemberId(entry) !== undefined;
     return (
         [id, owner, target, nodeName].every((text) => typeof text === "string") &&
@@ -345,10 +335,8 @@ function isUpgradeOrigin(value: unknown): value is UpgradeOrigin {
 }
 
 function isNodeSettings(value: unknown): value is NodeSettings {
-    const { installFlags, taints, labels = [] } = (value ?? {}) as Partial<NodeSettings>;
-    return [installFlags, taints, labels].every(
-        (list) => Array.isArray(list) && list.every((entry) => typeof entry === "string"),
-    );
+    const { installFlags, taints, labels = [] } = objectOrEmpty(value);
+    return [installFlags, taints, labels].every(isStringArray);
 }
 
 /** The name under which k0s would register the Node: the kubelet's `--hostname-override`, or else the host name. */

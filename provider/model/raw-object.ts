@@ -52,6 +52,10 @@ export function asArray(value: unknown): readonly unknown[] {
     return Array.isArray(value) ? value : [];
 }
 
+export function isStringArray(value: unknown): value is readonly string[] {
+    return Array.isArray(value) && value.every((item) => typeof item === "string");
+}
+
 export function asString(value: unknown): string | undefined {
     return typeof value === "string" ? value : undefined;
 }

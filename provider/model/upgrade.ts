@@ -1,5 +1,5 @@
 /** Which k0s upgrades are supported, and the annotations that record an upgrade in progress. */
-import { objectOrEmpty } from "./raw-object";
+import { isStringArray, parseJsonObject } from "./raw-object";
 import { findEtcdFlagProblem, findEtcdUpgradeStep } from "./etcd-upgrade";
 import type { K0sSource, NodeInputs } from "./inputs";
 import { crossesMinor, isOlder, parseVersion, minorsBehind, VERSION_REQUIRING_JOIN_TOKEN } from "./k0s-version";
@@ -20,16 +20,8 @@ export interface UpgradeRecord {
 
 /** Returns undefined for a malformed record, so that it does not permit mixed versions. */
 export function parseUpgradeRecord(annotations: Readonly<Record<string, string>>): UpgradeRecord | undefined {
-    try {
-        const { owner, versions } = objectOrEmpty(JSON.parse(annotations[CLUSTER_UPGRADE_ANNOTATION] ?? "{}"));
-        const isValid =
-            typeof owner === "string" &&
-            Array.isArray(versions) &&
-            versions.every((version) => typeof version === "string");
-        return isValid ? { owner, versions } : undefined;
-    } catch {
-        return undefined;
-    }
+    const { owner, versions } = parseJsonObject(annotations[CLUSTER_UPGRADE_ANNOTATION]);
+    return typeof owner === "string" && isStringArray(versions) ? { owner, versions } : undefined;
 }
 
 /** The version that the node should run. Undefined unless `upgrade` is "in-place". */

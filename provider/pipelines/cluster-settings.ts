@@ -7,7 +7,7 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { bestEffort } from "../basics/best-effort";
-import { MkeError, RefusedError, reasonOf, withAdvice } from "../basics/errors";
+import { MkeError, RefusedError, reasonOf } from "../basics/errors";
 import { shortList } from "../basics/text";
 import { settleEffects } from "../effects";
 import { compareSettingValues, namesWithEffect, refuseFixedSettings } from "../model/settings/changes";
@@ -179,8 +179,7 @@ async function revertHarmfulSettings(operation: HostOperation, update: UpdateCon
     if (trial.inherited.length > 0 || trial.isUndo) {
         if (trial.isUndo) await bestEffort(settleEffects(operation, "unrecovered"));
         await bestEffort(releaseTurn());
-        return withAdvice(
-            harm,
+        return harm.withAddedAdvice(
             `An earlier change of settings left the cluster like this, so nothing was rolled back. Another controller may still have that change: run ${recoveryCommand(operation.inputs)}. ${waiver}`,
         );
     }
@@ -211,14 +210,13 @@ async function revertHarmfulSettings(operation: HostOperation, update: UpdateCon
         });
     } catch (error) {
         const outcome = `The rollback reached ${shortList(reverted) || "no controller"}, and the cluster has not recovered: ${reasonOf(error)}.`;
-        return withAdvice(harm, `${outcome} Revert the edit and run ${recoveryCommand(operation.inputs)}.`);
+        return harm.withAddedAdvice(`${outcome} Revert the edit and run ${recoveryCommand(operation.inputs)}.`);
     }
     const kept = ((await bestEffort(listProtectedCharts(operation))) ?? [])
         .filter(({ isEmpty }) => isEmpty)
         .map(({ release }) => ` Also after a revert, ${describeKeptRelease(release)}.`);
     if (reconfigure.value?.encryptedRollbackFiles !== undefined) kept.push(` ${ENCRYPTION_STAYS}`);
-    return withAdvice(
-        harm,
+    return harm.withAddedAdvice(
         `The old settings were restored on ${shortList(reverted)}, and the cluster works again.${kept.join("")} Correct or revert the edit. ${waiver}`,
     );
 }

@@ -13,7 +13,7 @@
  * Each `pipeline` returns a list of steps, in which `false` and `undefined` are skipped. `step(f, x)` stands for the
  * call `f(operation, x)`.
  */
-import { CommandError, messageOf, reasonOf, TimeoutError, withAdvice } from "../basics/errors";
+import { CommandError, messageOf, reasonOf, TimeoutError } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
 import { omitUndefined } from "../basics/omit-undefined";
 import { ownershipMarkerOf } from "../decide/state/identity";
@@ -188,11 +188,11 @@ async function rollBack(
     if (phase === "checking" || phase === "confirming") return cause;
     if (plan.rollbackFiles.length === 0 || !mayBeCausedBySettings(cause)) return cause;
     try {
-        return withAdvice(cause, await restoreSettings(operation, plan, phase));
+        return cause.withAddedAdvice(await restoreSettings(operation, plan, phase));
     } catch (error) {
         const reason = messageOf(error);
         operation.log.warn(`the old settings could not be restored: ${reason}`);
-        return withAdvice(cause, `Its old settings could not be restored: ${reason.split("\n", 1).join()}.`);
+        return cause.withAddedAdvice(`Its old settings could not be restored: ${reason.split("\n", 1).join()}.`);
     }
 }
 

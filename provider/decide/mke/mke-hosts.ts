@@ -9,8 +9,15 @@ import type { HostFacts } from "../../model/host";
 import type { PatchOperation } from "../../model/mke";
 import { areFlagsEquivalent } from "../../model/flags";
 import type { NodeInputs, Role } from "../../model/inputs";
-import { addressesOf, haveCommonAddress, intersectAddresses, normalizeAddress } from "../../model/addresses";
+import {
+    addressesOf,
+    haveCommonAddress,
+    intersectAddresses,
+    normalizeAddress,
+    isSameAddress,
+} from "../../model/addresses";
 import { mergeUnitArgs } from "../host/unit-flags";
+import { isStringArray } from "../../model/raw-object";
 
 /** How an add or a removal changes `spec.hosts` of the cluster's MkeConfig object. */
 export type HostsChange =
@@ -170,10 +177,6 @@ function mergeInstallFlags(
     return args === currentFlags ? undefined : args;
 }
 
-function isStringArray(value: unknown): value is readonly string[] {
-    return Array.isArray(value) && value.every((item) => typeof item === "string");
-}
-
 function findOwnEntries(
     hosts: readonly unknown[] | undefined,
     { role, host, peerAddress = host, aliases = [] }: Addresses & Pick<NodeInputs, "role">,
@@ -208,10 +211,6 @@ function findEntriesByAddress(
 
 function indexedEntries(hosts: readonly unknown[]): { entry: HostEntry; index: number }[] {
     return hosts.map((entry, index) => ({ entry: typeof entry === "object" && entry !== null ? entry : {}, index }));
-}
-
-function matchesAddress(value: unknown, host: string): boolean {
-    return typeof value === "string" && normalizeAddress(value) === normalizeAddress(host);
 }
 
 /**
@@ -250,7 +249,7 @@ function newEntry(hosts: readonly unknown[], inputs: HostInputs, keyPath: string
 function bastionKeyPath(hosts: readonly unknown[], host: string): string | undefined {
     const bastions = indexedEntries(hosts).flatMap(({ entry }) => entry.ssh?.bastion ?? []);
     return bastions
-        .filter(({ address }) => matchesAddress(address, host))
+        .filter(({ address }) => typeof address === "string" && isSameAddress(address, host))
         .map(({ keyPath }) => keyPath)
         .find((path) => typeof path === "string");
 }

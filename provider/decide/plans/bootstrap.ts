@@ -17,7 +17,7 @@ import { nodeNameOf, selectPeerAddress } from "../host/names";
 import { ownershipMarkerOf } from "../state/identity";
 import { hasK0sData, k0sUnitOf } from "../state/scenario";
 import { findClonedHosts, refuseFutureJoins, refuseUnsuitableHost } from "./future-joins";
-import { checkGuards } from "./guards";
+import { refuseIfK0sctlLocked } from "./guards";
 import { type Refusal, refuse } from "./refusal";
 import { START_REQUIRES_DATA_WARNING } from "../../model/start-advice";
 
@@ -158,8 +158,8 @@ function bootstrapBlockersOn(host: SurveyedHost): string[] {
         findTicketMarker(host) && `${marker?.owner} has begun a bootstrap on it`,
         hasK0sState(host) ? "it has a k0s service or k0s data" : undefined,
         marker && `it is marked as a node of cluster ${marker.clusterId}`,
-        // Guards are conditions that block every operation, such as k0sctl's lock on the host.
-        checkGuards({ host })?.what,
+        // k0sctl's lock on the host blocks every operation.
+        refuseIfK0sctlLocked(host)?.what,
     ].find((reason) => reason !== undefined);
     return blocker === undefined ? [] : [`${host.address}: ${blocker}`];
 }
@@ -185,7 +185,7 @@ function planBootstrapOnHost(
     if (!peer.ok) return { ...refuse(peer.reason, []), advice: "Correct `privateAddress`." };
     const nodeName = nodeNameOf(host, inputs);
     return (
-        checkGuards({ host }) ?? {
+        refuseIfK0sctlLocked(host) ?? {
             kind: "bootstrap",
             host,
             nodeName,

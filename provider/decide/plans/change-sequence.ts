@@ -38,6 +38,7 @@ export interface PendingWork {
     /** The parts of the configuration that must be applied, such as files or k0s settings. */
     readonly changes: Changes;
     readonly upgrade: Upgrade | undefined;
+    /** Set if the program has reverted an unfinished upgrade. */
     readonly rollback?: Rollback | undefined;
     /** What remains of the `maintenance` input, which runs the user's commands (such as OS patches) and reboots. */
     readonly maintenance: RemainingMaintenance | undefined;

@@ -15,7 +15,7 @@ import { upgradeTarget } from "../../model/upgrade";
 import { preflightFor, preflightProblems } from "../host/preflight";
 import { ownershipMarkerOf } from "../state/identity";
 import { hasK0sState } from "./bootstrap";
-import { checkGuards } from "./guards";
+import { refuseIfK0sctlLocked } from "./guards";
 import { installedVersion, type VersionChange } from "./plan-upgrade";
 
 /**
@@ -63,14 +63,13 @@ export function planUpgradePreparation(
     if (marker?.clusterId !== clusterId || marker.owner !== inputs.owner)
         return { skipped: "the host is not marked as this resource's node" };
     if (marker.operation !== undefined) return { skipped: "the host has an unfinished operation" };
-    // Given only a host, `checkGuards` checks whether k0sctl has locked it.
-    const refusal = checkGuards({ host });
+    const refusal = refuseIfK0sctlLocked(host);
     return refusal === undefined ? { change } : { skipped: refusal.what };
 }
 
 /** True if the host has no k0s service, no k0s data and no marker, and k0sctl has not locked it. */
 export function isUnclaimed(host: HostFacts): boolean {
-    return !hasK0sState(host) && ownershipMarkerOf(host) === undefined && checkGuards({ host }) === undefined;
+    return !hasK0sState(host) && ownershipMarkerOf(host) === undefined && refuseIfK0sctlLocked(host) === undefined;
 }
 
 /** Whether a host that is about to join a cluster of this version should receive k0s before its join. */

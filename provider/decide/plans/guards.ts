@@ -1,6 +1,7 @@
 /**
  * "Guards" are checks that keep pulumi-mke from interfering with other tools. They refuse an operation while k0sctl is
- * working on the host, while another tool is upgrading the cluster, or if versions conflict.
+ * working on the host, while another tool is upgrading the cluster, or if versions conflict. They block every
+ * operation, repairs included (safety.md 22).
  */
 import type { HostFacts } from "../../model/host";
 import type { AutopilotPlanObject } from "../../model/mke";
@@ -8,36 +9,15 @@ import { type VersionFacts, versionConflicts, unfinishedPlans } from "../host/co
 import { refuse, type Refusal } from "./refusal";
 import { START_REQUIRES_DATA_WARNING } from "../../model/start-advice";
 
-/** Each guard reads one of these fields, and passes if that field is absent. */
-export interface GuardFacts {
-    /** The host's observed state. Supplied whenever an operation on a reachable host is planned. */
-    readonly host?: HostFacts | undefined;
-    /** The cluster's versions and unfinished upgrades. */
-    readonly versions?: VersionFacts;
-}
-
-/** Conditions that block every operation, repairs included (safety.md 22). */
-const GUARDS: readonly ((facts: GuardFacts) => Refusal | undefined)[] = [
-    refuseIfK0sctlLocked,
-    refuseConflictingVersions,
-];
-
-export function checkGuards(facts: GuardFacts): Refusal | undefined {
-    return GUARDS.map((guard) => guard(facts)).find((refusal) => refusal !== undefined);
-}
-
 /**
  * k0sctl's lock file expires 30 s after its last renewal (observed.md 10). `shouldRecheck` therefore asks the caller to
  * check again for a while before it fails.
  */
-function refuseIfK0sctlLocked({ host }: GuardFacts): Refusal | undefined {
+export function refuseIfK0sctlLocked(host: HostFacts | undefined): Refusal | undefined {
     const lock = host?.k0sctlLock;
     if (lock === undefined) return undefined;
     return {
-        kind: "refuse",
-        what: `k0sctl is running against this host (${lock.holder})`,
-        evidence: [],
-        topic: "lock-held",
+        ...refuse(`k0sctl is running against this host (${lock.holder})`, [], "lock-held"),
         shouldRecheck: true,
         advice:
             "Wait for k0sctl to finish, or stop it, then run again. Its lock (/run/lock/k0sctl) expires 30 " +
@@ -45,8 +25,11 @@ function refuseIfK0sctlLocked({ host }: GuardFacts): Refusal | undefined {
     };
 }
 
-function refuseConflictingVersions({ versions }: GuardFacts): Refusal | undefined {
-    if (versions === undefined) return undefined;
+/**
+ * Refuses while the controllers' k0s versions conflict, or while another tool is upgrading the cluster (k0s autopilot,
+ * system-upgrade-controller or MKE).
+ */
+export function refuseVersionConflicts(versions: VersionFacts): Refusal | undefined {
     const conflicts = versionConflicts(versions);
     if (conflicts.length === 0) return undefined;
     return {

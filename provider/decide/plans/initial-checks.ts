@@ -13,7 +13,6 @@ import {
 } from "../state/cluster-health";
 import { exemptDeparting } from "../state/departing-nodes";
 import { type Refusal, refuse } from "./refusal";
-import { checkGuards } from "./guards";
 import { isWorker } from "../state/other-nodes";
 
 /** The facts for the checks that precede every operation. */
@@ -24,14 +23,6 @@ export interface InitialCheckFacts extends Pick<
     readonly inputs: Pick<NodeInputs, "owner" | "host" | "role" | "preflight" | "k0s" | "upgrade">;
     /** Identifies the nodes that this run removes, so that the health check can exempt them. */
     readonly departures?: RemovalContext;
-}
-
-/**
- * Refuses any operation, including a repair, while the controllers' k0s versions conflict, or while another tool
- * is upgrading the cluster (k0s autopilot, system-upgrade-controller or MKE).
- */
-export function refuseVersionConflicts(facts: InitialCheckFacts): Refusal | undefined {
-    return checkGuards({ versions: facts });
 }
 
 /**

@@ -5,7 +5,6 @@
  * cluster ID and the owning resource's random `token`. These are compared with the Pulumi state (`StoredController`). A
  * `SkipDeletePlan` ("leave-alone") lets the delete succeed without touching the host.
  */
-import { omitUndefined } from "../../basics/omit-undefined";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { refuseUnconfirmedKubeletRoot, refuseDirectoryMismatch } from "../host/directories";
@@ -23,7 +22,7 @@ import type { SkipDeletePlan, RemovalSituation } from "./plan-types";
 import { LAST_CONTROLLER_ADVICE } from "./quorum";
 import { type Refusal, refuse } from "./refusal";
 import { isHealthy, findNodeOfHost } from "../state/scenario";
-import { checkGuards } from "./guards";
+import { refuseIfK0sctlLocked } from "./guards";
 import { nodesThatCount } from "../state/other-nodes";
 
 export type LastControllerDecision =
@@ -72,7 +71,7 @@ export function isInterruptedClusterDestroy(host: HostFacts, storedController: S
     // The marker must show that this resource began to destroy this cluster, on this machine.
     if (marker?.operation?.endsCluster !== true) return false;
     if (marker.clusterId !== clusterId || marker.token !== token) return false;
-    if (isOtherMachine(host, omitUndefined({ machineId }))) return false;
+    if (isOtherMachine(host, { machineId })) return false;
     // k0s must not be running. `isDaemonLockHeld` detects a k0s process regardless of the state of its service.
     if (isHealthy(host) || host.units.controller?.activeState === "active" || host.isDaemonLockHeld) return false;
     // k0s must also be unable to start from the data on the host. A controller that can start is started instead of
@@ -95,16 +94,12 @@ export function planAfterClusterDestroy(
     { role }: Pick<NodeInputs, "role">,
     { clusterId = "", caFingerprint = "", token, machineId }: Omit<StoredController, "memberId">,
 ): SkipDeletePlan | Refusal | { readonly kind: "reset" } {
-    const { isOwned, why } = checkHostOwnership(
-        host,
-        { token, ...omitUndefined({ machineId }) },
-        { clusterId, caFingerprint },
-    );
+    const { isOwned, why } = checkHostOwnership(host, { token, machineId }, { clusterId, caFingerprint });
     if (!isOwned) return { kind: "leave-alone", why, shouldRecheck: false };
     const refusal =
         refuseOtherCluster(host, { caFingerprint }) ??
         // Refuses if k0sctl holds its lock on the host.
-        checkGuards({ host }) ??
+        refuseIfK0sctlLocked(host) ??
         refuseDirectoryMismatch({ role, host }) ??
         refuseUnconfirmedKubeletRoot(host);
     return refusal ?? { kind: "reset" };

@@ -9,18 +9,15 @@ import type { NodeInputs } from "../../model/inputs";
 import { describeCustomEtcdDir } from "../host/directories";
 import { isOtherMachine, ownershipMarkerOf, identifyHostCluster } from "../state/identity";
 import { type Refusal, refuse } from "./refusal";
-import { checkGuards } from "./guards";
+import { refuseIfK0sctlLocked } from "./guards";
 import { MISSING_ETCD_DATA_ADVICE, START_REQUIRES_DATA_WARNING } from "../../model/start-advice";
+import type { ObservedOutputs } from "../../model/outputs";
 
 /** The controller and its cluster, as recorded in the state. */
-export interface StoredController {
-    /** The node's random ID. The provider also writes it to the "ownership marker", a file on the host. */
-    readonly token: string;
-    readonly machineId?: string | undefined;
-    readonly memberId?: string | undefined;
-    readonly clusterId?: string | undefined;
-    readonly caFingerprint?: string | undefined;
-}
+export type StoredController = Pick<
+    ObservedOutputs,
+    "token" | "machineId" | "memberId" | "clusterId" | "caFingerprint"
+>;
 
 /** `wait`: the service is started, but does not respond yet. */
 export type LoneStartPlan = { readonly kind: "start" | "wait" };
@@ -29,7 +26,7 @@ export type LoneStartPlan = { readonly kind: "start" | "wait" };
  * Allows the start only if the host's machine ID, ownership marker, CA and etcd member ID all match the Pulumi state.
  */
 export function planLoneStart(host: HostFacts, stored: StoredController): LoneStartPlan | Refusal {
-    const guardRefusal = checkGuards({ host });
+    const guardRefusal = refuseIfK0sctlLocked(host);
     if (guardRefusal !== undefined) return guardRefusal;
     const isActive = host.units.controller?.activeState === "active";
     const reason = findStartBlocker(host, stored);
@@ -66,7 +63,7 @@ function refuseWithoutQuorum(reason: string): Refusal {
 function findStartBlocker(host: HostFacts, stored: StoredController): string | undefined {
     const { caFingerprint = "", clusterId, token, memberId } = stored;
     const marker = ownershipMarkerOf(host);
-    if (isOtherMachine(host, stored.machineId === undefined ? {} : { machineId: stored.machineId })) {
+    if (isOtherMachine(host, stored)) {
         return `its machine ID (${host.machineId}) differs from the one in state`;
     }
     if (marker?.token !== token || marker.clusterId !== clusterId)

@@ -39,12 +39,8 @@ import { isForeignClusterScenario, type ScenarioReport, classifyHostScenario } f
 export function refuseWrongHost(
     situation: Pick<ReachableSituation, "role" | "host" | "cluster" | "targetEtcd">,
 ): Refusal | undefined {
-    const roleCheck = checkRole(situation.role, situation.host, situation.cluster);
-    if (!roleCheck.ok)
-        return {
-            ...refuse(roleCheck.why, roleCheck.evidence, "wrong-role"),
-            ...omitUndefined({ advice: roleCheck.advice }),
-        };
+    const roleRefusal = checkRole(situation.role, situation.host, situation.cluster);
+    if (roleRefusal !== undefined) return roleRefusal;
     // A host with another cluster's CA needs no further check here, because planning always refuses that host later.
     const isForeign = identifyHostCluster(situation.host, situation.cluster.helperController) === "other-cluster";
     return isForeign ? undefined : (refuseDirectoryMismatch(situation) ?? refuseSecondCluster(situation));

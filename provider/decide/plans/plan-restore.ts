@@ -16,7 +16,7 @@ import { nodeNameOf, selectPeerAddress } from "../host/names";
 import { ownershipMarkerOf, identifyHostCluster } from "../state/identity";
 import { hasK0sState } from "./bootstrap";
 import { refuseUnsuitableHost } from "./future-joins";
-import { checkGuards } from "./guards";
+import { refuseIfK0sctlLocked } from "./guards";
 import { type Refusal, refuse } from "./refusal";
 import {
     encryptionKeyWarnings,
@@ -94,7 +94,7 @@ export function planRestore(situation: RestoreSituation): RestorePlan | Refusal 
 
 /** Refuses if k0sctl has locked any of the hosts. */
 function refuseLockedHosts({ target, others }: RestoreSituation): Refusal | undefined {
-    return [target, ...others].map(({ host }) => checkGuards({ host })).find((refusal) => refusal !== undefined);
+    return [target, ...others].map(({ host }) => refuseIfK0sctlLocked(host)).find((refusal) => refusal !== undefined);
 }
 
 /** The addresses of each lost controller, and of each unreachable worker that the user has named with `--gone`. */

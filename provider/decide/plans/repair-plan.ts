@@ -4,13 +4,11 @@ import type { RawObject } from "../../model/raw-object";
 import type { ApiAddresses } from "../settings/workers";
 import type { RepairAction } from "../tables/repair-actions";
 import { omitUndefined } from "../../basics/omit-undefined";
-import type { ClusterFacts } from "../../model/cluster";
 import { type Drift, otherDrift } from "../../model/drift";
-import type { HostFacts, OperationRecord } from "../../model/host";
-import type { NodeInputs, Role } from "../../model/inputs";
+import type { NodeInputs } from "../../model/inputs";
 import type { Verdict } from "../tables/verdicts";
 import type { KnownNode } from "../../model/outputs";
-import type { UnresponsiveEtcd, TargetEtcd } from "./plan-types";
+import type { ReachableSituation } from "./plan-types";
 import type { Refusal } from "./refusal";
 import type { ApiAccess } from "./stranded-workers";
 import type { Topic } from "../../basics/topics";
@@ -63,12 +61,7 @@ export interface StaleApiServer extends HostPort {
  * Node's annotations. A difference in `taints`, `installFlags`, `environment` or `files` counts as drift only if the
  * setting is recorded as applied.
  */
-export interface RepairSituation {
-    readonly role: Role;
-    readonly host: HostFacts;
-    readonly cluster: ClusterFacts;
-    readonly nodeName: string;
-    readonly peerAddress: string;
+export interface RepairSituation extends Omit<ReachableSituation, "inputs" | "isNew" | "externalAddress"> {
     /** The node's outputs in the Pulumi state. */
     readonly state: KnownNode;
     /** The name that this resource records as the node's owner. */
@@ -83,18 +76,12 @@ export interface RepairSituation {
     readonly k0sConfig?: RawObject;
     readonly environment: NodeInputs["environment"];
     readonly files: NodeInputs["files"];
-    /** The result of querying the etcd on this node's host. Undefined if etcd does not run there. */
-    readonly targetEtcd?: TargetEtcd | UnresponsiveEtcd | undefined;
     /** How the cluster's workers reach the API. */
     readonly apiAccess: NonNullable<ApiAccess["apiAccess"]>;
     readonly apiAddresses?: ApiAddresses | undefined;
     readonly defaults?: "v1";
     /** Peer addresses of the controllers that this run is going to remove. */
     readonly departingAddresses?: readonly string[];
-    /**
-     * The node's interrupted operation, as recorded on the Lease that serves as the operation's lock (safety.md 11).
-     */
-    readonly record?: OperationRecord | undefined;
     readonly effects?: readonly OpenEffect[];
 }
 

@@ -13,7 +13,6 @@
  * A declared node's `progress` is "declared" until Pulumi calls `check` for it. It is then "pending" until the node is
  * known to be in the cluster, and "joined" afterwards.
  */
-import { omitUndefined } from "../../basics/omit-undefined";
 import { shortList } from "../../basics/text";
 import { haveCommonAddress } from "../../model/addresses";
 import { type Cascade, describeShortfall, ONE_MACHINE_PER_RUN_ADVICE } from "../../model/cascade";
@@ -53,10 +52,7 @@ export function checkRunGuards(
     const isNodeServing = isServing(context.node, cluster);
     // A reachable host is affected unless its address now leads to a different machine. An unreachable host is affected
     // if its node is still serving.
-    const affectsMachine =
-        host === undefined
-            ? isNodeServing
-            : !isOtherMachine(host, omitUndefined({ machineId: context.node.machineId }));
+    const affectsMachine = host === undefined ? isNodeServing : !isOtherMachine(host, context.node);
     return (
         refuseUnregistered(context) ??
         (affectsMachine ? refuseListedHost(context) : undefined) ??

@@ -8,7 +8,7 @@ import { isIP } from "node:net";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { Role } from "../../model/inputs";
-import { controllerAddresses, normalizeAddress, haveCommonAddress } from "../../model/addresses";
+import { controllerAddresses, normalizeAddress, haveCommonAddress, serverOfUrl } from "../../model/addresses";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { API_SERVER_ANNOTATION } from "../host/names";
 import { isWorker, nodesThatCount } from "../state/other-nodes";
@@ -105,7 +105,7 @@ interface ApiClientNode extends Pick<ApiAccess, "apiAccess"> {
  */
 export function usesRemovedController({ role, host, cluster, apiAccess = "controllers" }: ApiClientNode): boolean {
     if (role !== "worker" || apiAccess !== "controllers") return false;
-    const server = serverHost(host.apiServer);
+    const server = serverOfUrl(host.apiServer)?.host;
     if (server === undefined || isIP(server) === 0 || isLoopback(server)) return false;
     // `helperController` is the controller through which the cluster was read.
     const { helperController, members, controlNodes, nodes } = cluster;
@@ -150,7 +150,7 @@ function describeApiDependency(
     const probedServer = workerServers[name];
     const external = externalAddress === undefined ? undefined : normalizeAddress(externalAddress);
     // Prefer the URL that was read on the worker's host, then the Node's annotation, then the external address.
-    const server = serverHost(probedServer?.url ?? annotations[API_SERVER_ANNOTATION]) ?? external;
+    const server = serverOfUrl(probedServer?.url ?? annotations[API_SERVER_ANNOTATION])?.host ?? external;
     if (server === undefined && apiAccess === "controllers")
         return [`it is not known which API server worker ${name} uses`];
     if (server === undefined || isLoopback(server)) return describeStaleBalancer(name, cluster, leavingAddresses);
@@ -173,22 +173,12 @@ function describeApiDependency(
 
 /** The host names among API server URLs, each with its port. IP addresses and loopback need no lookup. */
 export function apiServerNamesToResolve(urls: readonly (string | undefined)[]): Map<string, number> {
-    const portsByName = new Map<string, number>();
-    for (const url of urls) {
-        if (url === undefined) continue;
-        const host = serverHost(url);
-        const isHostName = host !== undefined && isIP(host) === 0 && !isLoopback(host);
-        if (isHostName) portsByName.set(host, Number(new URL(url).port || 443));
-    }
-    return portsByName;
+    const servers = urls.flatMap((url) => serverOfUrl(url) ?? []);
+    const namedServers = servers.filter(({ host }) => isIP(host) === 0 && !isLoopback(host));
+    return new Map(namedServers.map(({ host, port }) => [host, port]));
 }
 
 /** A loopback server is the node-local load balancer. */
 export function isLoopback(server: string): boolean {
     return server === "localhost" || server === "::1" || /^127\.\d+\.\d+\.\d+$/.test(server);
-}
-
-function serverHost(url: string | undefined): string | undefined {
-    if (url === undefined || !URL.canParse(url)) return undefined;
-    return normalizeAddress(new URL(url).hostname);
 }

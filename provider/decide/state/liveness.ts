@@ -1,6 +1,5 @@
 import type { ClusterFacts, Member, NodeObject } from "../../model/cluster";
 import { DEAD_AFTER_MS } from "../../model/heartbeats";
-import { findNodeByName } from "../../model/node-lookup";
 
 /** A kubelet renews its Lease every 10 s. After two missed renewals it is no longer known to be alive. */
 const HEARTBEAT_MAX_AGE_MS = 20_000;
@@ -38,23 +37,6 @@ export function assessLiveness({ node, member }: NodeAndMember, cluster: Heartbe
         };
     }
     return { livenessState: "dead", why: "it has no running kubelet and no healthy etcd member" };
-}
-
-/** A node as recorded in the state. */
-interface StoredMachine {
-    readonly nodeName: string | undefined;
-    readonly machineId?: string | undefined;
-    readonly member: Member | undefined;
-}
-
-/** The liveness of the machine in state. Ignores a Node of the same name on another machine. */
-export function livenessOfStoredMachine(
-    { nodeName, machineId, member }: StoredMachine,
-    cluster: HeartbeatFacts & Pick<ClusterFacts, "nodes">,
-): NodeLiveness {
-    const node = findNodeByName(cluster.nodes, nodeName);
-    const isSameMachine = ["", machineId].includes(node?.machineId);
-    return assessLiveness({ node: isSameMachine ? node : undefined, member }, cluster);
 }
 
 type HeartbeatFacts = Pick<ClusterFacts, "heartbeats" | "checkedHeartbeats" | "now">;

@@ -8,7 +8,7 @@
  */
 import { omitUndefined } from "../../basics/omit-undefined";
 import { matchesAnyOf } from "../../model/addresses";
-import { type RawObject, objectOrEmpty } from "../../model/raw-object";
+import { type RawObject, parseJsonObject } from "../../model/raw-object";
 import { type ClusterFacts, type EtcdMemberObject, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
 import { type DepartingNode, parseLifecycle } from "../../model/intent";
@@ -116,12 +116,8 @@ function toRecordedController(
  * ID is ignored.
  */
 function parseResourceAnnotation({ annotations }: EtcdMemberObject, memberId: string): RawObject {
-    try {
-        const record = objectOrEmpty(JSON.parse(annotations[RESOURCE_ANNOTATION] ?? "{}"));
-        return record["memberId"] === memberId ? record : {};
-    } catch {
-        return {};
-    }
+    const record = parseJsonObject(annotations[RESOURCE_ANNOTATION]);
+    return record["memberId"] === memberId ? record : {};
 }
 
 function ownerOf({ annotations }: NodeObject): string | undefined {

@@ -1,6 +1,6 @@
 import { otherDrift } from "../../model/drift";
 import { nodeKindOf } from "../../model/inputs";
-import { type NodeLiveness, livenessOfStoredMachine, LIVENESS_RECHECK_SECONDS } from "./liveness";
+import { type NodeLiveness, LIVENESS_RECHECK_SECONDS, assessLiveness } from "./liveness";
 import { ownershipMarkerOf } from "./identity";
 import { interruptedMembershipChange, verdictOf } from "../plans/plan-common";
 import {
@@ -13,6 +13,7 @@ import {
 } from "../plans/repair-plan";
 import { repairRowFor } from "../tables/repair-table";
 import { classifyHostScenario } from "./scenario";
+import { findNodeAndMember } from "./dead-nodes";
 
 const MACHINE_ID_DRIFT = "the host's machine ID differs from the one in state";
 
@@ -49,7 +50,8 @@ export function planReplacedMachineRepair(
     // machine.
     const verdict = verdictOf({ ...situation, host: undefined });
     const member = situation.role === "worker" ? undefined : verdict.member;
-    const oldNodeLiveness = livenessOfStoredMachine({ nodeName, machineId: state.machineId, member }, cluster);
+    const { node } = findNodeAndMember({ ...state, nodeName }, cluster);
+    const oldNodeLiveness = assessLiveness({ node, member }, cluster);
     if (oldNodeLiveness.livenessState !== "dead") return refuseWhileAlive(oldNodeLiveness);
     // Look up the repair for a blank host (scenario 1) with that verdict.
     const row = repairRowFor(1, verdict.verdict, nodeKindOf(situation.role));

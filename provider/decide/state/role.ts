@@ -4,16 +4,7 @@ import type { NodeKind, Role } from "../../model/inputs";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { describeMember } from "./cluster-health";
-
-export type RoleCheckResult =
-    | { readonly ok: true }
-    | {
-          readonly ok: false;
-          readonly why: string;
-          readonly evidence: readonly string[];
-          /** Names the resource class and role that match the host, if any. */
-          readonly advice?: string;
-      };
+import { refuse, type Refusal } from "../plans/refusal";
 
 /**
  * Compares the host's role with the resource's, before any other check (safety.md 3). Treating a controller as a worker
@@ -23,14 +14,12 @@ export function checkRole(
     declaredRole: Role,
     host: HostFacts,
     cluster: Pick<ClusterFacts, "members">,
-): RoleCheckResult {
+): Refusal | undefined {
     const evidence = declaredRole === "worker" ? controllerEvidence(host, cluster) : workerEvidence(host, declaredRole);
-    if (evidence.length === 0) return { ok: true };
+    if (evidence.length === 0) return undefined;
     const advice = roleMismatchAdvice(declaredRole, host);
     return {
-        ok: false,
-        why: `the resource is a ${declaredRole}, the host is not`,
-        evidence,
+        ...refuse(`the resource is a ${declaredRole}, the host is not`, evidence, "wrong-role"),
         ...omitUndefined({ advice }),
     };
 }

@@ -19,11 +19,11 @@ import {
     PROBE_POD_NAME,
     REQUIRED_DAEMON_SETS,
     type SystemPod,
-    tolerates,
 } from "../../model/system-pods";
 import { EVICT_TAINT_ANNOTATION } from "../host/names";
 import { taintId } from "../host/taints";
 import { failingChecks, isConditionTaint } from "./health";
+import { areTaintsTolerated } from "../workloads/volumes";
 
 /**
  * How many milliseconds a restarted container must run to count as stable. Being Ready is not enough, because a
@@ -115,16 +115,10 @@ export function hasComponentFailed(pods: readonly SystemPod[], component: string
     return pods.some((pod) => pod.component === component && (pod.fault ?? pod.restartedAt) !== undefined);
 }
 
-export function shouldRunOnNode(
-    { nodeSelectorTerms, tolerations }: DaemonSet,
-    { labels, taints }: NodeObject,
-): boolean {
-    const isTolerated = (taint: NodeTaint): boolean =>
-        taint.effect === "PreferNoSchedule" ||
-        // Kubernetes adds tolerations for these to the pods of every DaemonSet.
-        taint.key.startsWith("node.kubernetes.io/") ||
-        tolerates(tolerations, taint);
-    return nodeSelectorTerms.some((term) => matchesSelector(labels, term)) && taints.every(isTolerated);
+export function shouldRunOnNode(daemonSet: DaemonSet, node: NodeObject): boolean {
+    const isSelected = daemonSet.nodeSelectorTerms.some((term) => matchesSelector(node.labels, term));
+    // Kubernetes adds tolerations for the `node.kubernetes.io/` taints to the pods of every DaemonSet.
+    return isSelected && areTaintsTolerated(node, daemonSet);
 }
 
 /**

@@ -103,6 +103,19 @@ const CLEAN_HOST_ROWS: Readonly<Record<VerdictGroup, Row>> = {
     fail: BOTH_FAIL,
 };
 
+/** The controller rows that scenarios 2 and 3 share. */
+const LEAVING_NODE_ROWS = {
+    leaveRequested: removeOnlyRow(
+        "skip etcd removal, wait for member to leave etcd, happy path",
+        removeRunningNode(WAIT_LEFT),
+    ),
+    leftNotUpdated: removeOnlyRow(
+        "skip etcd removal, wait for CR to reach Joined=False, remove CR, happy path",
+        removeRunningNode(WAIT_JOINED_FALSE),
+    ),
+    leftNeedsCleanup: removeOnlyRow("skip etcd removal, cleanup CR, happy path", removeRunningNode(DELETE_OBJECT)),
+};
+
 /**
  * The decision table for adding and removing nodes, transcribed from the "Node Lifecycle Scenario Matrix" in MKE 4's
  * "Node scenarios" document. A test compares it with the published table.
@@ -124,18 +137,7 @@ export const MATRIX: Readonly<Record<Scenario, ScenarioRows>> = {
         controller: {
             clean: removeOnlyRow("skip etcd removal, happy path", removeRunningNode(NO_ETCD)),
             healthy: ["report; register in MKEConfig only", ADOPT, "happy path", removeRunningNode(LEAVE)],
-            leaveRequested: removeOnlyRow(
-                "skip etcd removal, wait for member to leave etcd, happy path",
-                removeRunningNode(WAIT_LEFT),
-            ),
-            leftNotUpdated: removeOnlyRow(
-                "skip etcd removal, wait for CR to reach Joined=False, remove CR, happy path",
-                removeRunningNode(WAIT_JOINED_FALSE),
-            ),
-            leftNeedsCleanup: removeOnlyRow(
-                "skip etcd removal, cleanup CR, happy path",
-                removeRunningNode(DELETE_OBJECT),
-            ),
+            ...LEAVING_NODE_ROWS,
             fail: BOTH_FAIL,
         },
     },
@@ -150,18 +152,7 @@ export const MATRIX: Readonly<Record<Scenario, ScenarioRows>> = {
                 "happy path",
                 removeRunningNode(LEAVE),
             ],
-            leaveRequested: removeOnlyRow(
-                "skip etcd removal, wait for member to leave etcd, happy path",
-                removeRunningNode(WAIT_LEFT),
-            ),
-            leftNotUpdated: removeOnlyRow(
-                "skip etcd removal, wait for CR to reach Joined=False, remove CR, happy path",
-                removeRunningNode(WAIT_JOINED_FALSE),
-            ),
-            leftNeedsCleanup: removeOnlyRow(
-                "skip etcd removal, cleanup CR, happy path",
-                removeRunningNode(DELETE_OBJECT),
-            ),
+            ...LEAVING_NODE_ROWS,
             fail: BOTH_FAIL,
         },
     },

@@ -11,7 +11,7 @@ import type { NodeInputs } from "../../model/inputs";
 import type { DepartingNode } from "../../model/intent";
 import type { RemovalContext } from "../../model/manifest";
 import type { KnownNode } from "../../model/outputs";
-import { checkGuards } from "../plans/guards";
+import { refuseIfK0sctlLocked } from "../plans/guards";
 import { hasInterruptedOperation } from "../plans/plan-common";
 import type { RemovalSituation, TargetEtcd, UnresponsiveEtcd } from "../plans/plan-types";
 import {
@@ -116,7 +116,7 @@ export interface Plan {
  * refusal gets the flag `begun`, so that its error message does not imply that the node is untouched.
  */
 export function decideWithGuards<P extends Plan>(facts: Facts, decide: (facts: Facts) => P | Refusal): P | Refusal {
-    const plan = checkGuards(facts) ?? decide(facts);
+    const plan = refuseIfK0sctlLocked(facts.host) ?? decide(facts);
     return isRefusal(plan) && hasPartialChanges(facts) ? { ...plan, begun: true } : plan;
 }
 

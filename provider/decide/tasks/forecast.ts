@@ -11,7 +11,8 @@ import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts, HostMarker } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
 import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
-import { type InitialCheckFacts, refuseVersionConflicts } from "../plans/initial-checks";
+import { refuseVersionConflicts } from "../plans/guards";
+import type { InitialCheckFacts } from "../plans/initial-checks";
 import { hasUpgradeOrMaintenance } from "../plans/plan-node-update";
 import type { ReplacementContext } from "../plans/predecessors";
 import { isRefusal, type Refusal } from "../plans/refusal";
@@ -119,7 +120,7 @@ function factsAsSeenByOwner(facts: Facts, token: string): Pick<OwnerForecast, "f
  */
 export function applyInitialChecks(
     { create, existingNodePlans, shouldRecheck }: Forecast,
-    checkFacts: InitialCheckFacts & Pick<Facts, "inputs">,
+    checkFacts: InitialCheckFacts,
 ): Forecast {
     return {
         shouldRecheck,
@@ -131,14 +132,12 @@ export function applyInitialChecks(
     };
 }
 
-type CheckFacts = InitialCheckFacts & Pick<Facts, "inputs">;
-
-function checkAddPlan(plan: AddPlanWithHost | Refusal, checkFacts: CheckFacts): AddPlanWithHost | Refusal {
+function checkAddPlan(plan: AddPlanWithHost | Refusal, checkFacts: InitialCheckFacts): AddPlanWithHost | Refusal {
     if (isRefusal(plan) || isJoin(plan)) return plan;
     return refuseVersionConflicts(checkFacts) ?? plan;
 }
 
-function checkUpdatePlan(plan: OwnerForecast["update"], checkFacts: CheckFacts): OwnerForecast["update"] {
+function checkUpdatePlan(plan: OwnerForecast["update"], checkFacts: InitialCheckFacts): OwnerForecast["update"] {
     if (isRefusal(plan) || plan.kind === "add") return checkAddPlan(plan, checkFacts);
     if (plan.kind !== "update-in-place" || hasUpgradeOrMaintenance(plan))
         return refuseVersionConflicts(checkFacts) ?? plan;

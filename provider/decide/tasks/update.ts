@@ -12,24 +12,24 @@ import type { HostFacts } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/intent";
 import { upgradeTarget } from "../../model/upgrade";
-import { nodeNameOf, selectPeerAddress } from "../host/names";
+import { nodeNameOf } from "../host/names";
 import { findPendingJoinBlocker } from "../plans/pending-joins";
 import type { RemovePlan } from "../plans/plan";
-import { planRollback, type Rollback } from "../plans/plan-rollback";
+import { planRollback } from "../plans/plan-rollback";
 import { hasUpgradeOrMaintenance, planTurn, type TurnPlan } from "../plans/plan-node-update";
 import type { ReplacementContext } from "../plans/predecessors";
 import { planRebuild } from "../plans/rebuild";
 import { isRefusal, type Refusal, refuse } from "../plans/refusal";
 import { planNodeRepair } from "../plans/repair";
 import type { Repair } from "../plans/repair-plan";
-import { causesDisruption, withoutRepairs } from "../plans/change-sequence";
+import { causesDisruption, withoutRepairs, type PendingWork } from "../plans/change-sequence";
 import type { RolloutSituation } from "../plans/rollout-blockers";
 import { LIVENESS_RECHECK_SECONDS } from "../state/liveness";
 import { departingControllers, exemptDeparting } from "../state/departing-nodes";
 import { isOtherMachine } from "../state/identity";
 import { mayReclaim } from "../state/moved-node";
 import { refuseUnreachableHost } from "./add";
-import { type Changes, computeChanges, type InputChanges } from "./changes";
+import { computeChanges, type InputChanges } from "./changes";
 import {
     type Facts,
     toMatrixSituation,
@@ -39,15 +39,12 @@ import {
     decideWithoutDeadNodes,
 } from "./facts";
 import { type RemovalDecision, refuseIfRemovingHelper } from "./remove";
+import { addressOfNode } from "../plans/future-joins";
 
 /**
  * An in-place update. `TurnPlan` describes the node's part (its "turn") in a rolling restart, upgrade or maintenance.
  */
-export interface NodeUpdate extends TurnPlan {
-    readonly repair: Repair;
-    readonly changes: Changes;
-    /** Set if the program has reverted an unfinished upgrade. */
-    readonly rollback?: Rollback | undefined;
+export interface NodeUpdate extends TurnPlan, PendingWork {
     /** The update is blocked only until another controller has joined. */
     readonly awaitsControllerJoin?: true;
 }
@@ -210,11 +207,7 @@ export function decideRebuild(facts: Facts): RemovalDecision {
     return decideWithGuards(facts, ({ host, inputs, state }) => {
         if (host === undefined) return refuseUnreachableHost(facts);
         // A new machine may have another name and another address than the old one.
-        const peerLookup = selectPeerAddress(host, inputs);
-        const newIdentity = {
-            nodeName: nodeNameOf(host, inputs),
-            peerAddress: peerLookup.ok ? peerLookup.address : host.address,
-        };
+        const newIdentity = { nodeName: nodeNameOf(host, inputs), peerAddress: addressOfNode({ host, inputs }) };
         const situation = { ...toMatrixSituation(facts), host };
         const rejoinsAs = isOtherMachine(host, state) ? newIdentity : facts;
         const removal = planRebuild(situation, rejoinsAs);

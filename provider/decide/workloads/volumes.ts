@@ -144,7 +144,7 @@ export function isServedElsewhere(volume: StrandedVolume, pod: WorkloadPod | und
 }
 
 /** Ignores `node.kubernetes.io/` taints, which Kubernetes removes automatically. */
-export function areTaintsTolerated({ taints }: NodePlacement, pod: WorkloadPod | undefined): boolean {
+export function areTaintsTolerated({ taints }: NodePlacement, pod?: Pick<WorkloadPod, "tolerations">): boolean {
     const lastingTaints = taints.filter(
         ({ key, effect }) => effect !== "PreferNoSchedule" && !key.startsWith("node.kubernetes.io/"),
     );

@@ -18,7 +18,7 @@ import { readCachedCluster } from "../../cluster/snapshot-cache";
 import { addressOfExistingNode } from "../../decide/host/known-address";
 import { nodeNameOf, type selectPeerAddress } from "../../decide/host/names";
 import type { TargetEtcd, UnresponsiveEtcd } from "../../decide/plans/plan-types";
-import { livenessOfStoredMachine } from "../../decide/state/liveness";
+import { assessLiveness } from "../../decide/state/liveness";
 import { findNodeAndMember } from "../../decide/state/dead-nodes";
 import { isOtherMachine } from "../../decide/state/identity";
 import type { Facts, Situation } from "../../decide/tasks/facts";
@@ -255,9 +255,7 @@ async function shouldAcceptNewHostKey(
     const { inputs, state } = session;
     if (inputs.connection.hostKey !== undefined) return false;
     // Find the etcd member by ID, because an interrupted rebuild may have given its address to another member.
-    const { member } = findNodeAndMember(state, cluster);
-    const storedMachine = { nodeName: state.nodeName, machineId: state.machineId, member };
-    if (livenessOfStoredMachine(storedMachine, cluster).livenessState === "dead") return true;
+    if (assessLiveness(findNodeAndMember(state, cluster), cluster).livenessState === "dead") return true;
     if (action !== "remove") return false;
     // Connect without the stored host key, only to find out which machine has the address.
     const unpinnedHost = openHost(inputs.host, inputs.connection);

@@ -2,7 +2,7 @@ import { plannedInstallOf } from "../../decide/host/component-versions";
 import type { Operation } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
-import { checkGuards } from "../../decide/plans/guards";
+import { refuseVersionConflicts } from "../../decide/plans/guards";
 import { toRefusedError } from "../../decide/plans/refusal";
 
 /** Runs before k0s is installed, and reports the version to install. */
@@ -43,7 +43,7 @@ async function compareVersions(
         mkeConfig,
         ...(willInstall && { plannedInstall: install }),
     };
-    const refusal = checkGuards({ versions });
+    const refusal = refuseVersionConflicts(versions);
     if (refusal === undefined) return willInstall ? install.version : "alike";
     const begun = operation.wasAlreadyChanged;
     throw toRefusedError({ ...refusal, stage: "comparing versions", evidence: [], begun }, inputs.host);

@@ -46,8 +46,8 @@ describe("role check", () => {
     for (const [role, what, host, ok] of cases) {
         it(`${ok ? "accepts" : "refuses"} ${what} as ${role}`, () => {
             const verdict = checkRole(role, host, cluster());
-            assert.equal(verdict.ok, ok);
-            if (!verdict.ok) assert.ok(verdict.evidence.length > 0);
+            assert.equal(verdict === undefined, ok);
+            if (verdict !== undefined) assert.ok(verdict.evidence.length > 0);
         });
     }
 
@@ -80,7 +80,7 @@ describe("role check", () => {
     for (const [role, what, host, advice] of advised) {
         it(`names what to use for ${what} as ${role}${advice === undefined ? ": nothing" : ""}`, () => {
             const verdict = checkRole(role, host, cluster());
-            assert.ok(!verdict.ok);
+            assert.ok(verdict !== undefined);
             if (advice === undefined) assert.equal(verdict.advice, undefined);
             else assert.match(verdict.advice ?? "", advice);
         });
@@ -89,8 +89,10 @@ describe("role check", () => {
     it("names the member with address and ID", () => {
         const verdict = checkRole("worker", blankHost("c3"), { members: [member("c3", { name: "" })] });
         assert.deepEqual(verdict, {
-            ok: false,
-            why: "the resource is a worker, the host is not",
+            kind: "refuse",
+            topic: "wrong-role",
+            shouldRecheck: false,
+            what: "the resource is a worker, the host is not",
             evidence: ["etcd lists member <unnamed> at 10.0.0.3 (f03)"],
         });
     });
