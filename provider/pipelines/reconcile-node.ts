@@ -19,7 +19,7 @@ import { takeBaseline } from "../stages/health/baseline";
 import { markAdopted } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import type { HostOperation } from "../stages/operation";
-import { startService } from "../stages/service/install-service";
+import { enableAfterRemoval, startService } from "../stages/service/install-service";
 import { restartToRegisterNode, waitForService } from "../stages/service/wait-for-service";
 import { registerWithMke } from "./mke";
 import { pipeline, step } from "./pipeline";
@@ -66,6 +66,7 @@ export const repairNode = pipeline((_: HostOperation, action: RepairAction) => [
  * was probed. That server is omitted if `mayHaveRestarted`, because a restarted kubelet may use another server.
  */
 export const registerExistingNode = pipeline((operation: HostOperation, mayHaveRestarted: boolean) => [
+    enableAfterRemoval,
     step(markAdopted, mayHaveRestarted ? undefined : operation.hostFacts.apiServer),
     step(registerWithMke, { membershipChanged: isInterruptedJoin(operation) }),
 ]);
