@@ -234,16 +234,19 @@ export async function checkCreateAfterReset(
     );
 }
 
-export function describeAdd({ steps, undo }: AddPlanWithHost, nodeName: string): string {
+export function describeAdd({ steps, undo, resumedOperation }: AddPlanWithHost, nodeName: string): string {
+    const cleanUp =
+        resumedOperation?.kind === "remove" ? "erases the half-removed node" : "rolls back an interrupted join";
     switch (steps.kind) {
         case "join":
-            return `${undo === undefined ? "" : "rolls back an interrupted join, then "}joins the cluster as ${nodeName}`;
+            return `${undo === undefined ? "" : `${cleanUp}, then `}joins the cluster as ${nodeName}`;
         case "adopt":
             return `adopts the running node ${nodeName}`;
         case "wait-ready":
             return `adopts the node ${nodeName} once it is ready`;
+        case "start":
         case "restart":
-            return `adopts the node ${nodeName} and restarts k0s`;
+            return `adopts the node ${nodeName} and ${steps.kind}s k0s`;
         case "continue-controller":
         case "continue-worker":
             return `completes the interrupted join of ${nodeName}`;

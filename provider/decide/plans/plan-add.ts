@@ -24,6 +24,7 @@ import { refuseForeignContent } from "../host/directories";
 import { checkHostOwnership, ownershipMarkerOf, determineOwnership } from "../state/identity";
 import { refuseMovedController } from "../state/moved-controller";
 import { type AddSteps, lookUpMatrixCell } from "../tables/matrix";
+import { repairRowFor } from "../tables/repair-table";
 import {
     toMemberAddition,
     ownershipAnnotationsOf,
@@ -47,6 +48,9 @@ import { hasK0sData, isForeignClusterScenario, isExactNodeOf, findNodeOfHost, k0
 import { isEtcdUnresponsive } from "../state/unresponsive-etcd";
 import { usesRemovedController } from "./stranded-workers";
 import { isOwnMember } from "../state/member-ownership";
+
+const FINISH_REMOVAL_ADVICE =
+    "This node's removal was interrupted. To finish it, run `pulumi up` with the program that dropped this host. The host can then join again.";
 
 /**
  * Plans a join or an adoption, or refuses it. Changes nothing. Wrong roles and separate etcd clusters are refused
@@ -100,7 +104,8 @@ function chooseOutline(situation: ReachableSituation, classification: NodeClassi
         return continueJoinIfInterrupted(situation, classification, cell.action.steps, recordToResume);
     }
     const resumed = record === undefined ? undefined : planResumption(situation, classification, record);
-    return resumed ?? refusalForMatrixCell(cell, classification);
+    const advice = record?.kind === "remove" ? FINISH_REMOVAL_ADVICE : undefined;
+    return resumed ?? { ...refusalForMatrixCell(cell, classification), ...omitUndefined({ advice }) };
 }
 
 /**
@@ -169,7 +174,11 @@ function planResumption(
     if (isForeignClusterScenario(classification.scenario.scenario)) return undefined;
     // The record is of an "add", a "remove" or a "rebuild". A rebuild is a removal followed by a join, so it may have
     // been interrupted in either half.
-    if (record.kind === "remove") return planAfterPartialRemoval(situation, classification, record);
+    if (record.kind === "remove")
+        return (
+            planAfterPartialRemoval(situation, classification, record) ??
+            planAfterStop(situation, classification, record)
+        );
     if (record.kind !== "add") {
         const rejoinOutline = planAfterPartialRemoval(situation, classification, record);
         if (rejoinOutline !== undefined) return rejoinOutline;
@@ -191,6 +200,30 @@ function planAfterPartialRemoval(
     if (hasK0sServiceOrData(situation.host) || verdict?.member !== undefined) return undefined;
     if (!isRemovalOfMember(record, verdict?.object?.memberId)) return undefined;
     return { steps: { kind: "join", cleanStaleObject: true }, resumedOperation: record };
+}
+
+/**
+ * Takes back a host on which this resource's removal has stopped k0s. For example, w3 replaces w1, the run is killed
+ * during w1's delete, and the user reverts the program. Pulumi then creates w1 anew before it retries that delete.
+ */
+function planAfterStop(
+    situation: ReachableSituation,
+    { scenario: { scenario }, verdict = verdictOf(situation) }: NodeClassification,
+    record: OperationRecord,
+): AddOutline | undefined {
+    const { host, cluster, nodeName, role } = situation;
+    if (ownershipMarkerOf(host)?.operation?.id !== record.id || host.status.state === "responding") return undefined;
+    const isWorker = role === "worker";
+    const hasOwnData = isWorker || (host.data.etcdDatabase && isRemovalOfMember(record, verdict.member?.id));
+    const { action } = repairRowFor(scenario, verdict.verdict, nodeKindOf(role));
+    if (action === "start" && hasOwnData && k0sUnitOf(host) !== undefined)
+        return { steps: { kind: "start", cleanStaleObject: false } };
+    // A removal deletes the Node only after it has dealt with the volumes, so nothing but the reset is left to do.
+    if (verdict.member !== undefined || findNodeOfHost(host, cluster, nodeName) !== undefined) return undefined;
+    const { etcdIds } = host.data;
+    if (etcdIds !== undefined && !isRemovalOfMember(record, etcdIds.memberId)) return undefined;
+    const hasLeft = verdict.verdict === "VerdictClean" || isRemovalOfMember(record, verdict.object?.memberId);
+    return hasLeft ? planRollbackAndRejoin(situation, record) : undefined;
 }
 
 /**

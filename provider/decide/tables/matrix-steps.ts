@@ -18,7 +18,7 @@ export type NodeOperation = "add" | "remove";
 /** The steps that add a node. */
 export interface AddSteps {
     /** Every kind except `join` adopts or repairs an existing node. */
-    readonly kind: "join" | Exclude<RepairKind, "start">;
+    readonly kind: "join" | RepairKind;
     /** First delete the EtcdMember that remains from this host's earlier etcd membership. */
     readonly cleanStaleObject: boolean;
 }

@@ -279,11 +279,9 @@ async function warnAboutAdoptedNode(operation: HostOperation, round: ReconcileRo
     if (inputsWarning !== undefined) session.log.warn(inputsWarning);
 }
 
-/**
- * The `origin` output. "wait-ready" and "restart" also adopt an existing node, after waiting for it or restarting k0s.
- */
-function originOf({ steps }: AddPlan): Origin {
-    return steps.kind === "adopt" || steps.kind === "wait-ready" || steps.kind === "restart" ? "adopted" : "joined";
+/** The `origin` output. A node also counts as adopted if it first needs a wait, a start or a restart. */
+function originOf(plan: AddPlan): Origin {
+    return isJoin(plan) || continuesJoin(plan) ? "joined" : "adopted";
 }
 
 export function resourceIdOf({ cluster, nodeName }: HostOperation): string {

@@ -1,0 +1,61 @@
+import assert from "node:assert/strict";
+import { type Matcher, serviceActionOf } from "../../world/engine/events";
+import type { Scene } from "../../world/engine/scene";
+import type { SceneProgram } from "../../world/engine/scene-program";
+import { describeScenes } from "../operator/scenes";
+
+const WORKER = { cp: "c1", pools: { pool: "w1" }, plane: { defaults: "v1" } } as const;
+const CONTROLLERS = { cp: "c1 c2", plane: { defaults: "v1", backup: { skip: true } } } as const;
+
+const isService =
+    (action: string): Matcher =>
+    (event) =>
+        serviceActionOf(event) === action;
+
+async function killAt(scene: Scene, step: Matcher, edit: Partial<SceneProgram>): Promise<void> {
+    scene.once(step, scene.kill);
+    await scene.tryUp(edit);
+    await scene.wait(10);
+}
+
+describeScenes("the revert of a removal that was killed after its drain", __filename, [
+    {
+        title: "enables the service again",
+        start: WORKER,
+        async play(scene) {
+            await killAt(scene, isService("disable"), { pools: {} });
+            await scene.up();
+            scene.sim.getHost("w1").powerOff();
+            scene.sim.getHost("w1").powerOn();
+            await scene.wait();
+            assert.deepEqual(scene.usable, ["c1", "w1"]);
+        },
+    },
+    {
+        title: "starts a replaced worker without erasing it",
+        start: WORKER,
+        async play(scene) {
+            await killAt(scene, isService("stop"), { pools: { pool: "w2" } });
+            await scene.up();
+            assert.deepEqual([scene.usable, scene.erased], [["c1", "w1"], ["w2"]]);
+        },
+    },
+    {
+        title: "rejoins a replaced controller that has left etcd, but only once its Node is deleted",
+        start: CONTROLLERS,
+        async play(scene) {
+            await killAt(scene, isService("end"), { cp: "c1 c3" });
+            assert.match(await scene.tryUp(), /with the program that dropped this host/);
+            await killAt(scene, ({ detail }) => /^DELETE .*\/nodes\/c2/.test(detail), { cp: "c1 c3" });
+            assert.deepEqual(scene.erased, []);
+            await scene.up();
+            assert.deepEqual(
+                [scene.sim.memberNames().sort(), scene.erased],
+                [
+                    ["c1", "c2"],
+                    ["c2", "c3"],
+                ],
+            );
+        },
+    },
+]);
