@@ -5,6 +5,7 @@
 import { isSameAddress } from "../model/addresses";
 import { messageOf } from "../basics/errors";
 import { omitUndefined } from "../basics/omit-undefined";
+import { isFlagEnabled } from "../model/flags";
 import type { StoredInputs, NodeInputs, NodeKind } from "../model/inputs";
 import { expandControllers, dedupeConnections } from "./controllers";
 import { checkFileEntries } from "./host-files";
@@ -313,8 +314,7 @@ function checkCgroupOptOut({ role, preflight, installFlags }: RawObject, report:
     if (role === "controller" || objectOrEmpty(preflight)["cgroupV2"] !== false || containsUnknown(installFlags))
         return;
     const flags: readonly unknown[] = Array.isArray(installFlags) ? installFlags : [];
-    const ignorePreflightFlag = /^--ignore-pre-flight-checks(=true)?$/;
-    if (flags.some((flag) => typeof flag === "string" && ignorePreflightFlag.test(flag))) return;
+    if (flags.some((flag) => typeof flag === "string" && isFlagEnabled([flag], "--ignore-pre-flight-checks"))) return;
     report(
         "preflight.cgroupV2",
         "can be false only with --ignore-pre-flight-checks among installFlags: k0s checks it too",

@@ -2,7 +2,7 @@
  * Predicts whether k0s starts with a containerd drop-in. A running k0s tolerates files that it rejects at its next
  * start, so a bad file could reach every node unnoticed. Messages never quote a file, which may hold passwords.
  */
-import { allFlagValues, lastFlagValue } from "../../model/flags";
+import { lastFlagValue, isFlagEnabled } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import { isBeforeMinor } from "../../model/k0s-version";
 import { type DropInSummary, legacyDropInMessage } from "../../model/upgrade";
@@ -37,8 +37,7 @@ export interface DropInProblem {
  */
 export function findDropInProblem(path: string, summary: DropInSummary, k0s: DropInReader): DropInProblem | undefined {
     const { syntaxErrorLine, version, lenientSyntax } = summary;
-    const hasPreflight =
-        hasContainerd2(k0s) && allFlagValues(k0s.flags, "--ignore-pre-flight-checks").at(-1) !== "true";
+    const hasPreflight = hasContainerd2(k0s) && !isFlagEnabled(k0s.flags, "--ignore-pre-flight-checks");
     if (syntaxErrorLine !== undefined && (hasPreflight || runsContainerd(k0s)))
         return { what: `${path} is not valid TOML (line ${syntaxErrorLine})`, isCertain: hasContainerd2(k0s) };
     if (runsContainerd(k0s)) {
@@ -79,7 +78,7 @@ export function hasContainerd2({ version }: DropInReader): boolean {
     return !isBeforeMinor(version, 36);
 }
 
-export function runsContainerd({ flags }: DropInReader): boolean {
+export function runsContainerd({ flags }: Pick<DropInReader, "flags">): boolean {
     return (lastFlagValue(flags, "--cri-socket") ?? "") === "";
 }
 

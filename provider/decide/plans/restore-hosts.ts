@@ -12,6 +12,7 @@ import type { HostFacts } from "../../model/host";
 import type { BackupFacts } from "../../model/restore";
 import { isController, ownershipMarkerOf, identifyHostCluster } from "../state/identity";
 import type { ReachableNode, RestoreSituation, SurveyedNode } from "./restore-types";
+import { isErasedByReset } from "./reuse-host";
 
 /** The ID that a restore writes to the target's marker, so that a rerun can recognise the interrupted restore. */
 export function restoreToken({ id }: BackupFacts): string {
@@ -89,9 +90,9 @@ export function survivingControllers(situation: RestoreSituation): ReachableNode
 }
 
 /**
- * True if resetting the host would delete this file. A reset empties the data directory and removes the files that
+ * True if resetting the host would delete this file. A reset empties k0s's directories and removes the files that
  * pulumi-mke created, which the marker lists in `put`.
  */
 export function isDeletedByReset(host: HostFacts, path: string): boolean {
-    return path.startsWith(`${host.data.dir}/`) || ownershipMarkerOf(host)?.put?.files.includes(path) === true;
+    return isErasedByReset(path, host, { dataDir: host.data.dir, kubeletRootDir: host.data.kubeletRoot });
 }

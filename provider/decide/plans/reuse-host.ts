@@ -41,7 +41,7 @@ export interface ResetNodeSettings extends Pick<NodeInputs, "dataDir" | "preflig
 export function isErasedByReset(
     path: string,
     host: HostFacts,
-    { dataDir, kubeletRootDir }: ResetNodeSettings,
+    { dataDir, kubeletRootDir }: Pick<ResetNodeSettings, "dataDir" | "kubeletRootDir">,
 ): boolean {
     const emptiedDirectories = [dataDir, kubeletRootDir ?? dataDir, "/run/k0s"];
     return (

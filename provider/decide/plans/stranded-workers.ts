@@ -108,10 +108,10 @@ export function usesRemovedController({ role, host, cluster, apiAccess = "contro
     const server = serverOfUrl(host.apiServer)?.host;
     if (server === undefined || isIP(server) === 0 || isLoopback(server)) return false;
     // `helperController` is the controller through which the cluster was read.
-    const { helperController, members, controlNodes, nodes } = cluster;
+    const { helperController, controlNodes, nodes } = cluster;
     const controllerIps = [
         helperController.address,
-        ...members.flatMap(({ peerHosts }) => peerHosts),
+        ...controllerAddresses(cluster),
         ...[...controlNodes, ...nodes.filter((node) => !isWorker(node, cluster))].flatMap(({ addresses }) => addresses),
     ];
     return !controllerIps.map(normalizeAddress).includes(server);

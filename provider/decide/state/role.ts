@@ -1,4 +1,5 @@
 import type { ClusterFacts } from "../../model/cluster";
+import { isFlagEnabled } from "../../model/flags";
 import type { HostFacts, UnitFacts } from "../../model/host";
 import type { NodeKind, Role } from "../../model/inputs";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
@@ -102,7 +103,7 @@ function workloadEvidence(
 
 /** `--single` implies a worker. */
 export function runsWorker({ args }: UnitFacts): boolean {
-    return args.some((arg) => /^--(enable-worker|single)(=true)?$/.test(arg));
+    return isFlagEnabled(args, "--enable-worker") || isFlagEnabled(args, "--single");
 }
 
 function evidenceIf(condition: boolean, evidence: string): string[] {

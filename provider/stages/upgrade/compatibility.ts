@@ -12,7 +12,7 @@ import type { VersionChange } from "../../decide/plans/plan-upgrade";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { describeHostRename, findChangedNodeName } from "../../decide/state/renamed-host";
 import { runsWorker } from "../../decide/state/role";
-import { splitFlag } from "../../model/flags";
+import { splitFlag, isFlagEnabled } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import { crossesMinor, isOlder } from "../../model/k0s-version";
 import { CONVERT_DROP_IN_ADVICE, movesToContainerd2, findUpgradePathProblem } from "../../model/upgrade";
@@ -140,7 +140,7 @@ async function findCgroupProblems(
     upgrade: ClusterUpgrade,
 ): Promise<string[]> {
     const { from, to, cluster } = upgrade;
-    const skipsPreflight = flags.some((flag) => /^--ignore-pre-flight-checks(=true)?$/.test(flag));
+    const skipsPreflight = isFlagEnabled(flags, "--ignore-pre-flight-checks");
     const dropsCgroupV1 =
         crossesMinor(from, to, 35) || (isOlder(from, REJECTS_CGROUP_V1) && !isOlder(to, REJECTS_CGROUP_V1));
     if (dropsCgroupV1 && host.cgroupVersion !== 2 && !skipsPreflight)

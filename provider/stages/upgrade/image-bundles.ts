@@ -2,9 +2,9 @@
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { settleAll } from "../../basics/settle-all";
 import { formatCount } from "../../basics/text";
+import { runsContainerd } from "../../decide/host/drop-ins";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
-import { lastFlagValue } from "../../model/flags";
 import { imageBundlesOf } from "../../model/image-bundles";
 import { type InstallContext, type HostContext, newProgress, type Operation, runsWorkloads } from "../operation";
 import { loggedStage, nothingToDo } from "../stage";
@@ -46,7 +46,7 @@ export function k0sPathIfContainerdRuns({
     hostFacts: { units, status },
 }: HostContext): string | undefined {
     const [binary, ...flags] = units[kind]?.args ?? [];
-    const usesBundledContainerd = runsWorkloads({ inputs }) && lastFlagValue(flags, "--cri-socket") === undefined;
+    const usesBundledContainerd = runsWorkloads({ inputs }) && runsContainerd({ flags });
     return usesBundledContainerd && status.state === "responding" ? binary : undefined;
 }
 

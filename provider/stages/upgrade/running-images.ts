@@ -1,9 +1,9 @@
 import { listBundleImages } from "../../adapters/local/bundle-images";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
+import { runsContainerd } from "../../decide/host/drop-ins";
 import { expectsKubeProxyImage, lacksKubeProxy, deployedKubeProxyTag } from "../../decide/host/upgrade-images";
 import type { VersionChange } from "../../decide/plans/plan-upgrade";
-import { lastFlagValue } from "../../model/flags";
 import { imageBundlesOf, imagesDirectory, isImageBundle } from "../../model/image-bundles";
 import { isSameKubernetesVersion } from "../../model/k0s-version";
 import { shouldWaitForPods } from "../node/node-host";
@@ -19,7 +19,7 @@ const STAGE = "checking the image bundles";
  */
 export const checkRunningImages = onlyIf(
     ({ inputs }: HostOperation, _: VersionChange) =>
-        runsWorkloads({ inputs }) && lastFlagValue(inputs.installFlags, "--cri-socket") === undefined,
+        runsWorkloads({ inputs }) && runsContainerd({ flags: inputs.installFlags }),
     stage(
         STAGE,
         ({ timeouts }) => timeouts.files,
