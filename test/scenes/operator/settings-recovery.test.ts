@@ -19,7 +19,14 @@ const THREE = {
 const BAD_DNS = withSpec(patchCoreDns("Deployment", "broken"));
 
 const isRestart: Matcher = (event) => serviceActionOf(event) === "restart";
-const count = ({ sim }: Scene, matches: Matcher): number => sim.events.filter(matches).length;
+
+/** The balancer's delays and the restarted hosts, in order. */
+function historyOf({ sim }: Scene, name?: string): string {
+    return sim.events
+        .filter((event) => (isRestart(event) || ran(DELAY)(event)) && (name === undefined || event.host === name))
+        .map((event) => (isRestart(event) ? event.host : "delay"))
+        .join(" ");
+}
 
 /** With c3 as k0s's leader, a setting takes effect only after Pulumi has stored it for c1 and c2. */
 function deployUnderC3(scene: Scene): Manifests {
@@ -46,7 +53,7 @@ describeScenes("one plain up after an unfinished change of settings", __filename
             );
             const since = scene.sim.now;
             await scene.up();
-            assert.deepEqual([count(scene, isRestart), count(scene, ran(DELAY))], [6, 3]);
+            assert.equal(historyOf(scene), "delay c1 delay c2 delay c3 c3 c1 c2");
             assert.ok(scene.sim.now - since < 10, "one watch takes at least 10 virtual seconds");
             assertSettled(scene, "broken");
         },
@@ -60,7 +67,7 @@ describeScenes("one plain up after an unfinished change of settings", __filename
             scene.once((event) => event.host === "c3" && serviceActionOf(event) === "reread", scene.kill);
             await scene.tryUp(BAD_DNS);
             await scene.up();
-            assert.deepEqual([clusterFaults(scene, manifests), count(scene, ran(DELAY, "c2"))], [[], 1]);
+            assert.deepEqual([clusterFaults(scene, manifests), historyOf(scene, "c2")], [[], "delay c2 c2"]);
             assertSettled(scene, "broken");
         },
     },
@@ -103,7 +110,7 @@ describeScenes("one plain up after an unfinished change of settings", __filename
             assert.equal(leftovers(scene.sim, []).length, 1);
             manifests.isDnsWorking = true;
             await scene.up();
-            assert.deepEqual([leftovers(scene.sim, ["c1"]), count(scene, isRestart)], [[], 0]);
+            assert.deepEqual([leftovers(scene.sim, ["c1"]), historyOf(scene)], [[], ""]);
         },
     },
 ]);
