@@ -4,6 +4,9 @@ import { isReady } from "../sim/k0s/kubelet";
 import type { KubeObject } from "../sim/model/store";
 import { isControllerName, isCordoned, runsKubelet } from "./queries";
 
+/** The Nodes that an autoscaler launches, which no program declares. */
+const AUTOSCALED = /^auto\d/;
+
 /** Lists the differences from a healthy cluster of exactly these machines. */
 export function differences(sim: Simulation, machines: readonly string[]): string[] {
     const { etcd, store } = sim.cluster;
@@ -14,7 +17,7 @@ export function differences(sim: Simulation, machines: readonly string[]): strin
     const kubeletNames = hosts.filter(runsKubelet).map(({ hostName, kubeletName }) => kubeletName ?? hostName);
     const memberAddresses = etcd.members.map(({ peerAddress }) => peerAddress);
     const unhealthyMembers = etcd.members.filter(({ id, learner }) => learner || !etcd.isAlive(id));
-    const nodes = store.list(RESOURCES.nodes);
+    const nodes = store.list(RESOURCES.nodes, undefined, (node) => !AUTOSCALED.test(nameOf(node)));
     const unusableNodes = nodes.filter((node) => !isReady(node.status) || isCordoned(node));
     return [
         ...compare("etcd members", memberAddresses, controllerAddresses),

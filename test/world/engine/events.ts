@@ -52,6 +52,9 @@ export function isChange(event: SimEvent): boolean {
     return event.kind === "api-write" || event.kind === "etcd-write" || isHostChange(event);
 }
 
+/** A step is any change, apart from the many writes that renew a lock. */
+export const isStep: Matcher = (event) => isChange(event) && !/^PUT .*\/leases\/pulumi-mke-/.test(event.detail);
+
 /** Returns what a script does to the k0s service, such as "start" or "stop", or "" for any other event. */
 export function serviceActionOf(event: SimEvent): string {
     return isScript("service")(event) ? (event.values?.["ACTION"] ?? "") : "";

@@ -1,33 +1,27 @@
 /** Finds what an interrupted run has left in the simulation. It shares no code with the provider's list of effects. */
 import { RESOURCES, type SimHost, type Simulation } from "../sim";
 import type { KubeObject } from "../sim/model/store";
-import { runningVersion } from "../support/upgrade";
 import { isCordoned, markerText } from "./queries";
 
 /** The annotations that a settled cluster keeps. Any other is a leftover, so a new kind of record is covered at once. */
 const LASTING_ANNOTATIONS = [
     /^(owner|token|pool|machine-id|resource|api-server|labels|taints)$/,
-    /^(maintenance-ids|moved-from|removed-controllers|failing-before-upgrade|before-join)$/,
+    /^(maintenance-ids|moved-from|removed-controllers|failing-before-upgrade)$/,
+    // These outlast a reverted replacement. The first expires, and the second only adds checks to a later removal.
+    /^(before-join|successor-.*)$/,
     /^(join-token-.*|revoked-join-token)$/,
 ];
 const PREFIX = "pulumi-mke/";
 const EXCLUSION_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 
-/** Lists the leftovers in the cluster and on these machines. */
-export function leftovers(sim: Simulation, machines: readonly string[]): string[] {
+/** Lists the leftovers in the cluster and on these machines, apart from those on the `ignored` nodes. */
+export function leftovers(sim: Simulation, machines: readonly string[], ignored: readonly string[] = []): string[] {
     const inCluster = sim.cluster.store
         .all()
+        .filter(({ metadata, spec }) => !ignored.some((name) => name === metadata.name || name === spec?.["nodeName"]))
         .flatMap((object) => leftOnObject(object).map((what) => `${object.kind} ${object.metadata.name} ${what}`));
     const onHosts = machines.flatMap((name) => leftOnHost(sim.getHost(name)).map((what) => `host ${name} ${what}`));
     return [...inCluster, ...onHosts];
-}
-
-/** Returns whether a node has completed its upgrade to this version, after which the upgrade cannot be reverted. */
-export function hasUpgradedNode({ hosts, cluster: { store } }: Simulation, version: string): boolean {
-    return hosts.some((host) => {
-        const object = store.get(RESOURCES.nodes, host.hostName) ?? store.get(RESOURCES.etcdMembers, host.hostName);
-        return runningVersion(host) === version && object?.metadata.annotations?.[`${PREFIX}upgrading`] === undefined;
-    });
 }
 
 export function taintKeysOf(node: KubeObject | undefined): string[] {
@@ -38,6 +32,8 @@ function leftOnObject(object: KubeObject): string[] {
     const { kind, metadata, spec, status } = object;
     // A lock needs no undo, because it expires. The Leases that hold records have a dot in place of the hyphen.
     if (kind === RESOURCES.leases.kind && metadata.name.startsWith("pulumi-mke-")) return [];
+    // A run has waited for these workloads in vain, and keeps their record for the next drain.
+    if (metadata.labels?.[`${PREFIX}unrecovered`] === "true") return [];
     const records = Object.keys(metadata.annotations ?? {})
         .filter((key) => key.startsWith(PREFIX))
         .filter((key) => !LASTING_ANNOTATIONS.some((lasting) => lasting.test(key.slice(PREFIX.length))));
@@ -56,7 +52,7 @@ function leftOnObject(object: KubeObject): string[] {
 
 function leftOnHost(host: SimHost): string[] {
     const { files } = host;
-    const { operation } = JSON.parse(markerText(host) || "{}") as { operation?: { kind: string; stage: string } };
+    const { operation } = JSON.parse(markerText(host) || "{}") as { operation?: { kind: string } };
     const reservations = files.list("/mnt").filter((name) => files.exists(`/mnt/${name}/reserved`));
     return [
         operation === undefined ? [] : `records an unfinished ${operation.kind}`,

@@ -1,12 +1,13 @@
 /** The driver of every soak mode. A trial is one simulated cluster and the commands and faults that one seed selects. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { messageOf } from "../../../provider/basics/errors";
-import { atNth, type Listener, type Matcher, subscribe } from "../engine/events";
+import { atNth, isStep, type Listener, type Matcher, subscribe } from "../engine/events";
 import { withSimulation } from "../engine/setup";
 import type { Outcome, Stack, UpOptions } from "../engine/stack";
 import type { Simulation } from "../sim";
 import type { SimulationOptions } from "../sim/simulation";
 import { Checker } from "./checker";
+import { Recovery, RETRY_SECONDS } from "./invariants/recovery";
 import type { PlantedFault } from "./planted-faults";
 import { TrialRandom } from "./random";
 import type { Protection } from "./workloads/intent";
@@ -48,6 +49,14 @@ export interface Report extends Pick<Trial, "trace" | "testedCases" | "adviceFol
 
 export type Mode = (options: TrialOptions) => Promise<Report>;
 
+/**
+ * Returns whether a trial uses `defaults: "v1"` and tests recovery, in the modes that otherwise keep the older defaults.
+ * The seed decides, so that the other seeds draw the same cases with and without this part.
+ */
+export function testsRecovery({ seed, planted }: TrialOptions): boolean {
+    return planted === undefined ? seed % 2 === 1 : planted.focus.testsRecovery === true;
+}
+
 /** Runs a scenario in a new simulation. A scenario that makes choices before the simulation starts passes its `random`. */
 export function runTrial(
     options: TrialOptions,
@@ -72,6 +81,7 @@ export function runTrial(
 
 export class Trial {
     readonly checker: Checker;
+    readonly recovery: Recovery;
     /** The history that is printed with a violation. */
     readonly trace: string[] = [];
     /** The titles of the edits and faults that occurred, which the soak's summary counts. */
@@ -86,6 +96,7 @@ export class Trial {
         readonly options: TrialOptions,
     ) {
         this.checker = new Checker(sim);
+        this.recovery = new Recovery(sim, stack);
         subscribe(sim, (event) => this.checker.notify((invariant) => invariant.onEvent?.(event)));
     }
 
@@ -148,7 +159,22 @@ export class Trial {
         this.note(`${stack.name} is killed`);
         this.checker.faults.kills += 1;
         this.checker.faults.interruptions += 1;
+        this.recovery.noteKill();
         return stack.kill();
+    }
+
+    /** Kills the command at one of its first `limit` steps. Returns false if the command has ended before that step. */
+    async killDuring(limit: number, command: () => Promise<unknown>): Promise<boolean> {
+        const { faults } = this.checker;
+        const { kills } = faults;
+        const disarm = this.atNthEvent(1 + this.random.below(limit), isStep, ({ detail, host = "" }) => {
+            this.recordTestedCase("a kill", ` at ${detail} on ${host}`);
+            this.kill();
+        });
+        await command();
+        disarm();
+        if (faults.kills > kills) await this.wait(RETRY_SECONDS);
+        return faults.kills > kills;
     }
 }
 

@@ -22,6 +22,8 @@ export interface Focus {
     readonly edits?: RegExp;
     /** Runs `--mode operator` with this `drain.protection`, instead of `--mode faults`. */
     readonly protection?: Protection;
+    /** Uses `defaults: "v1"`, kills runs and never refreshes. */
+    readonly testsRecovery?: true;
     readonly program?: Pick<ProgramSpec, "onDestroy" | "minControllers" | "maxUnavailable">;
 }
 
@@ -400,5 +402,11 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         patches: [stub("preview/live", "previewLive", "return;")],
         focus: { protection: "strict" },
         seed: 44,
+    },
+    {
+        title: "a plain up overlooks what a killed run has left",
+        patches: [stub("operations/find-unfinished", "refreshIfUnfinished", "return undefined;")],
+        focus: { protection: "strict", testsRecovery: true },
+        seed: 25,
     },
 ];

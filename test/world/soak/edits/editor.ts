@@ -2,17 +2,23 @@
 import assert from "node:assert/strict";
 import { differences } from "../../engine/convergence";
 import { tryRegister } from "../../engine/sdk-program";
+import { connectionVia } from "../../engine/setup";
 import type { Outcome, Stack, UpOptions } from "../../engine/stack";
 import type { Cluster } from "../cluster";
-import type { Trial } from "../driver";
+import { testsRecovery, type Trial } from "../driver";
 import { type ComponentKind, declare, describeProgram, machinesOf, type ProgramSpec } from "./program";
 
 /** After this time, new Nodes are stable and the cluster has noticed a removal. */
 const SETTLE_SECONDS = 90;
+/** The replacement of one node has about this many steps. */
+const KILL_WITHIN_STEPS = 40;
 
 export class Editor {
     /** The blank machines that no program has listed yet. */
     readonly spares: Readonly<Record<ComponentKind, string[]>>;
+    readonly usesV1: boolean;
+    /** The lines that the provider logged during the latest `up`. */
+    private log: string[] = [];
 
     /** `program` is the version that the next `up` runs. */
     constructor(
@@ -20,6 +26,7 @@ export class Editor {
         readonly cluster: Cluster,
         public program: ProgramSpec,
     ) {
+        this.usesV1 = testsRecovery(trial.options);
         const isBlank = (name: string): boolean => !cluster.running.includes(name);
         this.spares = { controlPlane: cluster.controllers.filter(isBlank), pool: cluster.workers.filter(isBlank) };
     }
@@ -30,16 +37,37 @@ export class Editor {
     /** Runs `up` and lets the cluster settle. An error that the program throws is returned as a failed `check`. */
     async up(title: string, options: UpOptions = {}): Promise<readonly Outcome[]> {
         const { trial, cluster, program } = this;
-        const { stack } = trial;
-        const { program: resources, ...registered } = await tryRegister(stack.name, () => declare(program, cluster));
+        const { sim, stack } = trial;
+        const common = {
+            connection: connectionVia(sim, stack.bastion),
+            ...(this.usesV1 && { defaults: "v1" as const }),
+        };
+        this.log = [];
+        const onOutput = (text: string): void => {
+            this.log.push(text);
+            process.stdout.write(text);
+        };
+        const { program: resources, ...registered } = await tryRegister(stack.name, () =>
+            declare(program, cluster, common),
+        );
         followAliases(stack, program.aliasPrefix ?? "", [...resources.keys()]);
         const description = `${title}: up ${JSON.stringify(options)} of ${describeProgram(program)}`;
-        const outcomes = await trial.runCommand(description, () => stack.up(resources, { ...registered, ...options }));
+        const outcomes = await trial.runCommand(description, () =>
+            stack.up(resources, { ...registered, onOutput, ...options }),
+        );
         await trial.settle(outcomes.length > 0 ? SETTLE_SECONDS : 0);
         const error = registered.programError;
         if (error === undefined) return outcomes;
         trial.note(`  the program threw: ${error.message}`);
         return [...outcomes, { node: "the program", method: "check", error }];
+    }
+
+    /** Under `"v1"`, starts an `up` and kills it. An `up` that ends before the kill must succeed. */
+    async startAndKill(title: string, options?: UpOptions): Promise<void> {
+        if (!this.usesV1) return;
+        await this.trial.killDuring(KILL_WITHIN_STEPS, async () =>
+            this.trial.checker.requireSuccess(await this.up(title, options)),
+        );
     }
 
     /** Requires that one `up` succeeds, and that the cluster then matches the program. */
@@ -50,9 +78,11 @@ export class Editor {
 
     /** Requires that the cluster consists of the program's machines, and that another `up` has nothing to do. */
     async requireConverged(): Promise<void> {
-        const { checker, sim } = this.trial;
+        const { checker, sim, recovery } = this.trial;
         if (!checker.isClean) return;
-        checker.report(...differences(sim, machinesOf(this.program)).map((text) => `after one up, ${text}`));
+        const machines = machinesOf(this.program);
+        if (this.usesV1) checker.report(...recovery.violations(machines, this.log));
+        else checker.report(...differences(sim, machines).map((text) => `after one up, ${text}`));
         checker.requireNoWork(await this.up("again"));
     }
 }

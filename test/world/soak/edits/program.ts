@@ -4,6 +4,7 @@ import { MkeControllerNode, MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from
 import { omitUndefined } from "../../../../provider/basics/omit-undefined";
 import type { RawObject } from "../../../../provider/model/raw-object";
 import { isControllerName, isWorkerName } from "../../engine/queries";
+import type { SimConnection } from "../../sim/simulation";
 import type { Cluster } from "../cluster";
 
 export const KINDS = ["controlPlane", "pool"] as const;
@@ -113,12 +114,18 @@ export function describeProgram(program: ProgramSpec): string {
     return [...components, JSON.stringify({ ...shared, ...settings })].join(", ");
 }
 
+/** The inputs that no edit changes. */
+interface CommonInputs {
+    readonly connection: SimConnection;
+    readonly defaults?: "v1";
+}
+
 /** Runs the program through the SDK classes and yields its nodes. */
-export function* declare(program: ProgramSpec, cluster: Cluster): Generator<Resource> {
+export function* declare(program: ProgramSpec, cluster: Cluster, common: CommonInputs): Generator<Resource> {
     if (program.isDeleted === true) return;
     const { onDestroy, minControllers, maxUnavailable, aliasPrefix = "" } = program;
-    const connection = cluster.sim.connectionArgs("c1");
-    const shared = { connection, ...cluster.nodeInputs, ...program.shared };
+    const { connection } = common;
+    const shared = { ...common, ...cluster.nodeInputs, ...program.shared };
     if (program.withoutComponents === true) {
         const controllers = machinesOf(program, "controlPlane").map(cluster.hostOf);
         for (const { kind, resource, machine } of entriesOf(program)) {

@@ -1,4 +1,5 @@
 /** `--mode days`: a common change on a slightly imperfect cluster. One `up` must finish it, or its preview must refuse it. */
+import { leftovers } from "../../engine/leftovers";
 import { hostsOf, type SceneProgram } from "../../engine/scene-program";
 import { invariantViolations } from "../../sim/invariants";
 import { Day, withoutComponents } from "../days/day";
@@ -9,6 +10,8 @@ import { clusterInvariants } from "../invariants/cluster";
 import { errorViolations } from "../invariants/errors";
 import { leakedLocks } from "../invariants/outcomes";
 import { volumeContents } from "../invariants/volume-contents";
+
+const KILL_WITHIN_STEPS = 60;
 
 export const daysMode: Mode = async (options) => {
     const cell = cellOf(options.seed, options.only);
@@ -45,7 +48,7 @@ async function scenario(trial: Trial, cell: Cell): Promise<void> {
 
     for (const { title, minServing } of budgeted) checker.require(minServing > 0, `all pods of ${title} were down`);
     checker.require(!scene.usable.includes(condition.cordoned ?? ""), "an administrator's cordon was lifted");
-    checker.report(...leakedLocks(sim), ...invariantViolations(sim.world));
+    checker.report(...(checker.faults.kills === 0 ? leakedLocks(sim) : []), ...invariantViolations(sim.world));
 }
 
 /** Runs `pulumi up --yes`, which stops if its refresh or its preview fails. */
@@ -62,13 +65,22 @@ async function runChange(trial: Trial, day: Day, cell: Cell): Promise<void> {
         checker.report(...scene.outcomes.flatMap(({ error }) => (error ? errorViolations(error.message) : [])));
         return;
     }
-    const hasPassed = await succeeds("up", () => scene.tryUp(intent.program, SCANNED_OUTPUT));
+    const up = (): Promise<boolean> => succeeds("up", () => scene.tryUp(intent.program, SCANNED_OUTPUT));
+    // A change that may be refused may also be refused after a kill.
+    const mayBeKilled = trial.options.seed % 3 === 0 && !cell.mayBeRefused;
+    if (!mayBeKilled || (await trial.killDuring(KILL_WITHIN_STEPS, up))) await up();
+    const hasPassed = scene.outcomes.every(({ error }) => error === undefined);
     trial.note(scene.warnings);
     checker.require(cell.mayPass, "the preview must refuse the change");
     checker.require(hasPassed, "the update failed");
     if (!hasPassed) return;
     const unfinished = unfinishedHosts(day, cell);
     checker.require(unfinished.length === 0, `up succeeded, but is not done on ${unfinished.join(", ")}`);
+    const { absent = "", cordoned = "" } = cell.condition;
+    const reachable = hostsOf(intent.program).filter((name) => name !== absent);
+    checker.report(
+        ...leftovers(trial.sim, reachable).filter((leftover) => leftover !== `Node ${cordoned} is cordoned`),
+    );
     await trial.settle(0);
 }
 

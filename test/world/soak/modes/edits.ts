@@ -2,6 +2,7 @@
 import { posix } from "node:path";
 import { urlHost } from "../../../../provider/model/addresses";
 import { dataDirOf, isControllerName, nodeOf, apiServerOf } from "../../engine/queries";
+import type { UpOptions } from "../../engine/stack";
 import type { SimHost } from "../../sim";
 import { type Cluster, runOnRandomCluster } from "../cluster";
 import type { Mode, Trial } from "../driver";
@@ -15,7 +16,10 @@ const MAX_CONTROLLERS = 5;
 const VOLUME_FILE = "orders.db";
 /** After this time, the cluster has noticed a dead machine. */
 export const DETECTION_SECONDS = 150;
-export const REMOVE_UNREACHABLE = { drain: { timeout: 30 }, onUnreachable: "remove-from-cluster" };
+export const REMOVE_UNREACHABLE = {
+    drain: { timeout: 30, protection: "standard" },
+    onUnreachable: "remove-from-cluster",
+};
 
 export const editsMode: Mode = (options) => {
     const random = new TrialRandom(options);
@@ -59,15 +63,16 @@ async function runOutage(editor: Editor): Promise<void> {
         trial.recordTestedCase("a worker loses its only controller", `: ${host.name}`);
     }
     await trial.wait(DETECTION_SECONDS);
-    if (random.chance(0.5)) checker.requireSuccess(await trial.runCommand("refresh", () => stack.refresh()));
+    if (random.chance(0.5) && !editor.usesV1)
+        checker.requireSuccess(await trial.runCommand("refresh", () => stack.refresh()));
 
     // A deleted standalone resource or an emptied pool cannot receive a new `onUnreachable`, so the environment
     // variable must permit the removal.
     const { withoutComponents = false, pool, shared } = editor.program;
     if (shared["onUnreachable"] === "fail" && (withoutComponents || pool.hosts.length === 0 || random.chance(0.3)))
-        return editor.converge("outage", { env: { PULUMI_MKE_REMOVE_UNREACHABLE: dead.map(cluster.hostOf).join() } });
+        return carryOut(editor, "outage", { env: { PULUMI_MKE_REMOVE_UNREACHABLE: dead.map(cluster.hostOf).join() } });
     editor.program = { ...editor.program, shared: REMOVE_UNREACHABLE };
-    return editor.converge("outage");
+    return carryOut(editor, "outage");
 }
 
 /** Healthy machines are deleted or replaced while they hold data. */
@@ -87,7 +92,12 @@ async function runPlannedChange(editor: Editor): Promise<void> {
         host.files.write(`${dataDirOf(host)}/volumes/${VOLUME_FILE}`, "orders");
         checker.add({ afterSettling: () => checker.require(hasVolume(host), `the volume on ${name} was deleted`) });
     }
-    await editor.converge("planned change");
+    await carryOut(editor, "planned change");
+}
+
+async function carryOut(editor: Editor, title: string, options?: UpOptions): Promise<void> {
+    await editor.startAndKill(title, options);
+    await editor.converge(title, options);
 }
 
 /** Replaces or deletes the machine's entry in the program. */

@@ -9,13 +9,21 @@ import type { Mode } from "../driver";
 import { DISRUPTED_EDITS } from "../edits/disrupted";
 import { Editor } from "../edits/editor";
 import { type Attempt, MISTAKES, type RiskyEdit } from "../edits/mistakes";
-import { type ComponentKind, type ComponentSpec, initialComponent, type ProgramSpec } from "../edits/program";
+import {
+    type ComponentKind,
+    type ComponentSpec,
+    initialComponent,
+    machinesOf,
+    type ProgramSpec,
+} from "../edits/program";
 import { upWithIncident } from "../faults/incidents";
 import { ProgramInvariants } from "../invariants/program";
 import { TrialRandom } from "../random";
 
 const ROUNDS = 3;
 const MAX_NODES = 3;
+/** A run that goes wrong has few steps. */
+const KILL_WITHIN_STEPS = 24;
 const STOP_ON_ERROR = { continueOnError: false };
 const CONTINUE_ON_ERROR = { continueOnError: true };
 /** The user runs a mistaken program once or twice, with these options. A repeated entry is chosen twice as often. */
@@ -43,12 +51,15 @@ function modeOf(catalogue: readonly RiskyEdit[]): Mode {
             const editor = new Editor(trial, cluster, { ...drawProgram(cluster, random), ...focus?.program });
             checker.add(new ProgramInvariants(checker, editor));
             await editor.converge("the first program");
-            for (let round = 0; round < ROUNDS && checker.isClean; round += 1) {
+            // Only an administrator can remove the node of a killed join that the program has dropped.
+            const mayContinue = (): boolean =>
+                checker.isClean && trial.recovery.strays(machinesOf(editor.program)).length === 0;
+            for (let round = 0; round < ROUNDS && mayContinue(); round += 1) {
                 // Consecutive seeds walk through the catalogue, so that a short soak covers all of it.
                 const first = (options.seed * ROUNDS + round) % edits.length;
                 if (random.step()) await runFirstApplicable(editor, [...edits.slice(first), ...edits.slice(0, first)]);
             }
-            if (checker.isClean && random.step(0.6)) await destroy(editor);
+            if (mayContinue() && random.step(0.6)) await destroy(editor);
         });
     };
 }
@@ -87,13 +98,16 @@ async function runAttempt(editor: Editor, attempt: Attempt): Promise<void> {
     const runs = random.pick(RUN_SERIES);
     const finalProgram = correction !== undefined && random.chance(0.5) ? correction : original;
     editor.program = program;
+    const mayKill = (run: () => Promise<unknown>): Promise<unknown> =>
+        editor.usesV1 && random.chance(0.8) ? editor.trial.killDuring(KILL_WITHIN_STEPS, run) : run();
     if (isDeliberate === true) {
+        await editor.startAndKill("deliberate", runs[0]);
         await editor.converge("deliberate", runs[0]);
     } else if (incident !== undefined) {
-        await upWithIncident(editor, original, incident, runs[0]);
+        await mayKill(() => upWithIncident(editor, original, incident, runs[0]));
     } else {
         const repair = fault?.inject(sim.getHost(fault.machine));
-        for (const options of runs) if (checker.isClean) await editor.up("mistaken", options);
+        for (const options of runs) if (checker.isClean) await mayKill(() => editor.up("mistaken", options));
         repair?.();
     }
     editor.program = finalProgram;

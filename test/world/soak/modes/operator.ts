@@ -5,7 +5,7 @@ import { isControllerName, isCordoned, isWorkerName } from "../../engine/queries
 import { BALANCER_HOOKS, Scene, type SceneStart } from "../../engine/scene";
 import { hostsOf, namesIn, type SceneProgram, workersOf } from "../../engine/scene-program";
 import { launchUnmanaged, terminateUnmanaged, ZONE } from "../../sim";
-import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, SCANNED_OUTPUT, type Trial } from "../driver";
+import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, SCANNED_OUTPUT, testsRecovery, type Trial } from "../driver";
 import { type ChangeRequest, type Layout, REQUESTS, zoneOf } from "../edits/requests";
 import type { Repair } from "../faults/temporary";
 import { WORKLOAD_TRIGGERS } from "../faults/triggers";
@@ -44,12 +44,13 @@ async function scenario(trial: Trial): Promise<void> {
     trial.recordTestedCase(request.title, `: ${hostsOf(start).join(" ")}, balancer ${start.balancer}`);
     trial.recordTestedCase(`protection ${protection}`);
     // The seed decides, so that the other seeds draw the same cases with and without this part.
-    const usesV1 = protection === "strict" && [2, 3, 4].includes(trial.options.seed % 6);
+    const usesV1 =
+        protection === "strict" && ([2, 3, 4].includes(trial.options.seed % 6) || testsRecovery(trial.options));
     if (usesV1) trial.recordTestedCase('defaults: "v1"');
     const plane = { ...start.plane, ...(usesV1 && { defaults: "v1" as const }) };
     const scene = await Scene.adopt(trial.sim, trial.stack, { ...start, plane });
     const intent = new UserIntent(scene, protection, request.kind, start);
-    await new SimulatedUser(trial, scene, intent).carryOut(start, request, usesV1);
+    await new SimulatedUser(trial, scene, intent, usesV1).carryOut(start, request);
 }
 
 /** The person who runs Pulumi. */
@@ -69,6 +70,7 @@ class SimulatedUser {
         private readonly trial: Trial,
         private readonly scene: Scene,
         private readonly intent: UserIntent,
+        private readonly usesV1: boolean,
     ) {
         this.previousProgram = intent.program;
         this.losses = new LossInvariants(scene, intent, trial.checker);
@@ -82,7 +84,7 @@ class SimulatedUser {
     }
 
     /** Deploys applications, runs the request under random faults and interruptions, and reacts until it succeeds. */
-    async carryOut(start: SceneProgram & Layout, request: ChangeRequest, usesV1: boolean): Promise<void> {
+    async carryOut(start: SceneProgram & Layout, request: ChangeRequest): Promise<void> {
         const { scene, intent, workloads } = this;
         const { random, checker } = this.trial;
         const goal = { ...start, ...request.change(start) };
@@ -108,8 +110,10 @@ class SimulatedUser {
         const isRisky = mayBeRefused(scene, intent);
         this.losses.takeBaseline();
         const isFaultPending = injectFault !== undefined && !workloads.active;
-        const isInterrupted = random.step(isFaultPending ? 0.8 : 0.6) && isDisturbed;
-        if (usesV1 && injectFault === undefined) {
+        const isInterrupted =
+            (random.step(isFaultPending ? 0.8 : 0.6) && isDisturbed) ||
+            (this.usesV1 && testsRecovery(this.trial.options));
+        if (this.usesV1 && injectFault === undefined) {
             const agreement = new PreviewAgreement(scene, this.trial);
             checker.add(agreement);
             await agreement.preview(this.program);
@@ -119,8 +123,14 @@ class SimulatedUser {
         const isHarmless = injectFault === undefined && checker.faults.interruptions === 0 && !isRisky;
         if (isHarmless) this.trial.recordTestedCase("a request that must succeed");
         checker.require(hasSucceeded || !isHarmless, "refused: a harmless request failed");
-        for (let round = 0; round < 2 && !hasSucceeded && checker.isClean; round += 1)
-            if (random.step(round === 0 ? 1 : 0.4)) hasSucceeded = await this.react();
+        const mustRecover = this.usesV1 && injectFault === undefined && !isRisky;
+        for (let round = 0; round < 2 && !hasSucceeded && checker.isClean; round += 1) {
+            if (!random.step(round === 0 ? 1 : 0.4)) continue;
+            const { interruptions } = checker.faults;
+            hasSucceeded = await this.react();
+            if (mustRecover && checker.faults.interruptions === interruptions)
+                checker.require(hasSucceeded, "stuck: the run after an interruption failed");
+        }
         if (checker.isClean && (!hasSucceeded || workloads.active)) await this.converge();
     }
 
@@ -213,7 +223,7 @@ class SimulatedUser {
         const reaction =
             seesCordon && random.chance(0.5) ? "revert" : random.pick(["retry", "revert", "advice", "advice"]);
         if (reaction === "revert" && intent.program !== previousProgram) await this.revert();
-        if (reaction === "advice" && this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
+        if (reaction === "advice") await this.refreshIfAdvised();
         // This error asks for a program edit before its override. The user skips the edit, so the error may repeat.
         const skipsEdit = this.errors.includes("delete it from the program; then run");
         const advice = reaction === "advice" ? await this.followAdvice() : undefined;
@@ -222,6 +232,11 @@ class SimulatedUser {
         const isRepeated = advisedRules(this.errors).has(advice) || this.advisedOverrides === advice;
         checker.require(!isRepeated, `advice: ${advice} was followed, and is advised again`);
         return hasSucceeded;
+    }
+
+    /** Under `"v1"`, a plain `up` must be enough. */
+    private async refreshIfAdvised(): Promise<void> {
+        if (!this.usesV1 && this.errors.includes("`pulumi up --refresh`")) await this.scene.refresh();
     }
 
     private get advisedOverrides(): string | undefined {
@@ -236,7 +251,7 @@ class SimulatedUser {
         // the removal of the new nodes as a shrink, and only the rules of a shrink are certain to apply.
         if (intent.kind === "replacement") intent.kind = "shrink";
         this.losses.takeBaseline({ isRevert: true });
-        await scene.refresh();
+        if (!this.usesV1) await scene.refresh();
     }
 
     /** Returns the advice, or undefined if the latest errors advise nothing new. */
@@ -283,13 +298,14 @@ class SimulatedUser {
         this.workloads.active = undefined;
         this.env = {};
         await scene.wait(Math.max(SETTLE_SECONDS, this.locksExpireAt - scene.sim.now));
-        for (let failures = 0; failures < 2;) {
+        const allowedRuns = this.usesV1 ? 1 : 2;
+        for (let failures = 0; failures < allowedRuns;) {
             if (await this.up()) return;
             if (this.errors.includes("Get the other replicas Ready first")) await scene.wait(SETTLE_SECONDS);
             if (!mayBeRefused(scene, this.intent) || (await this.followAdvice()) === undefined) failures += 1;
-            if (this.errors.includes("`pulumi up --refresh`")) await scene.refresh();
+            await this.refreshIfAdvised();
         }
-        this.trial.checker.report("stuck: two runs failed after every cause was removed");
+        this.trial.checker.report(`stuck: ${this.usesV1 ? "a run" : "two runs"} failed after every cause was removed`);
     }
 
     /** Plans a kill or Ctrl-C for the current run. Returns a function that cancels the interruption. */
@@ -299,7 +315,7 @@ class SimulatedUser {
         return this.atRandomTrigger((when) => {
             trial.recordTestedCase(isKill ? "a kill" : "Ctrl-C", `, ${when}`);
             if (isKill) {
-                this.locksExpireAt = scene.sim.now + LOCK_EXPIRY_SECONDS;
+                if (!this.usesV1) this.locksExpireAt = scene.sim.now + LOCK_EXPIRY_SECONDS;
                 trial.kill();
             } else {
                 trial.checker.faults.interruptions += 1;
@@ -327,6 +343,8 @@ class SimulatedUser {
         trial.note(`  usable: ${scene.usable.join(" ")}; erased: ${scene.erased.join(" ")}\n${scene.warnings}`);
         if (this.errors !== "" || trial.checker.faults.interruptions > interruptions) return false;
         await trial.settle(SETTLE_SECONDS);
+        if (this.usesV1 && this.workloads.active === undefined)
+            trial.checker.report(...trial.recovery.violations(hostsOf(program), scene.log));
         return true;
     }
 }

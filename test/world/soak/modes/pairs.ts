@@ -45,6 +45,7 @@ async function runEditsTogether(editor: Editor, edits: readonly ValidEdit[]): Pr
     const hasWipedMachine = running.some(({ units }) => units.installed === undefined);
     if (hasWipedMachine || trial.random.chance(0.3)) await stack.refresh();
     edits.filter(({ isAfterRefresh }) => isAfterRefresh).forEach(apply);
+    await editor.startAndKill("the edits");
     checker.requireSuccess(await editor.up("the edits"));
     // The first controller must not restart as one of two voters, and Pulumi starts the third voter's join only after
     // the first controller's update. The restart is therefore deferred to a second `up` (see docs/safety.md 8).

@@ -1,13 +1,12 @@
 /**
- * `--mode settings`: the user edits k0s's settings, well or badly, repeats a failed or killed `up`, and reverts the edit.
+ * `--mode settings`: the user edits k0s's settings, well or badly, may repeat a failed or killed `up`, and reverts the edit.
  * After a successful `up`, the declared values are in effect and the cluster works. After the revert, it is as before.
  */
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { withField } from "../../../../provider/model/config-fields";
-import { atNth, isHostChange } from "../../engine/events";
 import { Scene } from "../../engine/scene";
-import type { SceneProgram } from "../../engine/scene-program";
+import { hostsOf, namesIn, type SceneProgram } from "../../engine/scene-program";
 import {
     SECOND_BALANCER,
     addSecondBalancer,
@@ -20,7 +19,7 @@ import {
 } from "../../engine/settings";
 import { Manifests } from "../../sim/k0s/manifests";
 import { helmChart, patchCoreDns, withCharts } from "../../support/k0s-config";
-import { LOCK_EXPIRY_SECONDS, type Mode, runTrial } from "../driver";
+import { type Mode, runTrial } from "../driver";
 import { PreviewAgreement } from "../invariants/preview";
 
 interface SettingsEdit {
@@ -32,6 +31,7 @@ interface SettingsEdit {
     readonly defect?: "external";
 }
 
+const STEPS_PER_CONTROLLER = 22;
 const WORKERS = ["w1", "w2"];
 const runEverywhere = (text: string) => (scene: Scene) =>
     controllersOf(scene).every(({ config }) => JSON.stringify(config.raw.spec).includes(text));
@@ -115,42 +115,42 @@ export const settingsMode: Mode = (options) =>
         const agreement = new PreviewAgreement(scene, trial);
         checker.add(agreement);
 
-        /** Returns the errors. A killed run is repeated. */
-        const up = async (name: string, changes: Partial<SceneProgram>, mayBeKilled: boolean): Promise<string> => {
-            const { kills } = checker.faults;
-            if (kills === 0) await agreement.preview(changes, changes === program && !isInEffect ? defect : undefined);
-            const disarm = scene.on(
-                atNth(
-                    mayBeKilled && random.chance(0.6) ? 1 + random.below(7 * cp.length) : Infinity,
-                    isHostChange,
-                    () => trial.kill(),
-                ),
-            );
+        /** Returns the errors, or undefined if the run was killed. */
+        const up = async (
+            name: string,
+            changes: Partial<SceneProgram>,
+            mayBeKilled = false,
+        ): Promise<string | undefined> => {
+            if (checker.faults.kills === 0)
+                await agreement.preview(changes, changes === program && !isInEffect ? defect : undefined);
             let errors = "";
-            await trial.runCommand(name, async () => {
-                errors = await scene.tryUp(changes);
-                return scene.outcomes;
-            });
-            disarm();
-            if (checker.faults.kills > kills) {
-                await trial.wait(LOCK_EXPIRY_SECONDS);
-                return up(`${name}, again`, changes, false);
-            }
+            const run = (): Promise<unknown> =>
+                trial.runCommand(name, async () => {
+                    errors = await scene.tryUp(changes);
+                    return scene.outcomes;
+                });
+            if (!mayBeKilled || !random.chance(0.6)) await run();
+            else if (await trial.killDuring(STEPS_PER_CONTROLLER * namesIn(cp).length, run)) return undefined;
             // Some damage takes minutes to appear.
             await scene.wait();
             const faults = clusterFaults(scene, manifests);
             checker.require(faults.length === 0, `after ${name}: ${faults.join(", ")}`);
+            if (errors === "") checker.report(...trial.recovery.violations(hostsOf(start)));
             return errors;
         };
 
-        const errors = await up("the edit", program, true);
-        if (isInEffect !== undefined)
-            checker.require(errors === "" && isInEffect(scene, manifests), `the edit is not in effect: ${errors}`);
-        else {
-            if (random.chance(0.5)) await scene.refresh();
-            checker.require(errors !== "" && (await up("the retry", program, false)) !== "", "a bad edit succeeded");
+        const firstErrors = await up("the edit", program, true);
+        if (firstErrors !== undefined || !trial.drawTestCase(0.5, "a killed edit is reverted")) {
+            const errors = firstErrors ?? (await up("the edit, again", program));
+            if (isInEffect !== undefined)
+                checker.require(errors === "" && isInEffect(scene, manifests), `the edit is not in effect: ${errors}`);
+            else {
+                if (checker.faults.kills === 0 && random.chance(0.5)) await scene.refresh();
+                checker.require(errors !== "" && (await up("the retry", program)) !== "", "a bad edit succeeded");
+            }
         }
-        const revertErrors = await up("the revert", {}, true);
+        const revertErrors = (await up("the revert", {}, true)) ?? (await up("the revert, again", {}));
+        // The refresh only reveals drift.
         await scene.refresh();
         const after = snapshotOf(scene);
         checker.require(

@@ -14,8 +14,9 @@ import {
     upgradeTo,
 } from "../../support/upgrade";
 import { ipv4Prefix, numbered } from "../cluster";
-import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, type Trial } from "../driver";
+import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, testsRecovery, type Trial } from "../driver";
 import { baseInputs } from "../edits/node-programs";
+import { RETRY_SECONDS } from "../invariants/recovery";
 
 /** The k0s versions before and after an upgrade. */
 const UPGRADE_PATHS = [
@@ -28,8 +29,8 @@ const UPGRADE_PATHS = [
 ] as const;
 const FAULTS = ["none", "kill", "kill and lose the state", "machine dies"] as const;
 /**
- * Recovery may need three runs: to replace or adopt a node, to finish the interrupted node, and to upgrade the nodes
- * that the provider has deferred to a later run.
+ * After a lost state or a dead machine, recovery may need three runs: to replace or adopt a node, to finish
+ * the interrupted node, and to upgrade the nodes that the provider has deferred to a later run.
  */
 const RECOVERY_RUNS = 3;
 
@@ -39,13 +40,15 @@ interface UpgradeProgram {
     readonly dependencies: ReadonlyMap<string, readonly string[]>;
     readonly role: "controller" | "controller+worker";
     readonly maxUnavailable: number | undefined;
+    readonly usesV1: boolean;
 }
 
 export const upgradesMode: Mode = (options) => runTrial(options, scenario, { flapNewNodes: true });
 
 async function scenario(trial: Trial): Promise<void> {
     const { sim, stack, random, checker } = trial;
-    const fault = random.pick(FAULTS);
+    const drawnFault = random.pick(FAULTS);
+    const fault = drawnFault === "none" && testsRecovery(trial.options) ? "kill" : drawnFault;
     const [oldVersion, newVersion] = random.pick(UPGRADE_PATHS);
     const program = createCluster(trial, oldVersion, fault);
     await up(trial, program, oldVersion);
@@ -68,6 +71,9 @@ async function scenario(trial: Trial): Promise<void> {
     const outcomes = await up(trial, program, newVersion);
     if (checker.faults.disruptions === 0) {
         checker.requireSuccess(outcomes);
+    } else if (program.usesV1) {
+        await trial.wait(RETRY_SECONDS);
+        checker.requireSuccess(await up(trial, program, newVersion));
     } else {
         if (fault === "kill and lose the state") stack.state.clear();
         await trial.wait(LOCK_EXPIRY_SECONDS);
@@ -79,7 +85,7 @@ async function scenario(trial: Trial): Promise<void> {
     const machines = [...program.machines.values()];
     for (const name of machines)
         checker.require(runningVersion(sim.getHost(name)) === newVersion, `${name} does not run ${newVersion}`);
-    checker.report(...differences(sim, machines));
+    checker.report(...(program.usesV1 ? trial.recovery.violations(machines) : differences(sim, machines)));
     checker.report(...upgradeLeftovers(sim).map((leftover) => `${leftover} is left over`));
     checker.requireNoWork(await up(trial, program, newVersion));
 }
@@ -114,6 +120,7 @@ function createCluster(trial: Trial, version: string, fault: (typeof FAULTS)[num
         dependencies: new Map(dependents.map((name) => [name, workers.includes(name) ? controllers : ["c1"]])),
         role,
         maxUnavailable,
+        usesV1: fault === "kill",
     };
 }
 
@@ -126,6 +133,7 @@ function up(trial: Trial, program: UpgradeProgram, version: string): Promise<rea
     const inputsOf = (name: string, machine: string): RawObject => ({
         ...baseInputs(sim, stack, name, controllers),
         host: addressOf(machine),
+        ...(program.usesV1 && { defaults: "v1" }),
         onUnreachable: "remove-from-cluster",
         ...upgradeTo(sim, version),
         ...(isWorkerName(name) ? worker : { role }),

@@ -1,5 +1,5 @@
 /** The edits that a sweep interrupts. Each starts from the smallest cluster that shows it. */
-import { hasUpgradedNode, taintKeysOf } from "../../engine/leftovers";
+import { taintKeysOf } from "../../engine/leftovers";
 import { isControllerName } from "../../engine/queries";
 import { BALANCER_HOOKS, type Scene, type SceneStart } from "../../engine/scene";
 import type { SceneProgram } from "../../engine/scene-program";
@@ -18,7 +18,7 @@ export interface SweptEdit {
     readonly signs?: (host: SimHost, scene: Scene) => readonly boolean[];
     /** The signs show an event, such as a reboot, which no revert can undo. */
     readonly isEvent?: true;
-    /** Returns the error with which a revert must be refused, if the edit has passed an irreversible step. */
+    /** Returns the error or warning that must decline a revert, if the edit has passed an irreversible step. */
     readonly refusalOfRevert?: (scene: Scene) => RegExp | undefined;
 }
 
@@ -33,6 +33,11 @@ const BALANCED = {
 /** The k0s processes that ran before an edit. */
 const formerDaemons = new WeakSet<object>();
 
+/** An upgrade is irreversible once the previous binary has been deleted. */
+function hasCompletedUpgrade(host: SimHost): boolean {
+    return runningVersion(host) === NEXT_PATCH && host.files.list("/usr/local/bin").length === 1;
+}
+
 export const SWEPT_EDITS = {
     move: {
         start: { ...SMALL, all: { drain: { rules: [{ volumes: "move" }] } } },
@@ -46,7 +51,8 @@ export const SWEPT_EDITS = {
     upgrade: {
         start: { ...BALANCED, all: { upgrade: "in-place", k0s: { version: K0S_VERSION } } },
         prepare: ({ sim }) => ({ all: upgradeTo(sim, NEXT_PATCH) }),
-        refusalOfRevert: ({ sim }) => (hasUpgradedNode(sim, NEXT_PATCH) ? /downgrade/ : undefined),
+        refusalOfRevert: ({ sim }) =>
+            sim.hosts.some(hasCompletedUpgrade) ? /is a downgrade|is not downgraded|is no longer k0s/ : undefined,
         signs: (host) => [runningVersion(host) === NEXT_PATCH],
     },
     reboot: {
