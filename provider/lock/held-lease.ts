@@ -32,6 +32,8 @@ export interface HeldLock {
     record(record: OperationRecord): Promise<void>;
     /** Deletes what `record` wrote, for an operation that has failed and was undone. */
     deleteRecord(): Promise<void>;
+    /** Leaves what `record` wrote in the Lease on release, for an operation that continues under a later lock. */
+    keepRecord(): void;
     /** Stops renewing and skips the release, because this operation has destroyed the cluster and the Lease with it. */
     abandon(): void;
     /** The Lease as this operation last wrote or read it. */
@@ -93,6 +95,10 @@ export class HeldLease implements HeldLock {
     async deleteRecord(): Promise<void> {
         const { writtenRecord } = this;
         if (writtenRecord !== undefined) await this.write((lease) => withoutRecord(lease, writtenRecord));
+    }
+
+    keepRecord(): void {
+        this.writtenRecord = undefined;
     }
 
     abandon(): void {

@@ -10,6 +10,7 @@ export const NO_LOCK: HeldLock = {
     setLeaseDuration: throwLockRequired,
     record: throwLockRequired,
     deleteRecord: throwLockRequired,
+    keepRecord: throwLockRequired,
     abandon: throwLockRequired,
     unfinishedOperation: undefined,
     get lease() {

@@ -25,6 +25,8 @@ export async function joinWithOverlap(node: ManagedNode, options: JoinOptions): 
     const shouldReleaseLockEarly = (operation: HostOperation): boolean => {
         lockState.voterOperation = operation;
         lockState.hasYieldedLock = runsWorkloads(operation) && run.inFlight.mayYieldLock(inputs);
+        // If the run is killed, nothing else in the cluster shows that this member is an unfinished join.
+        if (lockState.hasYieldedLock) operation.heldLock.keepRecord();
         return lockState.hasYieldedLock;
     };
     const recordAndWrapError = (operation: HostOperation, error: unknown): unknown => {

@@ -93,6 +93,7 @@ export function buildOperation(options: OperationFixtureOptions = {}) {
         setLeaseDuration: async () => undefined,
         record: async () => undefined,
         deleteRecord: async () => undefined,
+        keepRecord: () => undefined,
         abandon: () => undefined,
         lease: LEASE,
         unfinishedOperation: undefined,

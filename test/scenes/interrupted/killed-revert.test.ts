@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { isScript, type Matcher } from "../../world/engine/events";
+import { MOVE_STEPS } from "../../world/engine/move-steps";
+import type { Scene } from "../../world/engine/scene";
+import { SWEPT_EDITS, type SweptEdit } from "../../world/soak/sweep/edits";
+import { interruptAndRecover } from "../../world/soak/sweep/sweep";
+import { describeScenes } from "../operator/scenes";
+
+const { move, join } = SWEPT_EDITS;
+
+async function assertReverted(scene: Scene, edit: SweptEdit, at: Matcher): Promise<void> {
+    const { violations } = await interruptAndRecover(scene, edit, { at, next: "revert" });
+    assert.deepEqual(violations, []);
+}
+
+describeScenes("one plain up after the revert of a killed edit", __filename, [
+    {
+        title: "restores a volume that a move has deleted",
+        start: move.start,
+        play: (scene) => assertReverted(scene, move, MOVE_STEPS["the check without a volume"]),
+    },
+    {
+        title: "reports a controller whose join had yielded the lock, and the advice removes it",
+        start: join.start,
+        async play(scene) {
+            const grown = { cp: "c1 c2 c3" };
+            const isAfterBothJoins: Matcher = (event) => isScript("backup")(event) && scene.sim.members().length === 3;
+            await assertReverted(scene, { ...join, prepare: () => grown }, isAfterBothJoins);
+            await scene.up(grown);
+            await scene.up();
+            assert.deepEqual(scene.erased.toSorted(), ["c2", "c3"]);
+        },
+    },
+]);
