@@ -79,11 +79,14 @@ export async function mayHaveWorkloads(node: StoredNode): Promise<boolean> {
  * record has a `successor` only if the node is deleted before its replacement joins.
  */
 export async function wasDrained(node: StoredNode): Promise<boolean> {
-    const drainRecords = await bestEffort(withSession(node, ({ cluster }) => readDrainRecords(cluster.kube)));
-    return (
-        drainRecords?.some(({ nodeName, successor }) => nodeName === node.state.nodeName && successor !== undefined) ??
-        false
-    );
+    const { nodeName } = node.state;
+    const isDrained = async ({ cluster: { kube } }: Session): Promise<boolean> =>
+        (await readDrainRecords(kube)).some(
+            (record) => record.nodeName === nodeName && record.successor !== undefined,
+        ) ||
+        // The drain of a worker without workloads leaves no record.
+        (node.inputs.role === "worker" && (await kube.node(nodeName)) === undefined);
+    return (await bestEffort(withSession(node, isDrained))) ?? false;
 }
 
 export interface Replacement {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { isScript, type Matcher } from "../../world/engine/events";
+import { isReset, isScript, type Matcher } from "../../world/engine/events";
 import { MOVE_STEPS } from "../../world/engine/move-steps";
 import type { Scene } from "../../world/engine/scene";
 import { SWEPT_EDITS, type SweptEdit } from "../../world/soak/sweep/edits";
@@ -13,7 +13,7 @@ async function assertReverted(scene: Scene, edit: SweptEdit, at: Matcher): Promi
     assert.deepEqual(violations, []);
 }
 
-describeScenes("one plain up after the revert of a killed edit", __filename, [
+describeScenes("one plain up after a killed edit", __filename, [
     {
         title: "restores a volume that a move has deleted",
         start: move.start,
@@ -29,6 +29,22 @@ describeScenes("one plain up after the revert of a killed edit", __filename, [
             await scene.up(grown);
             await scene.up();
             assert.deepEqual(scene.erased.toSorted(), ["c2", "c3"]);
+        },
+    },
+    {
+        title: "reinstalls the erased worker before it erases the next",
+        start: join.start,
+        async play(scene) {
+            const reinstalled = { args: { pool: { triggers: ["again"] } } };
+            scene.once(({ detail }) => /^DELETE .*pulumi-mke-node-w1$/.test(detail), scene.kill);
+            await scene.tryUp(reinstalled);
+            let usable: string[] = [];
+            scene.once(
+                (event) => isReset(event) && event.host === "w2",
+                () => (usable = scene.usable),
+            );
+            await scene.up(reinstalled);
+            assert.deepEqual(usable, ["c1", "w1"]);
         },
     },
 ]);
