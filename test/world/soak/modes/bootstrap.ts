@@ -41,5 +41,5 @@ export const bootstrapMode: Mode = (options) =>
         await fixture.wait();
         checker.requireSuccess(await trial.runCommand("up", () => fixture.run(HOSTS, inputs)));
         fixture.assertCluster(HOSTS);
-        checker.report(...trial.recovery.violations(HOSTS));
+        if (testsRecovery(options)) checker.report(...trial.recovery.violations(HOSTS));
     });

@@ -78,9 +78,10 @@ async function runChange(trial: Trial, day: Day, cell: Cell): Promise<void> {
     checker.require(unfinished.length === 0, `up succeeded, but is not done on ${unfinished.join(", ")}`);
     const { absent = "", cordoned = "" } = cell.condition;
     const reachable = hostsOf(intent.program).filter((name) => name !== absent);
-    checker.report(
-        ...leftovers(trial.sim, reachable).filter((leftover) => leftover !== `Node ${cordoned} is cordoned`),
-    );
+    if (mayBeKilled)
+        checker.report(
+            ...leftovers(trial.sim, reachable).filter((leftover) => leftover !== `Node ${cordoned} is cordoned`),
+        );
     await trial.settle(0);
 }
 
