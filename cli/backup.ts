@@ -25,21 +25,18 @@ export const backup: Command = (program, terminal, recordExit) =>
                     default: false,
                     describe: "Do not encrypt the archive, which contains the cluster's private keys",
                 }),
-        ({ file, to: directory, unencrypted, ...flags }) => {
-            const runBackup = async (): Promise<typeof EXIT.success> => {
-                const passphrase = process.env[PASSPHRASE_ENV_VAR] || undefined;
-                const hasExactlyOneChoice = (passphrase === undefined) === unencrypted;
-                if (!hasExactlyOneChoice) throw encryptionChoiceError();
-                const inputs = parseClusterQueryInputs({
-                    ...clusterQueryOf(await loadNodes(file, terminal, flags)),
-                    timeout: TIMEOUT_SECONDS,
-                });
-                const settings = { skip: false, directory, unencrypted, ...omitUndefined({ passphrase }) };
-                terminal.stdout.write(`${await backUpCluster(inputs, settings, { name: "backup" })}\n`);
-                return EXIT.success;
-            };
-            return recordExit(runBackup());
-        },
+        recordExit(async ({ file, to: directory, unencrypted, ...flags }) => {
+            const passphrase = process.env[PASSPHRASE_ENV_VAR] || undefined;
+            const hasExactlyOneChoice = (passphrase === undefined) === unencrypted;
+            if (!hasExactlyOneChoice) throw encryptionChoiceError();
+            const inputs = parseClusterQueryInputs({
+                ...clusterQueryOf(await loadNodes(file, terminal, flags)),
+                timeout: TIMEOUT_SECONDS,
+            });
+            const settings = { skip: false, directory, unencrypted, ...omitUndefined({ passphrase }) };
+            terminal.stdout.write(`${await backUpCluster(inputs, settings, { name: "backup" })}\n`);
+            return EXIT.success;
+        }),
     );
 
 function encryptionChoiceError(): InputError {

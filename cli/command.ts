@@ -1,9 +1,9 @@
 import type { Argv } from "yargs";
 import type { ExitCode, Terminal } from "./terminal";
 
-/** Registers a command. Its handler passes its work to `recordExit`, which awaits it and records the exit code. */
+/** Registers a command. It wraps its handler in `recordExit`, which awaits the handler and records the exit code. */
 export type Command = (
     program: Argv,
     terminal: Terminal,
-    recordExit: (action: Promise<ExitCode>) => Promise<void>,
+    recordExit: <Args>(handler: (args: Args) => Promise<ExitCode>) => (args: Args) => Promise<void>,
 ) => Argv;

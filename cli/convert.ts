@@ -22,26 +22,23 @@ export const convert: Command = (program, { stdout }, recordExit) =>
                     default: "position" as const,
                     describe: "Name resources by address, which survives edits of the file, or by position (c1, w1)",
                 }),
-        ({ file, names, ...flags }) => {
-            const printProgram = async (): Promise<typeof EXIT.success> => {
-                const overrides = overridesFromFlags(flags, (path) =>
-                    isAbsolute(path) ? path : portablePath(dirname(file), path),
-                );
-                const directory = portablePath(".", dirname(file));
-                // `keepsPlaceholders` leaves environment variables unexpanded, so that the generated program looks them
-                // up.
-                stdout.write(
-                    generateProgram(
-                        loadHostsFile(file, { ...overrides, keepsPlaceholders: true }),
-                        directory,
-                        overrides,
-                        names,
-                    ),
-                );
-                return EXIT.success;
-            };
-            return recordExit(printProgram());
-        },
+        recordExit(async ({ file, names, ...flags }) => {
+            const overrides = overridesFromFlags(flags, (path) =>
+                isAbsolute(path) ? path : portablePath(dirname(file), path),
+            );
+            const directory = portablePath(".", dirname(file));
+            // `keepsPlaceholders` leaves environment variables unexpanded, so that the generated program looks them
+            // up.
+            stdout.write(
+                generateProgram(
+                    loadHostsFile(file, { ...overrides, keepsPlaceholders: true }),
+                    directory,
+                    overrides,
+                    names,
+                ),
+            );
+            return EXIT.success;
+        }),
     );
 
 /** A relative path with forward slashes, so that it is valid in another checkout and on any platform. */

@@ -4,7 +4,7 @@ import { parseClusterQueryInputs } from "../provider/inspect";
 import { defragCluster, type DefragReport } from "../provider/inspect/defrag";
 import type { Command } from "./command";
 import { FILE_ARGUMENT, FILE_OPTIONS, pinnedClusterInputOf, loadNodes } from "./load-nodes";
-import { EXIT, type ExitCode } from "./terminal";
+import { EXIT } from "./terminal";
 import { formatColumns } from "./text";
 
 export const defrag: Command = (program, terminal, recordExit) =>
@@ -21,23 +21,20 @@ export const defrag: Command = (program, terminal, recordExit) =>
                         (Number.isInteger(timeout) && timeout > 0 && timeout <= 86_400) ||
                         "--timeout must be a whole number from 1 to 86400",
                 ),
-        ({ file, timeout, ...flags }) => {
-            const defragment = async (): Promise<ExitCode> => {
-                const inputs = parseClusterQueryInputs({
-                    cluster: pinnedClusterInputOf(await loadNodes(file, terminal, flags)),
-                });
-                try {
-                    const report = await defragCluster(inputs, timeout, { name: "defrag" });
-                    terminal.stdout.write(printable(`${formatReport(report).join("\n")}\n`));
-                    return report.skipped.length === 0 ? EXIT.success : EXIT.failed;
-                } catch (error) {
-                    if (!(error instanceof RefusedError)) throw error;
-                    terminal.stderr.write(`${messageOf(error)}\n`);
-                    return EXIT.refused;
-                }
-            };
-            return recordExit(defragment());
-        },
+        recordExit(async ({ file, timeout, ...flags }) => {
+            const inputs = parseClusterQueryInputs({
+                cluster: pinnedClusterInputOf(await loadNodes(file, terminal, flags)),
+            });
+            try {
+                const report = await defragCluster(inputs, timeout, { name: "defrag" });
+                terminal.stdout.write(printable(`${formatReport(report).join("\n")}\n`));
+                return report.skipped.length === 0 ? EXIT.success : EXIT.failed;
+            } catch (error) {
+                if (!(error instanceof RefusedError)) throw error;
+                terminal.stderr.write(`${messageOf(error)}\n`);
+                return EXIT.refused;
+            }
+        }),
     );
 
 function formatReport({ members, skipped, clearedAlarm }: DefragReport): string[] {

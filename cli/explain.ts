@@ -4,7 +4,7 @@ import { findRunbookTargets } from "../provider/inspect/runbook-targets";
 import { type Topic, TOPICS } from "../provider/basics/topics";
 import type { Command } from "./command";
 import { fillInSection, readTopicsBySymptom, standaloneSection } from "./runbook";
-import { FILE_ARGUMENT, FILE_OPTIONS, type FileFlags, loadNodes } from "./load-nodes";
+import { FILE_ARGUMENT, FILE_OPTIONS, type FileFlags, INSPECTION_TIMEOUT_OPTION, loadNodes } from "./load-nodes";
 import { EXIT, type ExitCode, createProgressReporter, type Terminal } from "./terminal";
 import { formatColumns } from "./text";
 import { TOPIC_TITLES } from "./topic-titles";
@@ -23,21 +23,14 @@ export const explain: Command = (program, terminal, recordExit) =>
                 .positional("file", { type: "string", describe: FILE_ARGUMENT.describe })
                 .options(FILE_OPTIONS)
                 .option("node", { type: "string", describe: "Name, address or etcd member ID of the affected node" })
-                .option("timeout", {
-                    type: "number",
-                    default: 60,
-                    describe: "Seconds to wait for the hosts and the cluster",
-                })
+                .option("timeout", INSPECTION_TIMEOUT_OPTION)
                 .check(({ file, node }) => node === undefined || file !== undefined || "--node requires a file"),
-        ({ topic, file, node, timeout, ...flags }) => {
-            const print = async (): Promise<ExitCode> => {
-                if (topic !== undefined && file !== undefined)
-                    return explainForCluster(terminal, { topic, file, node, timeout, ...flags });
-                terminal.stdout.write(topic === undefined ? formatTopicList() : standaloneSection(topic));
-                return EXIT.success;
-            };
-            return recordExit(print());
-        },
+        recordExit(async ({ topic, file, node, timeout, ...flags }) => {
+            if (topic !== undefined && file !== undefined)
+                return explainForCluster(terminal, { topic, file, node, timeout, ...flags });
+            terminal.stdout.write(topic === undefined ? formatTopicList() : standaloneSection(topic));
+            return EXIT.success;
+        }),
     );
 
 function formatTopicList(): string {

@@ -1,7 +1,7 @@
 import { inspect as inspectAll, summarizeInspection, type InspectionOutcome } from "../provider/inspect/inspection";
 import { inspectionAsHtml } from "./html";
 import type { Command } from "./command";
-import { FILE_ARGUMENT, FILE_OPTIONS, STANDARD_INPUT, loadNodes } from "./load-nodes";
+import { FILE_ARGUMENT, FILE_OPTIONS, INSPECTION_TIMEOUT_OPTION, loadNodes, STANDARD_INPUT } from "./load-nodes";
 import { EXIT, type ExitCode, createProgressReporter } from "./terminal";
 import { inspectionAsText } from "./text";
 
@@ -26,11 +26,7 @@ export const inspect: Command = (program, terminal, recordExit) =>
                     describe: "Print every plan with its steps, and every Node",
                 })
                 .option("json", { type: "boolean", default: false, describe: "Print JSON (see docs/cli.md)" })
-                .option("timeout", {
-                    type: "number",
-                    default: 60,
-                    describe: "Seconds to wait for the hosts and the cluster",
-                })
+                .option("timeout", INSPECTION_TIMEOUT_OPTION)
                 .option("html", { type: "boolean", default: false, describe: "Print a self-contained HTML page" })
                 .option("bootstrap", {
                     type: "boolean",
@@ -42,23 +38,17 @@ export const inspect: Command = (program, terminal, recordExit) =>
                         !(bootstrap && file === STANDARD_INPUT) || "--bootstrap applies only to a hosts file",
                 )
                 .check(({ json, html }) => !(json && html) || "--json cannot be combined with --html"),
-        ({ file, steps, json, html, timeout, bootstrap, ...flags }) => {
-            const printReport = async (): Promise<ExitCode> => {
-                const targets = await loadNodes(file, terminal, flags);
-                const progress = createProgressReporter(terminal);
-                const inspection = await inspectAll(targets, {
-                    timeout,
-                    bootstrap,
-                    onProgress: progress.report,
-                }).finally(progress.end);
-                const result = summarizeInspection(inspection);
-                if (json) terminal.stdout.write(`${JSON.stringify({ result, ...inspection }, null, 4)}\n`);
-                else
-                    terminal.stdout.write(
-                        html ? inspectionAsHtml(inspection) : inspectionAsText(inspection, { steps }),
-                    );
-                return EXIT_CODE_BY_RESULT[result];
-            };
-            return recordExit(printReport());
-        },
+        recordExit(async ({ file, steps, json, html, timeout, bootstrap, ...flags }) => {
+            const targets = await loadNodes(file, terminal, flags);
+            const progress = createProgressReporter(terminal);
+            const inspection = await inspectAll(targets, {
+                timeout,
+                bootstrap,
+                onProgress: progress.report,
+            }).finally(progress.end);
+            const result = summarizeInspection(inspection);
+            if (json) terminal.stdout.write(`${JSON.stringify({ result, ...inspection }, null, 4)}\n`);
+            else terminal.stdout.write(html ? inspectionAsHtml(inspection) : inspectionAsText(inspection, { steps }));
+            return EXIT_CODE_BY_RESULT[result];
+        }),
     );

@@ -34,24 +34,21 @@ export const kubeconfig: Command = (program, terminal, recordExit) =>
                     type: "number",
                     describe: "Lifetime in hours that the user's certificate was issued with",
                 }),
-        ({ file, to, server, tlsServerName, user, group: groups, expiresAfter, ...flags }) => {
-            const writeKubeconfig = async (): Promise<typeof EXIT.success> => {
-                const rawInputs = {
-                    ...clusterQueryOf(await loadNodes(file, terminal, flags)),
-                    groups,
-                    ...omitUndefined({ server, tlsServerName, user, expiresAfter }),
-                };
-                const text = await fetchKubeconfig(parseKubeconfigInputs(rawInputs), {
-                    name: "kubeconfig",
-                    skipWrites: true,
-                });
-                if (text === undefined) throw missingCertificateError(user ?? "");
-                if (to === undefined) terminal.stdout.write(text);
-                else writeSecretFile(to, text);
-                return EXIT.success;
+        recordExit(async ({ file, to, server, tlsServerName, user, group: groups, expiresAfter, ...flags }) => {
+            const rawInputs = {
+                ...clusterQueryOf(await loadNodes(file, terminal, flags)),
+                groups,
+                ...omitUndefined({ server, tlsServerName, user, expiresAfter }),
             };
-            return recordExit(writeKubeconfig());
-        },
+            const text = await fetchKubeconfig(parseKubeconfigInputs(rawInputs), {
+                name: "kubeconfig",
+                skipWrites: true,
+            });
+            if (text === undefined) throw missingCertificateError(user ?? "");
+            if (to === undefined) terminal.stdout.write(text);
+            else writeSecretFile(to, text);
+            return EXIT.success;
+        }),
     );
 
 function missingCertificateError(user: string): InputError {

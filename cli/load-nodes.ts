@@ -1,10 +1,11 @@
 import { resolve } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { InputError, LocalFileError } from "../provider/basics/errors";
 import { formatWarnings, type HostsFile, type Overrides, type ReadOptions } from "../provider/hosts-file";
 import { loadHostsFile } from "../provider/hosts-file/read";
 import { type InspectionTarget, targetFromStack, targetFromHostsFile } from "../provider/inspect/inspection";
 import { parseStackNodes } from "../provider/inspect/stack";
-import { type Terminal, readStdin } from "./terminal";
+import type { Terminal } from "./terminal";
 
 /** The CLI rewrites the argument `-` to this path before parsing, because yargs would read a lone dash as an option. */
 export const STANDARD_INPUT = "/dev/stdin";
@@ -31,6 +32,12 @@ export const FILE_OPTIONS = {
     strict: { type: "boolean", describe: "Read the file as hostsFromFile does with strict: true (--no-strict: false)" },
 } as const;
 
+export const INSPECTION_TIMEOUT_OPTION = {
+    type: "number",
+    default: 60,
+    describe: "Seconds to wait for the hosts and the cluster",
+} as const;
+
 export interface FileFlags {
     readonly openSsh?: boolean | undefined;
     readonly sshConfig?: string | undefined;
@@ -55,7 +62,7 @@ export async function loadNodes(file: string, terminal: Terminal, flags: FileFla
         const flag = Object.keys(FILE_OPTIONS).find((name) => name in flags);
         if (flag !== undefined)
             throw new InputError({ stage: "reading the stack", what: `--${flag} applies only to a hosts file` });
-        return parseStackNodes(await readStdin(terminal)).map(targetFromStack);
+        return parseStackNodes((await buffer(terminal.stdin)).toString()).map(targetFromStack);
     }
     // "strict" reads the file as its own tool (such as k0sctl) does, and "legacy" as pulumi-mke 0.2.0 did. A "prefer-"
     // mode falls back to the other reading if the preferred one is invalid.

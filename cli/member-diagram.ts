@@ -1,4 +1,5 @@
 import type { ClusterReport, MemberReport } from "../provider/inspect";
+import { majority } from "../provider/model/majority";
 import { type Markup, markup } from "./markup";
 
 const SIZE = 360;
@@ -13,7 +14,7 @@ const MAX_NAME_LENGTH = 12;
 export function renderMemberDiagram({ members, ghosts }: ClusterReport): Markup {
     const memberLabels = [...members.map(buildMemberLabel), ...ghosts.map(buildGhostLabel)];
     const voterCount = [...members, ...ghosts].filter(({ role }) => role !== "learner").length;
-    const quorum = Math.floor(voterCount / 2) + 1;
+    const quorum = majority(voterCount);
     const healthyCount = members.filter((member) => member.healthy && member.role !== "learner").length;
     const ariaLabel = `${healthyCount} of ${voterCount} voting members are healthy; quorum is ${quorum}`;
     const positions = memberLabels.map((_, i) => positionOf(i, memberLabels.length));

@@ -23,7 +23,7 @@ const COMMANDS: readonly Command[] = [inspect, kubeconfig, explain, convert, bac
 export async function run(args: readonly string[], terminal: Terminal): Promise<ExitCode> {
     let exitCode: ExitCode = EXIT.success;
     let parserOutput = "";
-    const recordExit = async (action: Promise<ExitCode>): Promise<void> => void (exitCode = await action);
+    const recordExit: Parameters<Command>[2] = (handler) => async (args) => void (exitCode = await handler(args));
     logInto(terminal.stderr);
     try {
         const program = COMMANDS.reduce((parser, command) => command(parser, terminal, recordExit), createBaseParser());

@@ -8,7 +8,7 @@ import { restore as restoreBackup, type RestorePreview } from "../provider/resto
 import { PASSPHRASE_ENV_VAR } from "./backup";
 import type { Command } from "./command";
 import { FILE_ARGUMENT, FILE_OPTIONS, loadNodes } from "./load-nodes";
-import { EXIT, type ExitCode } from "./terminal";
+import { EXIT } from "./terminal";
 
 const STRING_OPTION = { type: "string", requiresArg: true } as const;
 
@@ -34,42 +34,39 @@ export const restore: Command = (program, terminal, recordExit) =>
         "restore [file]",
         "Restore a backup on one controller, after etcd has lost its quorum for good",
         (options) => options.positional("file", FILE_ARGUMENT).options(FILE_OPTIONS).options(OPTIONS),
-        ({ file, from, on, gone = [], confirm, k0sBinary, k0sVersion, allowMke, ...flags }) => {
+        recordExit(async ({ file, from, on, gone = [], confirm, k0sBinary, k0sVersion, allowMke, ...flags }) => {
             const print = (lines: readonly string[]): void =>
                 void terminal.stdout.write(`${printable(lines.join("\n"))}\n`);
-            const run = async (): Promise<ExitCode> => {
-                requireValidOptions({ from, on, confirm, "k0s-binary": k0sBinary, "k0s-version": k0sVersion });
-                const request = {
-                    from,
-                    on,
-                    gone,
-                    confirm,
-                    k0sVersion,
-                    allowMke,
-                    k0sBinary: k0sBinary && resolve(k0sBinary),
-                    nodes: await loadNodes(file, terminal, flags),
-                    passphrase: process.env[PASSPHRASE_ENV_VAR] || undefined,
-                };
-                try {
-                    await restoreBackup(request, (preview) => {
-                        print(describePlan(preview, Date.now()));
-                        if (confirm === undefined)
-                            print(["", `Nothing was changed. To restore, add --confirm ${preview.backup.clusterId}`]);
-                    });
-                } catch (error) {
-                    if (!(error instanceof RefusedError)) throw error;
-                    terminal.stderr.write(`${messageOf(error)}\n`);
-                    return EXIT.refused;
-                }
-                if (confirm !== undefined)
-                    print([
-                        "",
-                        `Restored. List ${on} and the other new controllers in the program, then run \`pulumi up --refresh\`.`,
-                    ]);
-                return EXIT.success;
+            requireValidOptions({ from, on, confirm, "k0s-binary": k0sBinary, "k0s-version": k0sVersion });
+            const request = {
+                from,
+                on,
+                gone,
+                confirm,
+                k0sVersion,
+                allowMke,
+                k0sBinary: k0sBinary && resolve(k0sBinary),
+                nodes: await loadNodes(file, terminal, flags),
+                passphrase: process.env[PASSPHRASE_ENV_VAR] || undefined,
             };
-            return recordExit(run());
-        },
+            try {
+                await restoreBackup(request, (preview) => {
+                    print(describePlan(preview, Date.now()));
+                    if (confirm === undefined)
+                        print(["", `Nothing was changed. To restore, add --confirm ${preview.backup.clusterId}`]);
+                });
+            } catch (error) {
+                if (!(error instanceof RefusedError)) throw error;
+                terminal.stderr.write(`${messageOf(error)}\n`);
+                return EXIT.refused;
+            }
+            if (confirm !== undefined)
+                print([
+                    "",
+                    `Restored. List ${on} and the other new controllers in the program, then run \`pulumi up --refresh\`.`,
+                ]);
+            return EXIT.success;
+        }),
     );
 
 function requireValidOptions(options: Readonly<Record<string, unknown>>): void {

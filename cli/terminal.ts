@@ -9,7 +9,6 @@ export interface Terminal {
 interface Output {
     write(text: string): unknown;
     readonly isTTY?: boolean;
-    readonly columns?: number;
 }
 
 export const EXIT = {
@@ -40,10 +39,4 @@ export function createProgressReporter({ stderr }: Terminal): {
             if (isInteractive) stderr.write("\r\u001b[K");
         },
     };
-}
-
-export async function readStdin({ stdin }: Terminal): Promise<string> {
-    const chunks: Buffer[] = [];
-    for await (const chunk of stdin) chunks.push(Buffer.from(chunk));
-    return Buffer.concat(chunks).toString("utf8");
 }
