@@ -2,7 +2,7 @@
 import { lastFlagValue } from "../../model/flags";
 import { objectOrEmpty, type RawObject } from "../../model/raw-object";
 import type { EvictionThreshold } from "../../model/volume-moves";
-import { parseK0sYaml } from "../k0s/yaml";
+import { tryParseK0sYaml } from "../k0s/yaml";
 import { parseQuantity } from "../kube/placement";
 
 const DEFAULT_HARD_THRESHOLDS = {
@@ -18,7 +18,8 @@ export function parseEvictionThresholds(
     flags: readonly string[],
     roles: readonly string[],
 ): EvictionThreshold[] {
-    const [config = {}, ...dropIns] = files.map(parseConfig);
+    // A file that is not valid YAML was edited after the kubelet's start, and so is not in effect.
+    const [config = {}, ...dropIns] = files.map(tryParseK0sYaml).map(objectOrEmpty);
     const read = (field: string, flag: string, defaults: RawObject): (readonly unknown[])[] => {
         const value = lastFlagValue(flags, flag);
         if (value !== undefined) return value.split(",").map((entry) => entry.split("<").map((part) => part.trim()));
@@ -39,13 +40,4 @@ export function parseEvictionThresholds(
         const unit = measure === "inodesFree" ? "inodes" : "bytes";
         return amount > 0 ? [{ text: `${String(signal)}<${value}`, unit, amount, isShare }] : [];
     });
-}
-
-/** A file that is not valid YAML was edited after the kubelet's start, and so is not in effect. */
-function parseConfig(text: string): RawObject {
-    try {
-        return objectOrEmpty(parseK0sYaml(text));
-    } catch {
-        return {};
-    }
 }

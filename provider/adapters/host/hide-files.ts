@@ -1,5 +1,5 @@
 import type { Host } from "./index";
-import type { FileFacts, HostAssets } from "./host-assets";
+import { absentFileFacts, type HostAssets } from "./host-assets";
 
 /**
  * A view of the host in which the files that match `isHidden` appear not to exist. Writes are not affected.
@@ -24,10 +24,6 @@ export function withHiddenFiles(host: Host, isHidden: (path: string) => Promise<
         exists: async (path, deadline) => !(await isHidden(path)) && host.exists(path, deadline),
         readFile: async (path, deadline) => ((await isHidden(path)) ? undefined : host.readFile(path, deadline)),
     });
-}
-
-function absentFileFacts(path: string): FileFacts {
-    return { path, kind: "absent", mode: 0, user: "", group: "", sha256: undefined };
 }
 
 /** Wraps `original`, replacing some members. Methods stay bound to `original`, which holds the connection's state. */

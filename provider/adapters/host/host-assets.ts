@@ -56,6 +56,10 @@ export interface FileFacts {
     readonly sizeAndMtime?: string | undefined;
 }
 
+export function absentFileFacts(path: string): FileFacts {
+    return { path, kind: "absent", mode: 0, user: "", group: "", sha256: undefined };
+}
+
 export interface DropInTrial {
     /** The path of the containerd binary. */
     readonly containerd: string;

@@ -192,11 +192,9 @@ export interface ExpectedContent {
  */
 export type ServiceAction = "start" | "stop" | "end" | "restart" | "enable" | "disable" | "reread";
 
-export interface ProbePaths {
-    readonly dataDir: string;
+export interface ProbePaths extends InstallDirs {
     /** Where the k0s binary is or will be. */
     readonly k0sPath: string;
-    readonly kubeletRootDir?: string;
 }
 
 export interface InstallDirs {

@@ -34,7 +34,7 @@ import {
 } from "../../model/directory-entries";
 import { findEtcdDirectories } from "../k0s/host-specific-config";
 import { parseRouterConfig } from "../k0s/router-config";
-import { parseK0sYaml } from "../k0s/yaml";
+import { tryParseK0sYaml } from "../k0s/yaml";
 import { splitCommandLine, unescapeDoubleQuoted } from "./unit-command";
 
 /**
@@ -303,11 +303,8 @@ function parseDataFacts(record: ProbeRecord, dir: string, kubeletRoot: string | 
  */
 function tryParseEtcdDirectories(config: Buffer | undefined): readonly string[] | undefined {
     if (config === undefined) return [];
-    try {
-        return config.length === 0 ? undefined : findEtcdDirectories(parseK0sYaml(config.toString()));
-    } catch {
-        return undefined;
-    }
+    const parsed = config.length === 0 ? undefined : tryParseK0sYaml(config.toString());
+    return parsed === undefined ? undefined : findEtcdDirectories(parsed);
 }
 
 function parseDirectoryEntries(record: ProbeRecord, key: string): string[] {

@@ -13,10 +13,11 @@ import { diagnoseRootFailure } from "./root-failure";
 import {
     decodeResult,
     encodeScript,
+    encodeStreamScript,
     hasScriptStarted,
     type ScriptName,
+    type ScriptResult,
     type ScriptVariables,
-    encodeStreamScript,
 } from "./script-protocol";
 import { buildScriptBody } from "./scripts";
 
@@ -33,9 +34,7 @@ const HANDSHAKE_TAIL_BYTES = 1024;
 /** Removes the NUL bytes that scripts write to keep the SSH channel open (`HEARTBEAT` in script-protocol.ts). */
 const withoutHeartbeats = (stderr: string): string => stderr.replaceAll("\0", "");
 
-export interface ScriptOutcome {
-    readonly exitCode: number;
-    readonly stdout: Buffer;
+export interface ScriptOutcome extends ScriptResult {
     readonly stderr: string;
 }
 

@@ -10,6 +10,7 @@
  * `===== pulumi-mke begin` and `===== pulumi-mke end <exit code>`, to separate it from anything that a shell profile
  * or a logout script prints.
  */
+import type { Deadline } from "../../basics/deadline";
 import { shellQuote } from "../../basics/shell";
 
 export const SCRIPT_NAMES = [
@@ -101,6 +102,14 @@ export function isReadOnlyScript(name: ScriptName): boolean {
 }
 
 export type ScriptVariables = Readonly<Record<string, string>>;
+
+/** Runs a script from `scripts/`, and throws if it fails. */
+export type RunScript<Result = Buffer> = (
+    name: ScriptName,
+    values: ScriptVariables,
+    stage: string,
+    deadline: Deadline,
+) => Promise<Result>;
 
 export interface ScriptResult {
     readonly exitCode: number;

@@ -1,27 +1,19 @@
 import type { Deadline } from "../../basics/deadline";
 import { CommandError, InputError } from "../../basics/errors";
-import type {
-    DropInTrial,
-    FileFacts,
-    HostImages,
-    HostAssets,
-    AccountNames,
-    PathPermissions,
-    SelinuxChange,
+import {
+    absentFileFacts,
+    type AccountNames,
+    type DropInTrial,
+    type FileFacts,
+    type HostAssets,
+    type HostImages,
+    type PathPermissions,
+    type SelinuxChange,
 } from "./host-assets";
 import type { SelinuxRule } from "../../model/host";
 import type { NodeKind } from "../../model/inputs";
-import type { ScriptName, ScriptVariables } from "./script-protocol";
+import type { RunScript } from "./script-protocol";
 import { joinLines, splitOutputLines, formatMode } from "./script-variables";
-
-/** Runs a script from `scripts/`, and throws if it fails. */
-export type RunScript = (
-    name: ScriptName,
-    values: ScriptVariables,
-    stage: string,
-    failureMessage: string,
-    deadline: Deadline,
-) => Promise<Buffer>;
 
 /** A line from describe-files.sh: `<kind> <mode> <user> <group> <sha256 or -> <size> <mtime>`. */
 const FILE_FACTS_PATTERN = /^(file|directory|other) ([0-7]{1,5}) (\S+) (\S+) ([0-9a-f]{64}|-) (\d+ \d+)$/;
@@ -37,27 +29,21 @@ export class SshHostAssets implements HostAssets {
     async statFiles(paths: readonly string[], deadline: Deadline): Promise<readonly FileFacts[]> {
         if (paths.length === 0) return [];
         const stage = "checking files";
-        const output = await this.run("describe-files", { FILES: this.toScriptList(paths) }, stage, "failed", deadline);
+        const output = await this.run("describe-files", { FILES: this.toScriptList(paths) }, stage, deadline);
         const factLines = splitOutputLines(output);
         if (factLines.length !== paths.length) throw this.commandError(stage, `${factLines.length} answers`);
         return paths.map((path, index) => this.parseFileFacts(stage, path, factLines[index] ?? ""));
     }
 
     async listFiles(directory: string, deadline: Deadline): Promise<readonly string[]> {
-        const output = await this.run(
-            "list-files",
-            { DIRECTORY: directory },
-            `listing ${directory}`,
-            "failed",
-            deadline,
-        );
+        const output = await this.run("list-files", { DIRECTORY: directory }, `listing ${directory}`, deadline);
         return splitOutputLines(output);
     }
 
     /** `bundles` are the paths of image archives, which k0s imports into containerd. */
     async listImages(k0sPath: string, bundles: readonly string[], deadline: Deadline): Promise<HostImages> {
         const values = { K0S: k0sPath, FILES: this.toScriptList(bundles) };
-        const output = splitOutputLines(await this.run("list-images", values, "listing images", "failed", deadline));
+        const output = splitOutputLines(await this.run("list-images", values, "listing images", deadline));
         // The script prints each bundle's modification time, one per line, then the rows of `ctr images list`.
         const rows = output.slice(bundles.length);
         const bundleTimesPerImage = rows.map(parseBundleMtimes);
@@ -76,7 +62,6 @@ export class SshHostAssets implements HostAssets {
             "make-directories",
             { DIRECTORIES: this.toScriptList(directoryLines) },
             "making directories",
-            "failed",
             deadline,
         );
     }
@@ -84,13 +69,7 @@ export class SshHostAssets implements HostAssets {
     async setOwnerAndMode(files: readonly PathPermissions[], deadline: Deadline): Promise<void> {
         if (files.length === 0) return;
         const ownerLines = files.map(({ path, mode, user, group }) => `${formatMode(mode)} ${user}:${group} ${path}`);
-        await this.run(
-            "own-files",
-            { OWNERS: this.toScriptList(ownerLines) },
-            "setting file owners",
-            "failed",
-            deadline,
-        );
+        await this.run("own-files", { OWNERS: this.toScriptList(ownerLines) }, "setting file owners", deadline);
     }
 
     async findUnknownAccounts({ users, groups }: AccountNames, deadline: Deadline): Promise<AccountNames> {
@@ -99,7 +78,7 @@ export class SshHostAssets implements HostAssets {
             GROUP_NAMES: this.toScriptList(withoutNumericIds(groups)),
         };
         const output = splitOutputLines(
-            await this.run("unknown-names", values, "resolving users and groups", "failed", deadline),
+            await this.run("unknown-names", values, "resolving users and groups", deadline),
         );
         const namesWithPrefix = (kind: string): string[] =>
             output.filter((line) => line.startsWith(kind)).map((line) => line.slice(kind.length));
@@ -115,7 +94,7 @@ export class SshHostAssets implements HostAssets {
             VERSION: String(configVersion),
             CONTENT: Buffer.from(content).toString("base64"),
         };
-        const output = await this.run("check-drop-in", values, "checking containerd drop-ins", "failed", deadline);
+        const output = await this.run("check-drop-in", values, "checking containerd drop-ins", deadline);
         const line = /^rejected (\d*)$/m.exec(output.toString())?.[1];
         if (line === undefined) return undefined;
         return line === "" ? {} : { line: Number(line) };
@@ -128,9 +107,7 @@ export class SshHostAssets implements HostAssets {
         deadline: Deadline,
     ): Promise<string | undefined> {
         const values = { K0S: k0sPath, ROLE: role, FLAGS: this.toScriptList(flags) };
-        const [error] = splitOutputLines(
-            await this.run("check-flags", values, "checking the flags", "failed", deadline),
-        );
+        const [error] = splitOutputLines(await this.run("check-flags", values, "checking the flags", deadline));
         return error?.replace(/^Error: /, "");
     }
 
@@ -141,12 +118,12 @@ export class SshHostAssets implements HostAssets {
         deadline: Deadline,
     ): Promise<readonly string[]> {
         const values = { FILES: this.toScriptList(files), DIRECTORIES: this.toScriptList(directories) };
-        return splitOutputLines(await this.run("remove-material", values, "removing files", "failed", deadline));
+        return splitOutputLines(await this.run("remove-material", values, "removing files", deadline));
     }
 
     async selinuxRules(deadline: Deadline): Promise<readonly SelinuxRule[]> {
         const stage = "reading SELinux labels";
-        return splitOutputLines(await this.run("selinux-rules", {}, stage, "failed", deadline)).map((line) => {
+        return splitOutputLines(await this.run("selinux-rules", {}, stage, deadline)).map((line) => {
             const [type = "", ...pattern] = line.split(" ");
             return { type, pattern: pattern.join(" ") };
         });
@@ -163,12 +140,12 @@ export class SshHostAssets implements HostAssets {
             ...add.map(({ type, pattern }) => `fcontext -a -f a -t ${type} '${this.requireNoQuote(pattern)}'`),
         ];
         const values = { CHANGES: this.toScriptList(changes), PATHS: this.toScriptList(relabel) };
-        return (await this.run("selinux-label", values, "labelling files", "failed", deadline)).toString().trim();
+        return (await this.run("selinux-label", values, "labelling files", deadline)).toString().trim();
     }
 
     async findUnitFiles(binary: string, deadline: Deadline): Promise<readonly string[]> {
         const stage = `looking for the service of ${binary}`;
-        return splitOutputLines(await this.run("find-units", { PROGRAM: binary }, stage, "failed", deadline));
+        return splitOutputLines(await this.run("find-units", { PROGRAM: binary }, stage, deadline));
     }
 
     /**
@@ -176,11 +153,11 @@ export class SshHostAssets implements HostAssets {
      * unit whose file has been deleted.
      */
     async controlUnit(action: "up" | "down" | "forget", name: string, deadline: Deadline): Promise<void> {
-        await this.run("unit", { ACTION: action, UNIT: name }, `${name}: ${action}`, "failed", deadline);
+        await this.run("unit", { ACTION: action, UNIT: name }, `${name}: ${action}`, deadline);
     }
 
     private parseFileFacts(stage: string, path: string, line: string): FileFacts {
-        if (line === "absent") return { path, kind: "absent", mode: 0, user: "", group: "", sha256: undefined };
+        if (line === "absent") return absentFileFacts(path);
         const parts = FILE_FACTS_PATTERN.exec(line);
         if (parts === null) throw this.commandError(stage, `unexpected output: ${line.slice(0, 80)}`);
         const [, kind, mode = "0", user = "", group = "", checksum, sizeAndMtime] = parts;

@@ -13,7 +13,7 @@ import type { Host, HostView, ProbePaths } from "./index";
 import { type MachineGuard, type MachineIdentity, otherMachineError } from "./machine-guard";
 import { isReadOnlyScript, type ScriptName, type ScriptVariables } from "./script-protocol";
 import type { RootShell } from "./root-shell";
-import { joinLines, splitOutputLines, serviceName } from "./script-variables";
+import { directoryVariables, joinLines, serviceName, splitOutputLines } from "./script-variables";
 
 const MAX_FILE_BYTES = 4 * 1024 * 1024;
 
@@ -24,6 +24,7 @@ const PORT_PROBE_TIMEOUT_MS = 5_000;
 export abstract class SshHostView implements HostView {
     /** Set by the first probe; "" until then. */
     protected machineId = "";
+    protected readonly guard: MachineGuard | undefined;
     private readonly fileReader: FileReader;
 
     constructor(
@@ -33,7 +34,7 @@ export abstract class SshHostView implements HostView {
     ) {
         this.fileReader = new FileReader(address, (paths, stage, deadline) => {
             const values = { FILES: joinLines(paths, address), LIMIT: String(MAX_FILE_BYTES) };
-            return this.runUnguarded("read-files", values, stage, "failed", deadline);
+            return this.runScript("read-files", values, stage, deadline);
         });
     }
 
@@ -55,15 +56,10 @@ export abstract class SshHostView implements HostView {
         this.endpoint.clearPinnedFingerprint();
     }
 
-    async probe({ dataDir, k0sPath, kubeletRootDir }: ProbePaths, deadline: Deadline): Promise<HostFacts> {
-        const values = {
-            DATA_DIR: dataDir,
-            K0S: k0sPath,
-            KUBELET_ROOT_DIR: kubeletRootDir ?? "",
-            MARKER: MARKER_PATH,
-        };
-        const output = await this.runUnguarded("probe", values, "probing", "the host probe failed", deadline);
-        const facts = parseHostProbe(output.toString(), this.address, dataDir, kubeletRootDir);
+    async probe(paths: ProbePaths, deadline: Deadline): Promise<HostFacts> {
+        const values = { ...directoryVariables(paths), K0S: paths.k0sPath, MARKER: MARKER_PATH };
+        const output = await this.runScript("probe", values, "probing", deadline, "the host probe failed");
+        const facts = parseHostProbe(output.toString(), this.address, paths.dataDir, paths.kubeletRootDir);
         this.requireSameMachine(facts);
         return { ...facts, hostKey: await this.hostKeyFingerprint(deadline) };
     }
@@ -74,7 +70,7 @@ export abstract class SshHostView implements HostView {
 
     async exists(path: string, deadline: Deadline): Promise<boolean> {
         const stage = `looking for ${path}`;
-        const output = (await this.runUnguarded("exists", { FILE: path }, stage, "failed", deadline)).toString();
+        const output = (await this.runScript("exists", { FILE: path }, stage, deadline)).toString();
         if (output !== "yes" && output !== "no") throw this.commandError(stage, "unexpected output");
         return output === "yes";
     }
@@ -82,27 +78,19 @@ export abstract class SshHostView implements HostView {
     async openFile(path: string, deadline: Deadline): Promise<{ readonly size: number; readonly content: Readable }> {
         const stage = `reading ${path}`;
         this.requireShellSafePath(path, stage);
-        const output = (await this.runUnguarded("file-size", { FILE: path }, stage, "failed", deadline))
-            .toString()
-            .trim();
+        const output = (await this.runScript("file-size", { FILE: path }, stage, deadline)).toString().trim();
         if (!/^\d+$/.test(output)) throw this.commandError(stage, "there is no such file");
         const size = Number(output);
         return { size, content: await this.shell.download(path, size, stage, deadline) };
     }
 
     async k0sVersion(path: string, deadline: Deadline): Promise<string | undefined> {
-        const output = await this.runUnguarded(
-            "k0s-version",
-            { K0S: path },
-            "reading the k0s version",
-            "failed",
-            deadline,
-        );
+        const output = await this.runScript("k0s-version", { K0S: path }, "reading the k0s version", deadline);
         return output.toString().trim() || undefined;
     }
 
     async sha256(path: string, deadline: Deadline): Promise<string | undefined> {
-        const output = await this.runUnguarded("sha256", { FILE: path }, `reading ${path}`, "failed", deadline);
+        const output = await this.runScript("sha256", { FILE: path }, `reading ${path}`, deadline);
         const checksum = output.toString().trim();
         return checksum === "absent" ? undefined : checksum;
     }
@@ -113,7 +101,7 @@ export abstract class SshHostView implements HostView {
     ): Promise<{ active: string; sub: string; restarts: number } | undefined> {
         const stage = `checking ${serviceName(role)}`;
         const values = { SERVICE: serviceName(role) };
-        const output = (await this.runUnguarded("service-state", values, stage, "failed", deadline)).toString().trim();
+        const output = (await this.runScript("service-state", values, stage, deadline)).toString().trim();
         if (output === "absent") return undefined;
         const parts = /^(\S+) (\S+) (\d+)$/.exec(output);
         if (parts === null) throw this.commandError(stage, `unexpected output: ${output.slice(0, 80)}`);
@@ -122,7 +110,7 @@ export abstract class SshHostView implements HostView {
 
     async journal(role: NodeKind, count: number, deadline: Deadline): Promise<string> {
         const values = { SERVICE: serviceName(role), LINES_WANTED: String(count) };
-        return (await this.runUnguarded("journal", values, "reading the journal", "failed", deadline)).toString();
+        return (await this.runScript("journal", values, "reading the journal", deadline)).toString();
     }
 
     connect(host: string, port: number, deadline: Deadline): Promise<Duplex> {
@@ -142,7 +130,7 @@ export abstract class SshHostView implements HostView {
 
     async listeners(deadline: Deadline): Promise<readonly Listener[]> {
         const stage = "listing the listening sockets";
-        const output = await this.runUnguarded("list-listeners", { TABLES: "/proc/net" }, stage, "failed", deadline);
+        const output = await this.runScript("list-listeners", { TABLES: "/proc/net" }, stage, deadline);
         return splitOutputLines(output).map((line) => {
             const [, port, inode] = /^([0-9A-F]{4}) (\d+)$/.exec(line) ?? [];
             if (port === undefined || inode === undefined) throw this.commandError(stage, "unexpected output");
@@ -152,9 +140,7 @@ export abstract class SshHostView implements HostView {
 
     async resolve(names: readonly string[], deadline: Deadline): Promise<ReadonlyMap<string, readonly string[]>> {
         const values = { NAMES: joinLines(names, this.address) };
-        const outputLines = splitOutputLines(
-            await this.runUnguarded("resolve", values, "resolving names", "failed", deadline),
-        );
+        const outputLines = splitOutputLines(await this.runScript("resolve", values, "resolving names", deadline));
         // Each line is `<name> <address>`.
         const pairs = outputLines.map((line) => line.split(" "));
         const addressesByName = new Map<string, string[]>();
@@ -168,31 +154,23 @@ export abstract class SshHostView implements HostView {
         return addressesByName;
     }
 
-    /** Runs a script. If the script changes the host, `guard` first verifies that this is the expected machine. */
+    /**
+     * Runs a script with `values` as shell variables. If the script changes the host, `guard` first verifies that this is
+     * the expected machine. `stage` and `failureMessage` are for the error message.
+     */
     protected async runScript(
-        guard: MachineGuard | undefined,
         name: ScriptName,
         values: ScriptVariables,
         stage: string,
-        failureMessage: string,
         deadline: Deadline,
+        failureMessage = "failed",
     ): Promise<Buffer> {
-        const activeGuard = isReadOnlyScript(name) ? undefined : guard;
+        const activeGuard = isReadOnlyScript(name) ? undefined : this.guard;
         const outcome = await this.shell.run(name, { ...values, ...activeGuard?.scriptVariables }, stage, deadline);
         activeGuard?.throwOnMismatch(outcome, stage, this.address);
         const { exitCode, stdout, stderr } = outcome;
         if (exitCode === 0) return stdout;
         throw new CommandError({ stage, host: this.address, what: failureMessage, exitCode, output: stderr });
-    }
-
-    private runUnguarded(
-        name: ScriptName,
-        values: ScriptVariables,
-        stage: string,
-        failureMessage: string,
-        deadline: Deadline,
-    ): Promise<Buffer> {
-        return this.runScript(undefined, name, values, stage, failureMessage, deadline);
     }
 
     /** Compares machine IDs, because an address may lead to a clone of the machine that has the same host key. */

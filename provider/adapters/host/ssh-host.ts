@@ -28,7 +28,7 @@ import {
 import { parseJoinTokenId } from "./join-token";
 import { MachineGuard, type MachineIdentity } from "./machine-guard";
 import type { PathPermissions } from "./host-assets";
-import type { ScriptName, ScriptVariables } from "./script-protocol";
+import type { ScriptVariables } from "./script-protocol";
 import { isResetBlocked, type ResetReport, extractResetReport } from "./reset-report";
 import type { RootShell } from "./root-shell";
 import { SshHostAssets } from "./ssh-host-assets";
@@ -56,25 +56,20 @@ export class UnboundSshHost extends SshHostView {
  * machine ID and its "marker". The marker is a file on the host that records which Pulumi resource owns the node. The
  * guard compares the marker's `token`, a random ID from that resource's creation.
  */
-class SshHost extends SshHostView implements Host {
+class SshHost extends UnboundSshHost implements Host {
     readonly assets: SshHostAssets;
     readonly volumes: HostVolumes;
-    private readonly guard: MachineGuard;
+    protected override readonly guard: MachineGuard;
 
     constructor(address: string, endpoint: SshEndpoint, shell: RootShell, machine: MachineIdentity) {
         super(address, endpoint, shell);
         this.machineId = machine.machineId;
         this.guard = new MachineGuard(machine);
-        this.assets = new SshHostAssets(address, (...request) => this.runGuarded(...request));
-        this.volumes = new HostVolumes(
-            address,
-            (name, values, stage, deadline) => this.runGuarded(name, values, stage, "failed", deadline),
-            (name, values, ...rest) => shell.open(name, { ...values, ...this.guard.scriptVariables }, ...rest),
+        const run = this.runScript.bind(this);
+        this.assets = new SshHostAssets(address, run);
+        this.volumes = new HostVolumes(address, run, (name, values, ...rest) =>
+            shell.open(name, { ...values, ...this.guard.scriptVariables }, ...rest),
         );
-    }
-
-    bindToMachine(machine: MachineIdentity): Host {
-        return new SshHost(this.address, this.endpoint, this.shell, machine);
     }
 
     async writeFile(path: string, content: string | Buffer, mode: number, deadline: Deadline): Promise<void> {
@@ -85,16 +80,16 @@ class SshHost extends SshHostView implements Host {
             CONTENT: bytes.toString("base64"),
             SIZE: String(bytes.length),
         };
-        await this.runGuarded("write-file", values, `writing ${path}`, "failed", deadline);
+        await this.runScript("write-file", values, `writing ${path}`, deadline);
     }
 
     async moveFile(from: string, to: string, deadline: Deadline): Promise<void> {
-        await this.runGuarded("move-file", { FROM: from, FILE: to }, `replacing ${to}`, "failed", deadline);
+        await this.runScript("move-file", { FROM: from, FILE: to }, `replacing ${to}`, deadline);
     }
 
     async removeFiles(paths: readonly string[], deadline: Deadline): Promise<void> {
         const values = { FILES: joinLines(paths, this.address), EMPTY_DIRECTORY: "" };
-        await this.runGuarded("remove-files", values, "removing files", "failed", deadline);
+        await this.runScript("remove-files", values, "removing files", deadline);
     }
 
     writeMarker(marker: HostMarker, deadline: Deadline): Promise<void> {
@@ -106,7 +101,7 @@ class SshHost extends SshHostView implements Host {
     async removeMarker(deadline: Deadline): Promise<void> {
         // The script also removes `EMPTY_DIRECTORY`, if no files remain in that directory.
         const values = { FILES: MARKER_PATH, EMPTY_DIRECTORY: MARKER_PATH.slice(0, MARKER_PATH.lastIndexOf("/")) };
-        const remove = () => this.runGuarded("remove-files", values, "removing the marker", "failed", deadline);
+        const remove = () => this.runScript("remove-files", values, "removing the marker", deadline);
         // The empty token makes the guard expect a host without a marker.
         await this.guard.withTokenChange("", remove);
     }
@@ -126,12 +121,12 @@ class SshHost extends SshHostView implements Host {
         this.requireShellSafePath(path, stage);
         // Prevent an unhandled error if the stream fails before it is read. The later read still reports the failure.
         content.on("error", () => undefined);
-        const beginOutput = await this.runGuarded(
+        const beginOutput = await this.runScript(
             "upload-begin",
             { FILE: path },
             stage,
-            "cannot write to the destination",
             deadline,
+            "cannot write to the destination",
         );
         const temporaryPath = beginOutput.toString().trim();
         try {
@@ -147,12 +142,12 @@ class SshHost extends SshHostView implements Host {
                 OWNER: `${user}:${group}`,
                 NEW: isNew ? "yes" : "",
             };
-            const sizeAndMtime = await this.runGuarded(
+            const sizeAndMtime = await this.runScript(
                 "upload-finish",
                 values,
                 stage,
-                "cannot move the file into place",
                 deadline,
+                "cannot move the file into place",
             );
             return sizeAndMtime.toString().trim();
         } catch (error) {
@@ -176,12 +171,12 @@ class SshHost extends SshHostView implements Host {
             SHA256: sha256?.toLowerCase() ?? "",
             ...(proxy && { PROXY_HTTP: proxy.http, PROXY_HTTPS: proxy.https, PROXY_EXCEPT: proxy.noProxy }),
         };
-        await this.runGuarded("download", values, `downloading ${path}`, "failed", deadline);
+        await this.runScript("download", values, `downloading ${path}`, deadline);
     }
 
     async swapExecutable(path: string, staged: string, previous: string, deadline: Deadline): Promise<void> {
         const values = { FILE: path, STAGED: staged, PREVIOUS: previous };
-        await this.runGuarded("swap-binary", values, `replacing ${path}`, "failed", deadline);
+        await this.runScript("swap-binary", values, `replacing ${path}`, deadline);
     }
 
     async createJoinToken(
@@ -190,7 +185,7 @@ class SshHost extends SshHostView implements Host {
     ): Promise<{ readonly token: string; readonly id: string }> {
         const stage = "creating a join token";
         const values = { K0S: k0sPath, DATA_DIR: dataDir, ROLE: role, EXPIRY: String(expirySeconds) };
-        const token = (await this.runGuarded("token-create", values, stage, "k0s failed", deadline)).toString().trim();
+        const token = (await this.runScript("token-create", values, stage, deadline, "k0s failed")).toString().trim();
         try {
             return { token, id: parseJoinTokenId(token) };
         } catch (error) {
@@ -200,12 +195,12 @@ class SshHost extends SshHostView implements Host {
 
     async invalidateJoinToken(k0sPath: string, dataDir: string, id: string, deadline: Deadline): Promise<void> {
         const values = { K0S: k0sPath, DATA_DIR: dataDir, ID: id };
-        await this.runGuarded("token-invalidate", values, "invalidating the join token", "k0s failed", deadline);
+        await this.runScript("token-invalidate", values, "invalidating the join token", deadline, "k0s failed");
     }
 
     async installService(k0sPath: string, role: NodeKind, flags: readonly string[], deadline: Deadline): Promise<void> {
         const values = { K0S: k0sPath, ROLE: role, FLAGS: joinLines(flags, this.address) };
-        await this.runGuarded("install-service", values, "installing the service", "k0s install failed", deadline);
+        await this.runScript("install-service", values, "installing the service", deadline, "k0s install failed");
     }
 
     /** Returns "busy", and runs nothing, while another user-supplied command is running on the host. */
@@ -217,25 +212,25 @@ class SshHost extends SshHostView implements Host {
         const stage = "running a command";
         const exported = environment && { ...environment, EXPORTED: Object.keys(environment).join(" ") };
         const values = { ...exported, COMMAND: command, LOCK_FILE: COMMAND_LOCK_PATH };
-        const stdout = (await this.runGuarded("run-command", values, stage, "failed", deadline)).toString();
+        const stdout = (await this.runScript("run-command", values, stage, deadline)).toString();
         return stdout === "busy" ? stdout : this.parseCommandResult(stage, stdout);
     }
 
     async isRebootRequired(deadline: Deadline): Promise<boolean | undefined> {
         const stage = "checking whether a reboot is required";
         const values = { FLAG_FILE: "/run/reboot-required" };
-        const stdout = (await this.runGuarded("reboot-required", values, stage, "failed", deadline)).toString();
+        const stdout = (await this.runScript("reboot-required", values, stage, deadline)).toString();
         if (!["yes", "no", "unknown"].includes(stdout)) throw this.commandError(stage, "unexpected output");
         return stdout === "unknown" ? undefined : stdout === "yes";
     }
 
     async reboot(deadline: Deadline): Promise<void> {
-        await this.runGuarded("reboot", {}, "rebooting", "failed", deadline);
+        await this.runScript("reboot", {}, "rebooting", deadline);
     }
 
     async service(action: ServiceAction, role: NodeKind, deadline: Deadline): Promise<void> {
         const values = { ACTION: action, SERVICE: serviceName(role) };
-        await this.runGuarded("service", values, `${serviceName(role)}: ${action}`, "failed", deadline);
+        await this.runScript("service", values, `${serviceName(role)}: ${action}`, deadline);
     }
 
     async stopPods(
@@ -249,7 +244,7 @@ class SshHost extends SshHostView implements Host {
             PODS: joinLines(podUids, this.address),
             GRACE: String(graceSeconds),
         };
-        await this.runGuarded("stop-pods", values, "stopping the containers", "failed", deadline);
+        await this.runScript("stop-pods", values, "stopping the containers", deadline);
     }
 
     async releasePodAddresses(network: string, gateways: readonly string[], deadline: Deadline): Promise<void> {
@@ -258,30 +253,30 @@ class SshHost extends SshHostView implements Host {
             BRIDGE: KUBE_ROUTER_BRIDGE,
             GATEWAYS: joinLines(gateways, this.address),
         };
-        await this.runGuarded("release-pod-addresses", values, "releasing the old pod addresses", "failed", deadline);
+        await this.runScript("release-pod-addresses", values, "releasing the old pod addresses", deadline);
     }
 
     /** Returns false if the host has no iptables. */
     async rejectConnections({ ports, dataDir }: PortRule, seconds: number, deadline: Deadline): Promise<boolean> {
         const values = { PORTS: ports.join(" "), DURATION: String(seconds), DATA_DIR: dataDir };
-        const stdout = await this.runGuarded("reject-connections", values, "testing a failover", "failed", deadline);
+        const stdout = await this.runScript("reject-connections", values, "testing a failover", deadline);
         return stdout.toString() === "yes";
     }
 
     async deletePodRoutes(cidrs: readonly string[], deadline: Deadline): Promise<void> {
         const values = { CIDRS: joinLines(cidrs, this.address) };
-        await this.runGuarded("delete-pod-routes", values, "deleting the old pod routes", "failed", deadline);
+        await this.runScript("delete-pod-routes", values, "deleting the old pod routes", deadline);
     }
 
     async backUp(request: BackupRequest, deadline: Deadline): Promise<BackupArchive> {
         const values = backupScriptVariables(request, this.address);
-        const stdout = await this.runGuarded("backup", values, "backing up", "k0s backup failed", deadline);
+        const stdout = await this.runScript("backup", values, "backing up", deadline, "k0s backup failed");
         return parseBackupOutput(stdout.toString()) ?? Promise.reject(this.commandError("backing up", "no archive"));
     }
 
     async restore({ k0sPath, dataDir, archive }: RestoreRequest, deadline: Deadline): Promise<void> {
         const values = { K0S: k0sPath, DATA_DIR: dataDir, ARCHIVE: archive };
-        await this.runGuarded("restore", values, "restoring the backup", "k0s restore failed", deadline);
+        await this.runScript("restore", values, "restoring the backup", deadline, "k0s restore failed");
     }
 
     /**
@@ -290,33 +285,33 @@ class SshHost extends SshHostView implements Host {
      */
     async fence(dataDir: string, preserveDir: string, deadline: Deadline): Promise<string | undefined> {
         const values = { DATA_DIR: dataDir, DIRECTORY: preserveDir };
-        const stdout = await this.runGuarded("fence", values, "moving the etcd data aside", "failed", deadline);
+        const stdout = await this.runScript("fence", values, "moving the etcd data aside", deadline);
         return stdout.toString() || undefined;
     }
 
     async checkReset(dirs: DirsToEmpty, deadline: Deadline): Promise<ResetReport> {
         const values = resetScriptVariables(dirs, this.address);
-        const stdout = await this.runGuarded("check-reset", values, "checking the directories", "failed", deadline);
+        const stdout = await this.runScript("check-reset", values, "checking the directories", deadline);
         return extractResetReport(stdout.toString()).report;
     }
 
     async reset(k0sPath: string, dirs: DirsToEmpty, deadline: Deadline): Promise<ResetResult> {
         const stage = "resetting k0s";
         const values = { K0S: k0sPath, ...resetScriptVariables(dirs, this.address) };
-        const bytes = await this.runGuarded("reset", values, stage, "failed", deadline);
+        const bytes = await this.runScript("reset", values, stage, deadline);
         const { report, rest } = extractResetReport(bytes.toString());
         return isResetBlocked(report) ? report : { ...report, ...this.parseCommandResult(stage, rest) };
     }
 
     async cleanUp(dirs: DirsToEmpty, k0sPath: string, deadline: Deadline): Promise<CleanUpResult> {
         const values = { ...resetScriptVariables(dirs, this.address), K0S: k0sPath };
-        const stdout = await this.runGuarded("clean-up", values, "cleaning up", "failed", deadline);
+        const stdout = await this.runScript("clean-up", values, "cleaning up", deadline);
         const { report, rest } = extractResetReport(stdout.toString());
         return { ...report, leftovers: splitOutputLines(Buffer.from(rest)) };
     }
 
     /** Parses output whose first line is an exit code. */
-    private parseCommandResult(stage: string, stdout: string): { readonly exitCode: number; readonly output: string } {
+    private parseCommandResult(stage: string, stdout: string): CommandResult {
         const code = /^(\d+)\n/.exec(stdout)?.[1];
         if (code === undefined) throw this.commandError(stage, "unexpected output");
         return { exitCode: Number(code), output: stdout.slice(code.length + 1) };
@@ -329,16 +324,5 @@ class SshHost extends SshHostView implements Host {
         if (expected.sha256 !== undefined && expected.sha256.toLowerCase() !== uploaded.sha256) {
             throw this.commandError(stage, `sha256 of the source is ${uploaded.sha256}, not ${expected.sha256}`);
         }
-    }
-
-    /** Runs a script with `values` as shell variables. `stage` and `failureMessage` are for the error message. */
-    private runGuarded(
-        name: ScriptName,
-        values: ScriptVariables,
-        stage: string,
-        failureMessage: string,
-        deadline: Deadline,
-    ): Promise<Buffer> {
-        return this.runScript(this.guard, name, values, stage, failureMessage, deadline);
     }
 }

@@ -2,7 +2,7 @@
 import type { Deadline } from "../../basics/deadline";
 import type { VolumeDirectory } from "../../model/volume-moves";
 import { relay, type RelayWatch, type ScriptStream } from "./relay";
-import type { ScriptName, ScriptVariables } from "./script-protocol";
+import type { RunScript, ScriptVariables } from "./script-protocol";
 
 /**
  * - `reserve`: permits copies into the directory. Fails if it has other content.
@@ -23,13 +23,11 @@ export interface CopyRequest {
     readonly pass: CopyPass;
 }
 
-type Script<Result> = (name: ScriptName, values: ScriptVariables, stage: string, deadline: Deadline) => Promise<Result>;
-
 export class VolumeCopier {
     constructor(
         protected readonly address: string,
-        protected readonly run: Script<Buffer>,
-        private readonly open: Script<ScriptStream>,
+        protected readonly run: RunScript,
+        private readonly open: RunScript<ScriptStream>,
     ) {}
 
     async apply(action: CopyAction, directory: VolumeDirectory, deadline: Deadline): Promise<void> {
