@@ -1,5 +1,6 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { normalizeAddress } from "../provider/model/addresses";
+import { mapInput } from "./map-input";
 import { ProgramError } from "./program-error";
 import { sdk } from "./program-sdk";
 
@@ -14,10 +15,7 @@ const NO_ENGINE_KEY = {};
  */
 export function claimHost(host: pulumi.Input<string>, name: string): pulumi.Input<string> {
     const claims = getClaimsOfCurrentRun();
-    if (sdk.Output.isInstance(host) || host instanceof Promise) {
-        return sdk.output(host).apply((resolvedHost) => addClaim(claims, resolvedHost, name));
-    }
-    return addClaim(claims, host, name);
+    return mapInput(host, (resolvedHost) => addClaim(claims, resolvedHost, name)) as pulumi.Input<string>;
 }
 
 function addClaim(claims: Map<string, string>, host: string, name: string): string {

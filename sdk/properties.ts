@@ -1,5 +1,6 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { NODE_FIELDS } from "../provider/inputs/schema";
+import { isList } from "../provider/model/raw-object";
 import { urlHasCredentials } from "../provider/model/secrets";
 import type { NodeArgs } from "./args";
 import type { ClusterArgs, ConnectionArgs, ControllerAddressArgs, ProxyConnectionArgs } from "./connection-args";
@@ -169,11 +170,6 @@ function clusterWithSecrets(
                 ? withoutHostSpecificFields(nodeConnection)
                 : connectionWithSecrets(fields.connection),
     }));
-}
-
-/** `Array.isArray` alone would narrow a read-only array to `any[]`. */
-function isList<T>(value: readonly T[]): value is readonly T[] {
-    return Array.isArray(value);
 }
 
 type Controller = string | ControllerAddressArgs;

@@ -7,3 +7,7 @@ export type Defined<T> = { [K in keyof T as undefined extends T[K] ? never : K]:
 export function omitUndefined<T extends object>(properties: T): Defined<T> {
     return Object.fromEntries(Object.entries(properties).filter(([, value]) => value !== undefined)) as Defined<T>;
 }
+
+export function undefinedIfEmpty<T extends object>(collection: T): T | undefined {
+    return Object.keys(collection).length === 0 ? undefined : collection;
+}

@@ -132,14 +132,11 @@ export interface RuntimeConfig {
 }
 
 /** A controller's API and etcd clients, shared by all operations that use it as their helper. */
-export interface OpenController {
-    readonly helperController: Host;
-    readonly kube: Kube;
-    readonly etcd: Etcd;
-    readonly apiPort: number;
+export interface OpenController extends Omit<
+    ClusterConnection,
+    keyof ControllerDescription | "invalidateCache" | "close"
+> {
     readonly caFingerprint: string;
-    kubeAt(address: string, timeout: number): Kube;
-    etcdAt(host: HostView, timeout: number): Promise<Etcd>;
     /**
      * True if k0s has not restarted since the clients were created, so that their credentials and ports are still
      * valid.

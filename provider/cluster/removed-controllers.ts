@@ -5,6 +5,7 @@
 import { normalizeAddress, haveCommonAddress, intersectAddresses } from "../model/addresses";
 import { omitUndefined } from "../basics/omit-undefined";
 import { type Member, memberIdToHex } from "../model/cluster";
+import { asArray, tryParseJson } from "../model/raw-object";
 
 /**
  * Holds a JSON array of `RemovedController`. It is set on the `kube-system` namespace, because that object identifies
@@ -41,12 +42,7 @@ type Annotations = Readonly<Record<string, string>>;
 
 /** Malformed records are ignored. */
 export function parseRemovedControllers(annotations: Annotations): RemovedController[] {
-    try {
-        const records = JSON.parse(annotations[REMOVED_ANNOTATION] ?? "[]") as unknown;
-        return Array.isArray(records) ? records.filter(isRemovedController) : [];
-    } catch {
-        return [];
-    }
+    return asArray(tryParseJson(annotations[REMOVED_ANNOTATION])).filter(isRemovedController);
 }
 
 function isRemovedController(entry: unknown): entry is RemovedController {

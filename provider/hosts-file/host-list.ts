@@ -67,7 +67,3 @@ export function valueAt(value: unknown, path: Path): unknown {
         value,
     );
 }
-
-export function undefinedIfEmpty<T extends object>(collection: T): T | undefined {
-    return Object.keys(collection).length === 0 ? undefined : collection;
-}

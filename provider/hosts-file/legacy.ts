@@ -4,15 +4,15 @@
  */
 import { posix } from "node:path";
 import { type YamlDocument, YamlSyntaxError } from "../adapters/local/yaml-text";
-import { omitUndefined } from "../basics/omit-undefined";
+import { omitUndefined, undefinedIfEmpty } from "../basics/omit-undefined";
 import { validateInstallFlag } from "../inputs/kubernetes-validators";
-import { type RawObject, objectOrEmpty, isObject } from "../model/raw-object";
+import { asArray, isObject, objectOrEmpty, type RawObject } from "../model/raw-object";
 import { allFlagValues } from "../model/flags";
 import { nodeKindOf } from "../model/inputs";
 import { type Overrides, withOpenSsh } from "./complete-inputs";
 import { Diagnostics } from "./diagnostics";
 import { findSourcePaths } from "./k0sctl";
-import { type HostList, type HostEntry, type LocalFiles, undefinedIfEmpty } from "./host-list";
+import type { HostList, HostEntry, LocalFiles } from "./host-list";
 import { readNativeEntries } from "./native-format";
 import type { YamlParseResult, InterpretedHostsFile } from "./strict";
 import { checkHostCount, validateNodes } from "./validate";
@@ -40,7 +40,7 @@ function readK0sctlHosts({ spec }: RawObject): HostList {
     const { hosts, k0s } = objectOrEmpty(spec);
     const rawVersion = objectOrEmpty(k0s)["version"] ?? undefined;
     const version = typeof rawVersion === "string" ? rawVersion.replace(/^(?=\d)/, "v") : rawVersion;
-    const hostEntries = arrayOrEmpty(hosts).map((host, index) => readHost(objectOrEmpty(host), index, version));
+    const hostEntries = asArray(hosts).map((host, index) => readHost(objectOrEmpty(host), index, version));
     return { cluster: {}, hosts: hostEntries, findSourcePaths, resolvesBinaryPath: false };
 }
 
@@ -58,12 +58,10 @@ function readHost(host: RawObject, index: number, version: unknown): HostEntry {
         dataDir,
         kubeletRootDir,
         environment,
-        files: undefinedIfEmpty(
-            Object.fromEntries(arrayOrEmpty(host["files"]).map(objectOrEmpty).flatMap(readFileEntry)),
-        ),
+        files: undefinedIfEmpty(Object.fromEntries(asArray(host["files"]).map(objectOrEmpty).flatMap(readFileEntry))),
         role: role === "worker" ? undefined : role,
         connection: readConnection(ssh),
-        ...readFlags([...arrayOrEmpty(host["installFlags"]), ...noTaintsFlags]),
+        ...readFlags([...asArray(host["installFlags"]), ...noTaintsFlags]),
         k0s: undefinedIfEmpty(omitUndefined(k0s)),
     });
     return {
@@ -106,8 +104,4 @@ function readFileEntry({ name, src, data, dst, dstDir, perm, user: owner, group 
 
 function stringOrEmpty(value: unknown): string {
     return typeof value === "string" ? value : "";
-}
-
-function arrayOrEmpty(value: unknown): readonly unknown[] {
-    return Array.isArray(value) ? value : [];
 }

@@ -1,17 +1,12 @@
 import { createHash, createPrivateKey, X509Certificate } from "node:crypto";
 import type { ClientCertificate } from "../adapters/kube";
-import { readKubeCredentials } from "../adapters/kube/credentials";
+import { type KubeCredentials, readKubeCredentials } from "../adapters/kube/credentials";
 import type { Deadline } from "../basics/deadline";
 import { ApiError } from "../basics/errors";
 import type { ClusterConnection } from "../cluster/helper";
 import type { KubeconfigInputs } from "../inputs/query-inputs";
 
 type ClientSpec = Pick<KubeconfigInputs, "user" | "groups" | "expiresAfter">;
-
-/** All values are PEM-encoded. */
-export interface Credentials extends ClientCertificate {
-    readonly ca: string;
-}
 
 const SECONDS_PER_HOUR = 3600;
 /** The write to etcd is a compare-and-swap, which can lose to another client. Repeated conflicts are unlikely. */
@@ -27,7 +22,7 @@ export async function getOrIssueCredentials(
     cluster: ClusterConnection,
     client: ClientSpec,
     { skipWrites, deadline }: { readonly skipWrites: boolean; readonly deadline: Deadline },
-): Promise<Credentials | undefined> {
+): Promise<KubeCredentials | undefined> {
     // The helper is the controller through which the cluster is accessed.
     const { helperController, helperControllerFacts, kube, etcd } = cluster;
     const { ca, cert, key } = await readKubeCredentials(helperController, helperControllerFacts.dataDir, deadline);

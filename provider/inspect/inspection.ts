@@ -12,7 +12,7 @@ import { dryRun } from "../operations/dry-run";
 import { Run } from "../run/run";
 import { type ObservedOutputs, inputsFromOutputs } from "../state/outputs";
 import { queryCluster } from "./cluster";
-import { type HostReport, buildHostReport, failedHostReport } from "./host-report";
+import { buildHostReport, failedHostReport, type HostReport, type HostState } from "./host-report";
 import type { ClusterReport } from "./report";
 import { probeService } from "./service-state";
 import type { StackNode } from "./stack";
@@ -122,7 +122,7 @@ async function inspectCluster(cluster: RawObject, timeout: number): Promise<Insp
  * would refuse an operation), `drift` (something differs or needs repair) and `as-described` (all nodes match their
  * inputs).
  */
-export type InspectionOutcome = "as-described" | "unknown" | "refused" | "drift";
+export type InspectionOutcome = HostState;
 
 export function summarizeInspection({ hosts, clusters }: Inspection): InspectionOutcome {
     const clusterReports = clusters.flatMap((cluster) => ("error" in cluster ? [] : [cluster]));

@@ -1,6 +1,7 @@
 /** Each operation is recorded in an annotation of its lock's Lease, so that a later run can detect an interruption. */
 import type { LeaseObject } from "../adapters/kube";
 import { isOperationRecord, type OperationRecord } from "../model/host";
+import { tryParseJson } from "../model/raw-object";
 
 /** The OperationRecord of the Lease's current or last holder, as JSON (safety.md 11). */
 export const OPERATION_ANNOTATION = "pulumi-mke/operation";
@@ -15,7 +16,7 @@ export type RecordSubject = Pick<OperationRecord, "owner" | "target">;
 
 /** The record of the Lease's current or last holder. Undefined if it is missing or malformed. */
 export function parseLatestRecord(lease: LeaseObject): OperationRecord | undefined {
-    const record = parseJsonAnnotation(lease, OPERATION_ANNOTATION);
+    const record = tryParseJson(lease.annotations[OPERATION_ANNOTATION]);
     return isOperationRecord(record) ? record : undefined;
 }
 
@@ -42,7 +43,7 @@ function matchesSubject({ owner, target }: OperationRecord, subject: RecordSubje
 
 /** The records of all unfinished operations, oldest first. */
 export function parseAllRecords(lease: LeaseObject): OperationRecord[] {
-    const storedList = parseJsonAnnotation(lease, UNFINISHED_ANNOTATION);
+    const storedList = tryParseJson(lease.annotations[UNFINISHED_ANNOTATION]);
     const latest = parseLatestRecord(lease);
     const earlierRecords = Array.isArray(storedList) ? storedList.filter(isOperationRecord) : [];
     return latest === undefined ? earlierRecords : [...earlierRecords, latest];
@@ -64,11 +65,3 @@ function replaceRecords(lease: LeaseObject, records: readonly OperationRecord[])
 }
 
 const RECORD_ANNOTATIONS: readonly string[] = [OPERATION_ANNOTATION, UNFINISHED_ANNOTATION];
-
-function parseJsonAnnotation({ annotations }: LeaseObject, name: string): unknown {
-    try {
-        return (JSON.parse(annotations[name] ?? "null") as unknown) ?? undefined;
-    } catch {
-        return undefined;
-    }
-}

@@ -6,7 +6,7 @@
  * lists the nodes that the program declares, and is unrelated to Kubernetes manifests. Nodes that are declared after an
  * `await` get a separate manifest (see sdk/manifest.ts).
  */
-import { type RawObject, containsUnknown } from "./raw-object";
+import { asArray, containsUnknown, type RawObject, tryParseJson } from "./raw-object";
 import type { NodeKind } from "./inputs";
 
 /** An entry of the manifest: either a component (a control plane or a worker pool) or a single standalone node. */
@@ -60,12 +60,7 @@ export function parseClusterLinks(text: unknown): (ClusterLinks | undefined)[] {
 
 function parseJsonList(text: unknown): unknown[] {
     if (typeof text !== "string" || containsUnknown(text)) return [];
-    try {
-        const list: unknown = JSON.parse(text);
-        return Array.isArray(list) ? list : [];
-    } catch {
-        return [];
-    }
+    return [...asArray(tryParseJson(text))];
 }
 
 function isGroup(group: unknown): group is DeclaredGroup {

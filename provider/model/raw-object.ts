@@ -36,16 +36,26 @@ export function containsMatch(value: unknown, predicate: (nestedValue: unknown) 
 
 /** Parses a stored JSON object. Anything else, such as an annotation that was edited by hand, counts as empty. */
 export function parseJsonObject(text: string | undefined): RawObject {
+    return objectOrEmpty(tryParseJson(text));
+}
+
+/** Undefined if the text is missing or is not JSON. The parser's error is dropped, because it may quote secrets. */
+export function tryParseJson(text: string | undefined): unknown {
     try {
-        return objectOrEmpty(JSON.parse(text ?? "{}"));
+        return text === undefined ? undefined : JSON.parse(text);
     } catch {
-        return {};
+        return undefined;
     }
 }
 
 /** The nested object at `path`, or an empty one. */
 export function objectAt(value: unknown, ...path: readonly string[]): RawObject {
     return path.reduce((parent, key) => objectOrEmpty(parent[key]), objectOrEmpty(value));
+}
+
+/** `Array.isArray` alone would narrow a read-only array to `any[]`. */
+export function isList(value: unknown): value is readonly unknown[] {
+    return Array.isArray(value);
 }
 
 export function asArray(value: unknown): readonly unknown[] {

@@ -9,6 +9,7 @@ import type * as pulumi from "@pulumi/pulumi";
 import { omitUndefined } from "../../provider/basics/omit-undefined";
 import { shortList } from "../../provider/basics/text";
 import { normalizeAddress } from "../../provider/model/addresses";
+import { isList } from "../../provider/model/raw-object";
 import { declareMachineInputs } from "../intent";
 import { ProgramError } from "../program-error";
 import { sdk } from "../program-sdk";
@@ -162,11 +163,6 @@ function untrackedMachineError(name: string): ProgramError {
         what: `the node ${JSON.stringify(name)} would not be removed from the cluster before its machine is replaced`,
         advice: "Make `machine` return a value that changes with the instance: `triggers: [instance.id]`, or its address as `host`.",
     });
-}
-
-/** `Array.isArray` alone would narrow a read-only array to `any[]`. */
-function isList<Inputs>(hosts: Hosts<Inputs>): hosts is readonly string[] {
-    return Array.isArray(hosts);
 }
 
 function isAddress<Inputs>(entry: pulumi.Input<string> | HostArgs<Inputs>): entry is pulumi.Input<string> {

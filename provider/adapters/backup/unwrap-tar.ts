@@ -2,6 +2,7 @@
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { AGE_HEADER, ARMOR_HEADER, decryptWithPassphrase, decodeArmor } from "../local/age";
+import { peek } from "../local/peek";
 
 /** The archive may be intact, but its format is unsupported or its passphrase is missing. */
 export class UnreadableArchiveError extends Error {}
@@ -18,7 +19,7 @@ export async function unwrapTar(
     input: AsyncIterable<Buffer>,
     passphrase: string | undefined,
 ): Promise<AsyncIterable<Buffer>> {
-    const { head, stream } = await peek(input);
+    const { head, stream } = await peek(input, PEEK_BYTES);
     const hex = head.toString("hex");
     if (hex.startsWith(GZIP_MAGIC)) {
         // The callback can ignore errors, because `pipeline` also passes them to the reader of `unzipped`.
@@ -38,19 +39,4 @@ export async function unwrapTar(
     const [format] = Object.entries(UNSUPPORTED_FORMAT_MAGIC).find(([, magic]) => hex.startsWith(magic)) ?? [];
     if (format !== undefined) throw new UnreadableArchiveError(`it is a ${format} file; convert it to .tar or .tar.gz`);
     return stream;
-}
-
-async function peek(input: AsyncIterable<Buffer>): Promise<{ head: Buffer; stream: AsyncIterable<Buffer> }> {
-    const iterator = input[Symbol.asyncIterator]();
-    let buffered = Buffer.alloc(0);
-    while (buffered.length < PEEK_BYTES) {
-        const next = await iterator.next();
-        if (next.done === true) break;
-        buffered = Buffer.concat([buffered, next.value]);
-    }
-    async function* replayInput(): AsyncGenerator<Buffer> {
-        yield buffered;
-        yield* { [Symbol.asyncIterator]: () => iterator };
-    }
-    return { head: buffered.subarray(0, PEEK_BYTES), stream: replayInput() };
 }

@@ -1,4 +1,4 @@
-import type { ClusterClient, Etcd3, IOptions, KVClient, MaintenanceClient } from "etcd3";
+import type { Etcd3, IOptions } from "etcd3";
 import type { Deadline } from "../../basics/deadline";
 import { ConnectionError, MkeError } from "../../basics/errors";
 import { memberIdToHex } from "../../model/cluster";
@@ -80,7 +80,7 @@ export async function openEtcd(
     const { Etcd3 } = await loadEtcd();
     const tunnel = await Tunnel.open(host, server, timeout);
     const client = new Etcd3(clientOptions(tunnel.port, credentials, timeout));
-    return new EtcdClient(host.address, client, tunnel, () => client.close());
+    return new EtcdClient(host.address, client, tunnel);
 }
 
 /** Disables retries. The caller decides whether to retry, based on the error's `retryable`. */
@@ -113,13 +113,8 @@ function callOptionsFor(deadline: Deadline): { deadline: number } {
 class EtcdClient implements EtcdWithMaintenance {
     constructor(
         private readonly address: string,
-        private readonly client: Pick<Etcd3, "get" | "if" | "put"> & {
-            readonly cluster: ClusterClient;
-            readonly kv: KVClient;
-            readonly maintenance: MaintenanceClient;
-        },
+        private readonly client: Etcd3,
         private readonly tunnel: Tunnel,
-        private readonly closeClient: () => void,
     ) {}
 
     async members({ linearizable } = { linearizable: true }): Promise<EtcdMembers> {
@@ -225,7 +220,7 @@ class EtcdClient implements EtcdWithMaintenance {
     }
 
     close(): void {
-        this.closeClient();
+        this.client.close();
         this.tunnel.close();
     }
 

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { type RawObject, objectOrEmpty, asNonEmptyString, objectAt } from "../../model/raw-object";
+import { objectOrEmpty, asNonEmptyString, objectAt } from "../../model/raw-object";
 import { PORTS } from "./paths";
 import type { HostPort } from "../../model/addresses";
 
@@ -25,8 +25,7 @@ export function joinServerOf(config: unknown, helperAddress: string): HostPort {
 
 /** The external address without its port, or undefined if the cluster has none. */
 export function externalHostOf(config: unknown): string | undefined {
-    const { external, port } = readApiSettings(config);
-    return external && splitHostPort(external, port).host;
+    return externalServerOf(config)?.host;
 }
 
 /** `spec.api.externalAddress` with the API's port; undefined if the cluster has none. */
@@ -50,7 +49,7 @@ export function joinPortOf(config: unknown): number {
  */
 export function apiAccessOf(config: unknown): "external" | "node-local" | "controllers" {
     if (readApiSettings(config).external !== undefined) return "external";
-    const { nodeLocalLoadBalancing } = objectOrEmpty(specOf(config)["network"]);
+    const { nodeLocalLoadBalancing } = objectAt(config, "spec", "network");
     return objectOrEmpty(nodeLocalLoadBalancing)["enabled"] === true ? "node-local" : "controllers";
 }
 
@@ -66,17 +65,13 @@ interface ApiSettings {
  * as absent.
  */
 function readApiSettings(config: unknown): ApiSettings {
-    const { externalAddress, address, port, k0sApiPort } = objectOrEmpty(specOf(config)["api"]);
+    const { externalAddress, address, port, k0sApiPort } = objectAt(config, "spec", "api");
     return {
         external: asNonEmptyString(externalAddress),
         address: asNonEmptyString(address),
         port: typeof port === "number" ? port : PORTS.api,
         joinPort: typeof k0sApiPort === "number" ? k0sApiPort : PORTS.join,
     };
-}
-
-function specOf(config: unknown): RawObject {
-    return objectAt(config, "spec");
 }
 
 /** Accepts the forms `name`, `name:8443`, `10.0.0.1:8443`, `[fd00::1]:8443` and `fd00::1`. */

@@ -9,6 +9,7 @@
  * An annotation in k0s.yaml lists the host SANs (see host-sans.ts). A `RawObject` is a parsed YAML map.
  */
 import { isDeepStrictEqual } from "node:util";
+import { omitUndefined } from "../../basics/omit-undefined";
 import type { HostPort } from "../../model/addresses";
 import {
     type ConfigEdit,
@@ -176,8 +177,8 @@ export function inheritableConfig(fileConfig: unknown, effectiveConfig: unknown)
     return deepMerge(
         {
             spec: {
-                api: withoutUndefined({ address, port, k0sApiPort, externalAddress }),
-                storage: { etcd: withoutUndefined({ peerAddress }) },
+                api: omitUndefined({ address, port, k0sApiPort, externalAddress }),
+                storage: { etcd: omitUndefined({ peerAddress }) },
             },
         },
         fileConfig,
@@ -199,8 +200,4 @@ function deepMerge(base: RawObject, overrides: Readonly<Record<string, unknown>>
         result[key] = isObject(baseValue) && isObject(value) ? deepMerge(baseValue, value) : value;
     }
     return result;
-}
-
-function withoutUndefined(values: RawObject): RawObject {
-    return Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined));
 }

@@ -1,5 +1,5 @@
 import { posix } from "node:path";
-import { isObject, objectOrEmpty } from "../../model/raw-object";
+import { asArray, asNonEmptyString, isObject, objectOrEmpty } from "../../model/raw-object";
 import { parseYamlDocuments } from "../yaml-documents";
 import { parseRawArgs } from "../../model/raw-args";
 
@@ -178,9 +178,8 @@ function collectComponentPaths(value: unknown, paths: Set<string>): void {
 }
 
 function collectPluginPaths(plugins: unknown, paths: Set<string>): void {
-    if (!Array.isArray(plugins)) return;
-    for (const plugin of plugins) {
-        const path = isObject(plugin) ? plugin["path"] : undefined;
-        if (typeof path === "string" && path !== "") paths.add(path);
+    for (const plugin of asArray(plugins)) {
+        const path = asNonEmptyString(objectOrEmpty(plugin)["path"]);
+        if (path !== undefined) paths.add(path);
     }
 }

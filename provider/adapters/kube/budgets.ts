@@ -28,9 +28,8 @@ function parseBudgetStatus(status: JsonReader): BudgetStatus {
 
 /** The `matchLabels` and `matchExpressions` of a label selector or a node selector term, as one list. */
 export function parseSelectorRequirements(selector: JsonReader): SelectorRequirement[] {
-    const labels = Object.entries(selector.stringMap("matchLabels"));
     return [
-        ...labels.map(([key, value]) => ({ key, operator: "In", values: [value] })),
+        ...labelRequirements(selector.stringMap("matchLabels")),
         ...selector.list("matchExpressions").map(parseRequirement),
     ];
 }
@@ -41,4 +40,8 @@ export function parseRequirement(expression: JsonReader): SelectorRequirement {
         operator: expression.requiredString("operator"),
         values: expression.strings("values"),
     };
+}
+
+export function labelRequirements(labels: Readonly<Record<string, string>>): SelectorRequirement[] {
+    return Object.entries(labels).map(([key, value]) => ({ key, operator: "In", values: [value] }));
 }

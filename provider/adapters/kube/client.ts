@@ -1,6 +1,7 @@
 import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { ApiError } from "../../basics/errors";
+import type { HostPort } from "../../model/addresses";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject, NodeTaint } from "../../model/cluster";
 import type { RawObject } from "../../model/raw-object";
 import type { HostView } from "../host";
@@ -8,7 +9,7 @@ import { KubeRequester, type CustomKind, withPreconditions, parseListPage, ignor
 import { CertificateClient } from "./certificates";
 import { Collection } from "./collection";
 import { type KubeCredentials, readKubeCredentials } from "./credentials";
-import { KubeError } from "./errors";
+import { CONFLICT, INVALID, KubeError, NOT_FOUND } from "./errors";
 import { classifyEvictionError } from "./eviction";
 import { JsonReader } from "./json-reader";
 import type {
@@ -22,7 +23,7 @@ import type {
     PodObject,
 } from "./index";
 import { MkeClient } from "./mke";
-import { readRunningConfig, resolveLocalApiServer, type ApiServerAddress } from "./local-api-server";
+import { readRunningConfig, resolveLocalApiServer } from "./local-api-server";
 import {
     buildLeaseBody,
     formatMicroTime,
@@ -52,15 +53,11 @@ const CRDS: CustomKind = { group: "apiextensions.k8s.io", version: "v1", plural:
 const DYNAMIC_CONFIG_PATH = "/apis/k0s.k0sproject.io/v1beta1/namespaces/kube-system/clusterconfigs/k0s";
 const MKE_CRD = "mkeconfigs.mke.mirantis.com";
 
-const NOT_FOUND = 404;
-const CONFLICT = 409;
-const INVALID = 422;
-
 const DEFAULT_TIMEOUT_MS = 10_000;
 
 export interface KubeOptions {
     /** The API server's address, as seen from the SSH host. */
-    readonly server: ApiServerAddress;
+    readonly server: HostPort;
     /** Milliseconds for one call, dialling included; default 10 000. */
     readonly timeout?: number;
 }
@@ -176,11 +173,7 @@ class KubeClient implements Kube {
         await this.patchNode(name, { metadata: { annotations } });
     }
 
-    async labelNode(
-        name: string,
-        labels: Readonly<Record<string, string | null>>,
-        annotations?: Annotations,
-    ): Promise<void> {
+    async labelNode(name: string, labels: Annotations, annotations?: Annotations): Promise<void> {
         await this.patchNode(name, { metadata: { labels, annotations } });
     }
 

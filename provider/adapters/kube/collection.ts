@@ -9,6 +9,7 @@
  * `ListWatch` of @kubernetes/client-node is not used: it opens its own connections, and cannot wait for a version.
  */
 import { ReadBatcher } from "../../basics/read-batcher";
+import { GONE } from "./errors";
 import { PAGE_SIZE } from "./index";
 import { JsonReader } from "./json-reader";
 import { type KubeRequester, type Parse } from "./requester";
@@ -22,7 +23,6 @@ const WATCH_SECONDS = 3;
 const MAX_FAILED_WATCHES = 3;
 /** Selects no object, so that a list returns only its resourceVersion. */
 const NO_OBJECT = "metadata.name=-";
-const GONE = 410;
 
 /** The objects at one resourceVersion. */
 interface View<T> {

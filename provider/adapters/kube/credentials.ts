@@ -1,9 +1,10 @@
 import { ConnectionError } from "../../basics/errors";
 import type { Deadline } from "../../basics/deadline";
+import type { HostPort } from "../../model/addresses";
 import type { HostView } from "../host";
-import { type RawObject, objectOrEmpty } from "../../model/raw-object";
+import { asArray, asNonEmptyString, objectAt, objectOrEmpty } from "../../model/raw-object";
 import { parseYamlDocuments } from "../yaml-documents";
-import { type ApiServerAddress, parseServerUrl } from "./local-api-server";
+import { parseServerUrl } from "./local-api-server";
 
 /** In PEM format. The key grants cluster-admin access, so it is kept only in memory and never logged. */
 export interface KubeCredentials {
@@ -15,7 +16,7 @@ export interface KubeCredentials {
 /** The content of a controller's admin.conf. */
 export interface AdminConf extends KubeCredentials {
     /** The address that k0s uses for this controller's API server, if admin.conf has one. */
-    readonly server: ApiServerAddress | undefined;
+    readonly server: HostPort | undefined;
 }
 
 export async function readKubeCredentials(host: HostView, dataDir: string, deadline: Deadline): Promise<AdminConf> {
@@ -35,12 +36,18 @@ export async function readKubeCredentials(host: HostView, dataDir: string, deadl
 /** Returns undefined unless the text is a kubeconfig with an embedded CA, client certificate and key. */
 export function parseAdminConf(text: string): AdminConf | undefined {
     const { clusters, users } = objectOrEmpty(tryParseYaml(text));
-    const { cluster } = firstEntry(clusters);
-    const { user } = firstEntry(users);
-    const { server, "certificate-authority-data": ca } = objectOrEmpty(cluster);
-    const { "client-certificate-data": cert, "client-key-data": key } = objectOrEmpty(user);
-    if (!isNonEmptyString(ca) || !isNonEmptyString(cert) || !isNonEmptyString(key)) return undefined;
-    return { ca: fromBase64(ca), cert: fromBase64(cert), key: fromBase64(key), server: parseServerUrl(server) };
+    const cluster = objectAt(asArray(clusters)[0], "cluster");
+    const user = objectAt(asArray(users)[0], "user");
+    const ca = asNonEmptyString(cluster["certificate-authority-data"]);
+    const cert = asNonEmptyString(user["client-certificate-data"]);
+    const key = asNonEmptyString(user["client-key-data"]);
+    if (ca === undefined || cert === undefined || key === undefined) return undefined;
+    return {
+        ca: fromBase64(ca),
+        cert: fromBase64(cert),
+        key: fromBase64(key),
+        server: parseServerUrl(cluster["server"]),
+    };
 }
 
 /** Suppresses the parser's error, which could quote the private key. */
@@ -51,14 +58,6 @@ function tryParseYaml(text: string): unknown {
     } catch {
         return undefined;
     }
-}
-
-function firstEntry(list: unknown): RawObject {
-    return objectOrEmpty(Array.isArray(list) ? (list as unknown[])[0] : undefined);
-}
-
-function isNonEmptyString(value: unknown): value is string {
-    return typeof value === "string" && value !== "";
 }
 
 function fromBase64(text: string): string {

@@ -1,8 +1,13 @@
 import { ApiError, type ErrorDetails } from "../../basics/errors";
 import { outOfSpaceAdvice } from "../../basics/etcd-space";
 import { firstLine } from "../../basics/text";
+import { objectOrEmpty, parseJsonObject } from "../../model/raw-object";
 import type { HttpRequest, HttpResponse } from "./transport";
 
+export const NOT_FOUND = 404;
+export const CONFLICT = 409;
+export const GONE = 410;
+export const INVALID = 422;
 const REQUEST_TIMEOUT = 408;
 const TOO_MANY_REQUESTS = 429;
 const SERVER_ERROR = 500;
@@ -56,14 +61,9 @@ function isTransient(code: number): boolean {
 
 /** Parses a `Status` object. For any other body, the first line is the reason. */
 function parseStatus(text: string): Pick<KubeError, "reason" | "causes"> {
-    try {
-        const { message, details } = JSON.parse(text) as {
-            readonly message?: unknown;
-            readonly details?: { readonly causes?: readonly StatusCause[] };
-        };
-        if (typeof message === "string") return { reason: message, causes: details?.causes ?? [] };
-    } catch {
-        // Proxies and health checks respond in plain text.
-    }
+    const { message, details } = parseJsonObject(text);
+    const causes = (objectOrEmpty(details)["causes"] ?? []) as readonly StatusCause[];
+    if (typeof message === "string") return { reason: message, causes };
+    // Proxies and health checks respond in plain text.
     return { reason: firstLine(text).slice(0, 200), causes: [] };
 }

@@ -3,12 +3,12 @@
  * prunes no object that has an owner, and patches only the fields that differ from its last-applied annotation.
  */
 import type { ChartObject, ReleaseId, ReleaseRevision } from "../../model/helm";
+import { NOT_FOUND } from "./errors";
 import type { KubeHelm } from "./index";
 import { JsonReader } from "./json-reader";
 import { CHARTS, TAKEOVER_ANNOTATION, isEmptyChart, parseChartRollout } from "./k0s-components";
 import { type KubeRequester, ignoringStatuses, withPreconditions } from "./requester";
 
-const NOT_FOUND = 404;
 const NAMESPACE = "kube-system";
 const API_VERSION = `${CHARTS.group}/${CHARTS.version}`;
 const PATH = `/apis/${API_VERSION}/namespaces/${NAMESPACE}/${CHARTS.plural}`;

@@ -60,7 +60,7 @@ export interface Kube {
     setUnschedulable(name: string, unschedulable: boolean, annotations: Annotations): Promise<void>;
     /** `null` removes a key. */
     annotateNode(name: string, annotations: Annotations): Promise<void>;
-    labelNode(name: string, labels: Readonly<Record<string, string | null>>, annotations?: Annotations): Promise<void>;
+    labelNode(name: string, labels: Annotations, annotations?: Annotations): Promise<void>;
     /** Replaces all taints. Returns false if the resourceVersion has changed. */
     taintNode(
         name: string,
@@ -209,7 +209,7 @@ export type Annotations = Readonly<Record<string, string | null>>;
 
 export interface EtcdMemberPatch {
     readonly leave?: boolean;
-    readonly annotations?: Readonly<Record<string, string | null>>;
+    readonly annotations?: Annotations;
 }
 
 /**

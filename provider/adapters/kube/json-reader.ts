@@ -1,4 +1,4 @@
-import { isObject, type RawObject } from "../../model/raw-object";
+import { isList, isObject, type RawObject } from "../../model/raw-object";
 
 /** A response does not match the API's schema. The message names fields, never their values. */
 export class MalformedResponseError extends Error {}
@@ -101,7 +101,6 @@ export class JsonReader {
 const isString = (value: unknown): value is string => typeof value === "string";
 const isInteger = (value: unknown): value is number => Number.isSafeInteger(value);
 const isBoolean = (value: unknown): value is boolean => typeof value === "boolean";
-const isList = (value: unknown): value is readonly unknown[] => Array.isArray(value);
 
 /** Checks the format too, because `Date.parse` accepts many other strings. */
 function isTime(value: unknown): value is string {

@@ -1,22 +1,16 @@
 import type { Deadline } from "../../basics/deadline";
+import type { HostPort } from "../../model/addresses";
 import type { HostView } from "../host";
 import { parseRawArgs } from "../../model/raw-args";
-import { parseK0sYaml } from "../k0s/yaml";
-import { isObject, objectOrEmpty, objectAt } from "../../model/raw-object";
-
-/** An API server's address, as seen from the SSH host. */
-export interface ApiServerAddress {
-    readonly host: string;
-    readonly port: number;
-}
+import { PORTS } from "../k0s/paths";
+import { tryParseK0sYaml } from "../k0s/yaml";
+import { asNonEmptyString, objectAt, objectOrEmpty } from "../../model/raw-object";
 
 /** Exists while k0s runs, and is readable only by root (observed.md 7). */
 export const RUNTIME_CONFIG = "/run/k0s/k0s.yaml";
 
 const LOOPBACK = "127.0.0.1";
 const SERVED_ON_LOOPBACK = new Set(["0.0.0.0", "::", "localhost"]);
-/** k0s's default, used if neither its configuration nor admin.conf specifies a port. */
-const DEFAULT_PORT = 6443;
 
 /**
  * The address at which a controller's API server is reachable from the controller's own host. This is loopback, unless
@@ -25,10 +19,7 @@ const DEFAULT_PORT = 6443;
  * `nodeConfig` is `spec.nodeConfig` of `/run/k0s/k0s.yaml`. `adminConfServer` is the server in admin.conf, k0s's admin
  * kubeconfig.
  */
-export function resolveLocalApiServer(
-    nodeConfig: unknown,
-    adminConfServer: ApiServerAddress | undefined,
-): ApiServerAddress {
+export function resolveLocalApiServer(nodeConfig: unknown, adminConfServer: HostPort | undefined): HostPort {
     const { address, port, onlyBindToAddress, extraArgs, rawArgs } = objectAt(nodeConfig, "spec", "api");
     const exclusiveAddress = onlyBindToAddress === true && typeof address === "string" ? address : undefined;
     // admin.conf is only a fallback, because it does not reflect a `--bind-address` flag that the user passes to
@@ -36,32 +27,25 @@ export function resolveLocalApiServer(
     const bindAddress = findBindAddress(extraArgs, rawArgs) ?? exclusiveAddress ?? adminConfServer?.host ?? LOOPBACK;
     return {
         host: SERVED_ON_LOOPBACK.has(bindAddress) ? LOOPBACK : bindAddress,
-        port: typeof port === "number" ? port : (adminConfServer?.port ?? DEFAULT_PORT),
+        // k0s's default is used if neither its configuration nor admin.conf specifies a port.
+        port: typeof port === "number" ? port : (adminConfServer?.port ?? PORTS.api),
     };
 }
 
 /** A controller's running configuration. Undefined if k0s is not running or the file cannot be parsed. */
 export async function readRunningConfig(host: HostView, deadline: Deadline): Promise<unknown> {
     const content = await host.readFile(RUNTIME_CONFIG, deadline);
-    try {
-        return objectOrEmpty(objectOrEmpty(parseK0sYaml(content?.toString("utf8") ?? ""))["spec"])["nodeConfig"];
-    } catch {
-        return undefined;
-    }
+    return objectAt(tryParseK0sYaml(content?.toString("utf8") ?? ""), "spec")["nodeConfig"];
 }
 
 /** k0s appends `rawArgs` after `extraArgs`, and the last occurrence of a flag wins. */
 function findBindAddress(extraArgs: unknown, rawArgs: unknown): string | undefined {
-    const fromExtraArgs = isObject(extraArgs) ? extraArgs["bind-address"] : undefined;
     const fromRawArgs = parseRawArgs(rawArgs).filter(({ name }) => name === "bind-address");
-    return (
-        fromRawArgs.at(-1)?.value ??
-        (typeof fromExtraArgs === "string" && fromExtraArgs !== "" ? fromExtraArgs : undefined)
-    );
+    return fromRawArgs.at(-1)?.value ?? asNonEmptyString(objectOrEmpty(extraArgs)["bind-address"]);
 }
 
 /** Parses a URL such as `https://[fd00::11]:6443`. Returns undefined if it is invalid or has no port. */
-export function parseServerUrl(url: unknown): ApiServerAddress | undefined {
+export function parseServerUrl(url: unknown): HostPort | undefined {
     if (typeof url !== "string" || !URL.canParse(url)) return undefined;
     const { hostname, port } = new URL(url);
     return port === "" ? undefined : { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) };

@@ -11,9 +11,9 @@ import type {
     AutopilotPlanObject,
     WorkloadObject,
 } from "../../model/mke";
-import { type RawObject, objectOrEmpty, asNonEmptyString, objectAt } from "../../model/raw-object";
+import { asArray, asNonEmptyString, objectAt, objectOrEmpty, type RawObject } from "../../model/raw-object";
 import { type KubeRequester, type CustomKind, ignoringStatuses } from "./requester";
-import { KubeError } from "./errors";
+import { CONFLICT, INVALID, KubeError } from "./errors";
 import { JsonReader } from "./json-reader";
 import { type WorkerConfig, workerConfigName } from "../../model/worker-config";
 
@@ -27,9 +27,6 @@ const PLANS: CustomKind = { group: "autopilot.k0sproject.io", version: "v1beta2"
 /** Plans of system-upgrade-controller. */
 const NODE_PLANS: CustomKind = { group: "upgrade.cattle.io", version: "v1", plural: "plans" };
 const RESTARTED_AT = "kubectl.kubernetes.io/restartedAt";
-
-const CONFLICT = 409;
-const INVALID = 422;
 
 /** Accesses MKE's objects, such as its cluster configuration (MkeConfig), and the objects that affect k0s upgrades. */
 export class MkeClient implements MkeKube {
@@ -143,7 +140,7 @@ function parseConfig(json: unknown): MkeConfigObject {
     const config = JsonReader.of(json);
     const metadata = config.object("metadata");
     const spec = config.object("spec");
-    const status = statusOf(json);
+    const status = objectAt(json, "status");
     const registry = spec.object("registries").object("imageRegistry");
     const registryUrl = registry.string("url") || undefined;
     return {
@@ -190,7 +187,7 @@ function parseKubelet(kubelet: JsonReader): NonNullable<MkeConfigObject["kubelet
 /** Readiness comes from the Ready condition if there is one, and otherwise from `status.ready` or the phase. */
 function parseRelease(json: unknown): MkeReleaseObject {
     const release = JsonReader.of(json);
-    const status = statusOf(json);
+    const status = objectAt(json, "status");
     const condition = parseConditions(status).find(({ type }) => type === "Ready");
     const phase = asNonEmptyString(status["phase"]) ?? asNonEmptyString(status["state"]);
     const ready = condition === undefined ? status["ready"] === true || phase === "Ready" : condition.status === "True";
@@ -242,20 +239,12 @@ function parseWorkload(
 }
 
 function parseConditions(status: RawObject): ConditionObject[] {
-    return (readArrayField(status, "conditions") ?? []).map(objectOrEmpty).map((condition) => ({
+    const conditions = asArray(status["conditions"]).map(objectOrEmpty);
+    return conditions.map((condition) => ({
         type: asNonEmptyString(condition["type"]) ?? "",
         status: asNonEmptyString(condition["status"]) ?? "",
         message: asNonEmptyString(condition["message"]) ?? "",
     }));
-}
-
-function statusOf(json: unknown): RawObject {
-    return objectAt(json, "status");
-}
-
-function readArrayField(tree: RawObject, name: string): readonly unknown[] | undefined {
-    const list = tree[name];
-    return Array.isArray(list) ? list : undefined;
 }
 
 function asNumber(value: unknown): number | undefined {

@@ -25,10 +25,10 @@ interface ApiResource {
 export class OwnerClient {
     private readonly resourcesByApiVersion = new Map<string, readonly ApiResource[]>();
 
-    constructor(private readonly requester: KubeRequester) {}
+    constructor(protected readonly requester: KubeRequester) {}
 
     /** Undefined if the API server does not serve the owner's kind, or fails to return a custom resource. */
-    async find(owner: WorkloadOwner): Promise<OwnerObject | undefined> {
+    async findOwner(owner: WorkloadOwner): Promise<OwnerObject | undefined> {
         if (!isBuiltIn(owner)) return unlessRejected(this.findCustom(owner));
         const object = await this.read(pathOf(owner, { name: `${owner.kind.toLowerCase()}s`, isNamespaced: true }));
         if (object === undefined || object.object("metadata").has("deletionTimestamp")) return DELETED;

@@ -1,4 +1,4 @@
-import { omitUndefined } from "../../basics/omit-undefined";
+import { omitUndefined, undefinedIfEmpty } from "../../basics/omit-undefined";
 import {
     type ControlNodeObject,
     type EtcdMemberObject,
@@ -11,6 +11,7 @@ import type { GracePeriod } from "../../model/workloads";
 import { JsonReader } from "./json-reader";
 import type { LeaseObject, NewLease, PodObject } from "./index";
 import { withoutInheritedOwner } from "../../model/node-identity";
+import type { Parse } from "./requester";
 
 /** The valid statuses of the Joined condition. Any other value counts as unset. */
 const JOINED_STATUSES = ["True", "False", "Unknown"] as const;
@@ -19,10 +20,7 @@ const LEASE_LABEL = "k0s.k0sproject.io/controller-lease";
 const CORDON_TAINT: NodeTaint = { key: "node.kubernetes.io/unschedulable", effect: "NoSchedule" };
 const MIRROR_ANNOTATION = "kubernetes.io/config.mirror";
 
-/** Converts raw JSON. Throws a MalformedResponseError if it does not match the kind's schema. */
-type Parser<T> = (json: unknown) => T;
-
-export const parseNode: Parser<NodeObject> = (json) => {
+export const parseNode: Parse<NodeObject> = (json) => {
     const node = JsonReader.of(json);
     const [metadata, spec, status] = [node.object("metadata"), node.object("spec"), node.object("status")];
     const ready = findCondition(status, "Ready");
@@ -58,12 +56,8 @@ function notReadyReasonOf(ready: JsonReader | undefined): string | undefined {
     return ready.string("message") ?? ready.string("reason");
 }
 
-function undefinedIfEmpty<T>(items: readonly T[]): readonly T[] | undefined {
-    return items.length === 0 ? undefined : items;
-}
-
 /** Prefers the condition's message, because `status.message` can be stale (observed.md 3). */
-export const parseEtcdMember: Parser<EtcdMemberObject> = (json) => {
+export const parseEtcdMember: Parse<EtcdMemberObject> = (json) => {
     const member = JsonReader.of(json);
     const [metadata, status] = [member.object("metadata"), member.object("status")];
     const joined = findCondition(status, "Joined");
@@ -79,7 +73,7 @@ export const parseEtcdMember: Parser<EtcdMemberObject> = (json) => {
     };
 };
 
-export const parseControlNode: Parser<ControlNodeObject> = (json) => {
+export const parseControlNode: Parse<ControlNodeObject> = (json) => {
     const node = JsonReader.of(json);
     const status = node.object("status");
     return {
@@ -92,7 +86,7 @@ export const parseControlNode: Parser<ControlNodeObject> = (json) => {
     };
 };
 
-export const parsePod: Parser<PodObject> = (json) => {
+export const parsePod: Parse<PodObject> = (json) => {
     const pod = JsonReader.of(json);
     const metadata = pod.object("metadata");
     const owner = metadata.list("ownerReferences").find((reference) => reference.boolean("controller") === true);
@@ -143,7 +137,7 @@ export function parseToleration(toleration: JsonReader): Toleration {
 }
 
 /** A missing holder becomes "". Timestamps keep their microseconds, or every renewal would conflict. */
-export const parseLease: Parser<LeaseObject> = (json) => {
+export const parseLease: Parse<LeaseObject> = (json) => {
     const lease = JsonReader.of(json);
     const [metadata, spec] = [lease.object("metadata"), lease.object("spec")];
     return {

@@ -1,7 +1,7 @@
 /** Parses what the scheduler requires of a pod's Node. */
 import type { SelectorRequirement } from "../../model/selector";
 import type { Placement, Resources, SpreadConstraint } from "../../model/workloads";
-import { parseRequirement, parseSelectorRequirements } from "./budgets";
+import { labelRequirements, parseRequirement, parseSelectorRequirements } from "./budgets";
 import type { JsonReader } from "./json-reader";
 
 const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
@@ -34,7 +34,7 @@ export function parsePlacement(pod: JsonReader): Placement {
         ...spec.stringMap("nodeSelector"),
         ...(setsNodeName && { "metadata.name": spec.string("nodeName") ?? "" }),
     };
-    const always = Object.entries(labels).map(([key, value]) => ({ key, operator: "In", values: [value] }));
+    const always = labelRequirements(labels);
     const terms = parseNodeTerms(affinity.object("nodeAffinity").object(REQUIRED));
     return {
         nodeTerms: terms.length === 0 ? [always] : terms.map((term) => [...always, ...term]),
@@ -52,16 +52,13 @@ export function parsePlacement(pod: JsonReader): Placement {
 }
 
 function parseSpread(constraint: JsonReader, labels: Readonly<Record<string, string>>): SpreadConstraint {
-    const ownLabels = Object.entries(labels).filter(([key]) => constraint.strings("matchLabelKeys").includes(key));
+    const ownLabels = labelRequirements(labels).filter(({ key }) => constraint.strings("matchLabelKeys").includes(key));
     return {
         topologyKey: constraint.requiredString("topologyKey"),
         isRequired: constraint.string("whenUnsatisfiable") === "DoNotSchedule",
         maxSkew: constraint.integer("maxSkew") ?? 1,
         minDomains: constraint.integer("minDomains") ?? 1,
-        selector: [
-            ...parseSelectorRequirements(constraint.object("labelSelector")),
-            ...ownLabels.map(([key, value]) => ({ key, operator: "In", values: [value] })),
-        ],
+        selector: [...parseSelectorRequirements(constraint.object("labelSelector")), ...ownLabels],
         honorsAffinity: constraint.string("nodeAffinityPolicy") !== "Ignore",
         honorsTaints: constraint.string("nodeTaintsPolicy") === "Honor",
     };

@@ -1,14 +1,11 @@
 import { omitUndefined } from "../../basics/omit-undefined";
 import { ApiError, MkeError } from "../../basics/errors";
 import { type Apis, createApis, sendOrThrow } from "./apis";
-import { KubeError } from "./errors";
+import { CONFLICT, GONE, KubeError, NOT_FOUND } from "./errors";
 import { PAGE_SIZE } from "./index";
 import { JsonReader, MalformedResponseError } from "./json-reader";
 import type { LineHandler, Transport } from "./transport";
 
-const NOT_FOUND = 404;
-const CONFLICT = 409;
-const GONE = 410;
 const LIST_ATTEMPTS = 5;
 
 /** The pagination parameters of a list request. */
@@ -33,7 +30,7 @@ export interface VersionedList<T> {
 
 type Query = Readonly<Record<string, string>>;
 
-/** Converts an object's raw JSON. Throws if it is malformed. */
+/** Converts an object's raw JSON. Throws a MalformedResponseError if it does not match the kind's schema. */
 export type Parse<T> = (json: unknown) => T;
 
 /** Identifies a resource type to CustomObjectsApi. */

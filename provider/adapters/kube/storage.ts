@@ -1,6 +1,7 @@
 import type { RawObject } from "../../model/raw-object";
 import { MOVED_FROM_ANNOTATION, PROVISIONED_BY_ANNOTATION, STATIC_PROVISIONER_PREFIX } from "../../model/volume-moves";
 import { Collection } from "./collection";
+import { CONFLICT, NOT_FOUND } from "./errors";
 import { parseManager } from "./managers";
 import { parseControllingOwner } from "./owners";
 import { parseNodeTerms, parseResources } from "./placement";
@@ -11,8 +12,6 @@ import type { Claim, ObjectName, PersistentVolume } from "../../model/workloads"
 
 const VOLUMES_PATH = "/api/v1/persistentvolumes";
 const ATTACHMENTS_PATH = "/apis/storage.k8s.io/v1/volumeattachments";
-const NOT_FOUND = 404;
-const CONFLICT = 409;
 
 interface NodeAttachment {
     readonly node: string;

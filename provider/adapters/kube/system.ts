@@ -12,7 +12,8 @@ import {
     type ClusterDns,
     type SystemRollout,
 } from "../../model/system-pods";
-import { parseSelectorRequirements } from "./budgets";
+import { labelRequirements, parseSelectorRequirements } from "./budgets";
+import { CONFLICT } from "./errors";
 import { STACK_LABEL, listSystemRollouts, readClusterDns } from "./k0s-components";
 import { type KubeRequester, ignoringStatuses } from "./requester";
 import { JsonReader } from "./json-reader";
@@ -21,7 +22,6 @@ import { findCondition, parsePod, parseToleration } from "./parse";
 import { COMPONENT_LABEL, buildProbePod } from "./probe-pod";
 
 const NAMESPACE = "kube-system";
-const CONFLICT = 409;
 const SYSTEM_PODS_PATH = "/api/v1/namespaces/kube-system/pods";
 const DAEMON_SETS_PATH = "/apis/apps/v1/daemonsets";
 const STARTING_REASONS = ["ContainerCreating", "PodInitializing"];
@@ -170,11 +170,7 @@ export function parseDaemonSet(json: unknown): DaemonSet {
     const metadata = daemonSet.object("metadata");
     const status = daemonSet.object("status");
     const spec = daemonSet.object("spec").object("template").object("spec");
-    const selector = Object.entries(spec.stringMap("nodeSelector")).map(([key, value]) => ({
-        key,
-        operator: "In",
-        values: [value],
-    }));
+    const selector = labelRequirements(spec.stringMap("nodeSelector"));
     const terms = spec
         .object("affinity")
         .object("nodeAffinity")

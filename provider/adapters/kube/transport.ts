@@ -5,7 +5,7 @@ import { pipeline } from "node:stream/promises";
 import { StringDecoder } from "node:string_decoder";
 import { connect as connectTls } from "node:tls";
 import { createGunzip } from "node:zlib";
-import { formatHostPort } from "../../model/addresses";
+import { formatHostPort, type HostPort } from "../../model/addresses";
 import { certificateValidityAdvice } from "../../basics/certificate-dates";
 import { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
@@ -13,7 +13,6 @@ import { ConnectionError, messageOf, MkeError } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
 import type { HostView } from "../host";
 import type { KubeCredentials } from "./credentials";
-import type { ApiServerAddress } from "./local-api-server";
 import { getSecureContext } from "./tls-context";
 
 /**
@@ -89,7 +88,7 @@ export class KubeTransport implements Transport {
 
     constructor(
         private readonly sshHost: HostView,
-        private readonly server: ApiServerAddress,
+        private readonly server: HostPort,
         credentials: KubeCredentials,
         /** Milliseconds for one call, dialling included. */
         private readonly timeout: number,
@@ -216,7 +215,7 @@ class TunnelAgent extends Agent {
 
     constructor(
         private readonly sshHost: HostView,
-        private readonly server: ApiServerAddress,
+        private readonly server: HostPort,
         private readonly credentials: KubeCredentials,
         private readonly dialTimeout: number,
     ) {

@@ -1,15 +1,7 @@
 import { createHash } from "node:crypto";
 import { formatSelector, matchesSelector, type SelectorRequirement } from "../../model/selector";
-import {
-    type Crash,
-    hasFinished,
-    type OwnerObject,
-    type WorkloadOwner,
-    type WorkloadPod,
-    type Resources,
-} from "../../model/workloads";
+import { type Crash, hasFinished, type WorkloadPod, type Resources } from "../../model/workloads";
 import { parsePlacement, parseResources } from "./placement";
-import type { KubeRequester } from "./requester";
 import { JsonReader } from "./json-reader";
 import type { KubeWorkloads } from "./index";
 import { OwnerClient, parseControllingOwner } from "./owners";
@@ -19,13 +11,7 @@ import { findPodFault } from "./system";
 const FIRST_BACK_OFF_MS = 10_000;
 
 /** Reads pods and their owners. */
-export class WorkloadClient implements KubeWorkloads {
-    private readonly owners: OwnerClient;
-
-    constructor(private readonly requester: KubeRequester) {
-        this.owners = new OwnerClient(requester);
-    }
-
+export class WorkloadClient extends OwnerClient implements KubeWorkloads {
     podsOn(nodeName: string): Promise<readonly WorkloadPod[]> {
         return this.requester.listRaw("/api/v1/pods", parseWorkloadPod, { fieldSelector: `spec.nodeName=${nodeName}` });
     }
@@ -38,14 +24,6 @@ export class WorkloadClient implements KubeWorkloads {
     unscheduledPods(namespace?: string): Promise<readonly WorkloadPod[]> {
         const path = namespace === undefined ? "/api/v1/pods" : podsPath(namespace);
         return this.requester.listRaw(path, parseWorkloadPod, { fieldSelector: "spec.nodeName=" });
-    }
-
-    findOwner(owner: WorkloadOwner): Promise<OwnerObject | undefined> {
-        return this.owners.find(owner);
-    }
-
-    statefulSetsOf(controller: WorkloadOwner): Promise<readonly WorkloadOwner[]> {
-        return this.owners.statefulSetsOf(controller);
     }
 
     allocatableOn(nodeName: string): Promise<Resources> {

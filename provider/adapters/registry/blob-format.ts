@@ -1,4 +1,5 @@
 import { Readable } from "node:stream";
+import { peek } from "../local/peek";
 
 const SIGNATURES = [
     { format: "file", offset: 0, magic: "\x7fELF" },
@@ -17,24 +18,14 @@ interface DetectedBlob {
 
 /** Detects a blob's format from its first bytes: `oras push` labels every file as a tar archive by default. */
 export async function detectFormat(blob: Readable): Promise<DetectedBlob> {
-    const chunks = blob[Symbol.asyncIterator]() as AsyncIterableIterator<Buffer>;
-    let head = Buffer.alloc(0);
-    while (head.length < HEAD_BYTES) {
-        const next = await chunks.next();
-        if (next.done === true) break;
-        head = Buffer.concat([head, next.value]);
-    }
-    async function* replayBlob(): AsyncGenerator<Buffer> {
-        yield head;
-        yield* chunks;
-    }
-    const content = Readable.from(replayBlob(), { objectMode: false });
+    const { head, stream } = await peek(blob, HEAD_BYTES);
+    const content = Readable.from(stream, { objectMode: false });
     // Destroy the source directly, because the generator cannot be interrupted while it waits for a stalled source.
     const destroy = content._destroy.bind(content);
     content._destroy = (error, done) => {
         blob.destroy();
         destroy(error, done);
     };
-    const text = head.toString("latin1", 0, HEAD_BYTES);
+    const text = head.toString("latin1");
     return { format: SIGNATURES.find(({ offset, magic }) => text.startsWith(magic, offset))?.format, content };
 }

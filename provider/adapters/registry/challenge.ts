@@ -1,3 +1,5 @@
+import { asNonEmptyString, objectOrEmpty } from "../../model/raw-object";
+
 /** What a registry asks for in `WWW-Authenticate`. */
 export type Challenge =
     | { readonly scheme: "basic" }
@@ -25,8 +27,6 @@ export function parseChallenge(header: string | undefined): Challenge | undefine
 
 /** Token servers return either `token` or `access_token`. */
 export function parseBearerToken(response: unknown): string | undefined {
-    const { token, access_token: accessToken } = (response ?? {}) as { token?: unknown; access_token?: unknown };
-    return [token, accessToken].find(
-        (candidate): candidate is string => typeof candidate === "string" && candidate !== "",
-    );
+    const { token, access_token: accessToken } = objectOrEmpty(response);
+    return asNonEmptyString(token) ?? asNonEmptyString(accessToken);
 }

@@ -5,6 +5,7 @@ import type { Readable } from "node:stream";
 import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
 import type { Deadline } from "../../basics/deadline";
 import { ApiError, ConnectionError, messageOf, MkeError } from "../../basics/errors";
+import { asArray, asString, objectOrEmpty, parseJsonObject } from "../../model/raw-object";
 import { parseBearerToken, type Challenge, parseChallenge } from "./challenge";
 import type { RegistryCredentials } from "./docker-config";
 
@@ -203,12 +204,7 @@ function isRedirect(status: number | undefined): boolean {
 
 /** The first message of the protocol's error document. */
 function parseErrorMessage(text: string): string {
-    try {
-        const { errors } = JSON.parse(text) as { errors?: readonly { code?: unknown; message?: unknown }[] };
-        const [first] = errors ?? [];
-        if (typeof first?.message === "string") return first.message;
-    } catch {
-        // Not JSON: proxies respond with HTML.
-    }
-    return "";
+    // The text may not be JSON: proxies respond with HTML.
+    const [first] = asArray(parseJsonObject(text)["errors"]);
+    return asString(objectOrEmpty(first)["message"]) ?? "";
 }

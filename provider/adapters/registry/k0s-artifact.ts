@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import { PassThrough, type Readable } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
 import { messageOf, RefusedError } from "../../basics/errors";
-import { type RawObject, objectOrEmpty, asString } from "../../model/raw-object";
+import { asArray, asString, objectOrEmpty, type RawObject } from "../../model/raw-object";
 import { extractFile } from "./archive";
 import type { Registry } from "./client";
 import type { ArtifactReference } from "./reference";
@@ -49,8 +49,7 @@ export async function findK0sLayer(
 
 /** The manifest's descriptors. A malformed entry becomes an empty object. */
 function listDescriptors(manifest: RawObject, name: "manifests" | "layers"): readonly RawObject[] {
-    const list = manifest[name];
-    return Array.isArray(list) ? list.map(objectOrEmpty) : [];
+    return asArray(manifest[name]).map(objectOrEmpty);
 }
 
 /** Digest of the manifest for linux on that architecture. */

@@ -1,10 +1,10 @@
 import { posix } from "node:path";
-import { omitUndefined } from "../../basics/omit-undefined";
+import { omitUndefined, undefinedIfEmpty } from "../../basics/omit-undefined";
 import { quote } from "../../inputs/shape";
 import type { RawObject } from "../../model/raw-object";
 import { flagNames } from "../../model/flags";
 import { nodeKindOf } from "../../model/inputs";
-import { type HostEntry, undefinedIfEmpty } from "../host-list";
+import type { HostEntry } from "../host-list";
 import { type ConnectionOptions, readConnection } from "./connection";
 import type { Field } from "./field";
 import { type InstallFlags, readFlags } from "./flags";

@@ -1,8 +1,8 @@
 /** Translates k0sctl's `spec.options`. Only values that the file states are carried over, not k0sctl's defaults. */
 import { parseGoDuration } from "../../basics/go-duration";
-import { omitUndefined } from "../../basics/omit-undefined";
+import { omitUndefined, undefinedIfEmpty } from "../../basics/omit-undefined";
 import type { RawObject } from "../../model/raw-object";
-import { type HostEntry, undefinedIfEmpty } from "../host-list";
+import type { HostEntry } from "../host-list";
 import type { Field } from "./field";
 
 /**

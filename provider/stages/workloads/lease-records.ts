@@ -2,17 +2,13 @@
 import type { Kube } from "../../adapters/kube";
 import { ApiError } from "../../basics/errors";
 import { LOCK_NAMESPACE } from "../../lock";
-import { objectOrEmpty, type RawObject } from "../../model/raw-object";
+import { parseJsonObject, type RawObject } from "../../model/raw-object";
 
 /** `key` names both the label that selects the Leases and the annotation. A malformed record is empty. */
 export async function readLeaseRecords(kube: Pick<Kube, "leases">, key: string): Promise<RawObject[]> {
-    return (await kube.leases(LOCK_NAMESPACE, `${key}=true`)).map(({ annotations }) => {
-        try {
-            return objectOrEmpty(JSON.parse(annotations[key] ?? ""));
-        } catch {
-            return {};
-        }
-    });
+    return (await kube.leases(LOCK_NAMESPACE, `${key}=true`)).map(({ annotations }) =>
+        parseJsonObject(annotations[key]),
+    );
 }
 
 interface RecordLease {
