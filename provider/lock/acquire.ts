@@ -42,7 +42,7 @@ import {
     acquireTimeoutError,
 } from "./acquire-errors";
 import { type LockTiming, currentInstant } from "./timing";
-import { findUnavailableWithoutSlot, isSemaphoreSlot } from "./slots";
+import { findUnavailableWithoutSlot, isSemaphoreSlot, isSlotLease } from "./slots";
 
 /**
  * If the API does not respond for this long, acquisition fails so that the caller can connect through another
@@ -167,6 +167,10 @@ async function checkConflicts(
     // concurrently.
     const allStaleLeases = new Set(leases.filter((lease) => observer.isStale(lease) && !isHeldByThisProcess(lease)));
     const conflictingLeases = leases.filter((lease) => lease.holder !== holder && conflictsWithLease(kind, lease));
+    // After a revert, this stack may never ask for the slots of its killed run again, and other stacks may not take them.
+    for (const lease of isFinal && !isSemaphoreSlot(kind) ? allStaleLeases : [])
+        if (isSlotLease(lease) && !isFree(lease) && observer.mayTakeOver(lease))
+            await fenceStaleHolder(kube(), lease, log);
     const blockingLeases: LeaseObject[] = [];
     for (const lease of conflictingLeases) {
         const mayTakeOver = allStaleLeases.has(lease) && observer.mayTakeOver(lease);

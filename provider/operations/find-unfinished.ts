@@ -2,13 +2,12 @@
  * After a revert, the program equals the state, although a killed run may have changed a node. So with a live preview,
  * `diff` reads the cluster once per run, and refreshes the nodes on which an earlier run has left a trace.
  */
-import { openHost } from "../adapters/ssh/pool";
 import { bestEffort } from "../basics/best-effort";
 import { Deadline, awaitWithDeadline } from "../basics/deadline";
 import { rowLog } from "../basics/diagnostics";
 import { TimeoutError, reasonOf } from "../basics/errors";
-import { silentLog } from "../basics/log";
-import { connectCluster } from "../cluster/helper";
+import type { ClusterConnection } from "../cluster/controller";
+import { withCluster } from "../cluster/with-cluster";
 import {
     type Traces,
     confirmsInterruption,
@@ -18,6 +17,7 @@ import {
     listEffectsOn,
 } from "../decide/state/traces";
 import { withDrift } from "../decide/tasks/refresh";
+import { unreachableHostAdvice } from "../decide/tasks/update";
 import { findEffects, recordsOf } from "../effects";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../lock/leases";
 import { listLockTraces } from "../lock/read-locks";
@@ -30,7 +30,7 @@ import { pickObservedOutputs } from "./observed-outputs";
 import { read } from "./read";
 import { clusterPinsOf, listHelperCandidates, newNode } from "./reconcile/session";
 import { readStoredOutputs } from "./reconcile/stored-outputs";
-import { openTarget, probeBriefly } from "./reconcile/target";
+import { openTarget, probeBriefly, logOf } from "./reconcile/target";
 
 const READ_SECONDS = 10;
 const INTERRUPTED_DRIFT = otherDrift("an earlier operation on this node did not complete");
@@ -48,44 +48,22 @@ export function readTracesOnce(run: Run, olds: NodeOutputs): Promise<Traces | un
 
 async function readTraces(run: Run, olds: NodeOutputs): Promise<Traces | undefined> {
     const log = rowLog(diagnosticRowOf(olds), "info");
-    const readAll = async (): Promise<Traces> => {
-        const inputs = inputsFromOutputs(olds);
-        const node = newNode(run, inputs, olds);
-        // Nothing is changed, so a controller may serve as its own helper.
-        const candidates = [
-            ...(inputs.role === "worker" ? [] : [inputs]),
-            ...listHelperCandidates(node, olds.clusterId),
-        ];
-        const cluster = await connectCluster(
-            {
-                candidates: candidates.map(({ host, connection }) => ({ host, connection })),
-                expectedCluster: clusterPinsOf(node),
-                target: undefined,
-                dataDir: inputs.dataDir,
-                k0sPath: inputs.k0s.installPath,
-                isReadOnlyCaller: true,
-                openHost,
-                log: silentLog,
-            },
-            deadline,
-        );
-        try {
-            const { kube } = cluster;
-            const objects = { nodes: await kube.nodes(), etcdMembers: await kube.etcdMembers() };
-            const locks = (await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR)).flatMap(listLockTraces);
-            const annotations = await kube.clusterAnnotations();
-            const source = { ...recordsOf(kube, objects), clusterAnnotations: () => Promise.resolve(annotations) };
-            const isUpgrading = parseUpgradeRecord(annotations) !== undefined;
-            return { ...objects, locks, isUpgrading, effects: await findEffects(source) };
-        } finally {
-            cluster.close();
-        }
-    };
     const deadline = Deadline.afterSeconds(READ_SECONDS);
     const timeoutError = (): TimeoutError =>
         new TimeoutError({ stage: "inspecting the cluster", what: "no response in time" });
     try {
-        const traces = await awaitWithDeadline(deadline, readAll(), timeoutError);
+        const inputs = inputsFromOutputs(olds);
+        const node = newNode(run, inputs, olds);
+        // Nothing is changed, so a controller may serve as its own helper.
+        const self = inputs.role === "worker" ? [] : [{ host: inputs.host, connection: inputs.connection }];
+        const request = {
+            candidates: [...self, ...listHelperCandidates(node, olds.clusterId)],
+            expectedCluster: clusterPinsOf(node),
+            dataDir: inputs.dataDir,
+            k0sPath: inputs.k0s.installPath,
+            isReadOnlyCaller: true,
+        };
+        const traces = await awaitWithDeadline(deadline, withCluster(request, deadline, listTraces), timeoutError);
         const joins = findAbandonedJoins(traces, olds.owner, run.departures(olds.clusterId ?? "").declaredNodes);
         const stored = joins.length === 0 ? [] : await readStoredOutputs(run, olds.owner, olds.clusterId);
         for (const join of joins)
@@ -97,6 +75,15 @@ async function readTraces(run: Run, olds: NodeOutputs): Promise<Traces | undefin
     }
 }
 
+async function listTraces({ kube }: ClusterConnection): Promise<Traces> {
+    const objects = { nodes: await kube.nodes(), etcdMembers: await kube.etcdMembers() };
+    const locks = (await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR)).flatMap(listLockTraces);
+    const annotations = await kube.clusterAnnotations();
+    const source = { ...recordsOf(kube, objects), clusterAnnotations: () => Promise.resolve(annotations) };
+    const isUpgrading = parseUpgradeRecord(annotations) !== undefined;
+    return { ...objects, locks, isUpgrading, effects: await findEffects(source) };
+}
+
 /** The node's outputs with the drift that makes `up` settle it, or undefined if there is nothing to settle. */
 export async function refreshIfUnfinished(
     run: Run,
@@ -106,8 +93,8 @@ export async function refreshIfUnfinished(
     const traces = await readTracesOnce(run, olds);
     const verdict = judgeTraces(olds, traces);
     if (verdict === "clean") return undefined;
+    const inputs = inputsFromOutputs(olds);
     if (verdict === "ask-host") {
-        const inputs = inputsFromOutputs(olds);
         const host = await bestEffort(probeBriefly(openTarget({ inputs, state: olds }), inputs, READ_SECONDS));
         if (host === undefined || !confirmsInterruption(host, olds, traces)) return undefined;
     }
@@ -116,7 +103,12 @@ export async function refreshIfUnfinished(
     // An update of an unreachable host fails, which only half a change justifies.
     const isUnreachable = props.status === "unreachable";
     const isHarmless = effects.every(({ kind }) => kind === "soft-taint" || kind === "workloads");
-    if (isUnreachable && isHarmless && verdict === "unfinished") return undefined;
+    if (isUnreachable && isHarmless && verdict === "unfinished") {
+        logOf(inputs).warn(
+            `${INTERRUPTED_DRIFT.message}, and its host is unreachable. ${unreachableHostAdvice(olds.host)}`,
+        );
+        return undefined;
+    }
     const outs = isUnreachable ? olds : props;
     const drift = effects.length > 0 ? effects.map((effect) => effect.drift) : [INTERRUPTED_DRIFT];
     return pickObservedOutputs(outs.drift.length > 0 ? outs : withDrift(outs, "degraded", drift));

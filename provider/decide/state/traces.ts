@@ -14,6 +14,7 @@ import { listSettingsToLoad } from "../settings/workers";
 import { isOtherMachine, ownershipMarkerOf } from "./identity";
 import { isBlankHost } from "./node-gone";
 import { k0sUnitOf } from "./scenario";
+import { documentPath } from "../../basics/docs-path";
 
 export interface Traces extends Pick<ClusterFacts, "nodes" | "etcdMembers"> {
     readonly effects: readonly OpenEffect[];
@@ -82,24 +83,28 @@ function mustLoadSettings(node: StoredNode, { nodes }: Traces, flags: readonly s
     return listSettingsToLoad(findNodeByName(nodes, node.nodeName), node, flags).length > 0;
 }
 
-/** The unfinished joins of this stack that have put a node into the cluster, and whose host the program no longer lists. */
+/** The unfinished joins of this stack that may have put a node into the cluster, and whose host the program no longer lists. */
 export function findAbandonedJoins(
     { locks, nodes, etcdMembers }: Traces,
     owner: string,
     declaredNodes: readonly DeclaredNode[],
 ): OperationRecord[] {
-    return locks.flatMap(({ record, nodeName }) => {
+    return locks.flatMap(({ record, nodeName, owner: holder }) => {
         if (record?.kind !== "add" || stackOfOwner(record.owner) !== stackOfOwner(owner)) return [];
         const kind = nodeName === undefined ? "controller" : "worker";
         const { disposition } = new DeclaredNodeIndex(declaredNodes).match(kind, { ...record, host: record.target });
         const isInCluster = [...nodes, ...etcdMembers].some(({ name }) => name === (nodeName ?? record.nodeName));
-        return isInCluster && (disposition === "dropped" || disposition === "replaced") ? record : [];
+        // A worker that was killed before it started k0s may still join at its next boot.
+        const mayJoin = kind === "worker" && holder !== "";
+        return (isInCluster || mayJoin) && (disposition === "dropped" || disposition === "replaced") ? record : [];
     });
 }
 
 export function describeAbandonedJoin({ owner, target, nodeName = target }: OperationRecord): string {
     return (
-        `${nodeName} (${target}) is in the cluster, but not in the program: the join of ${JSON.stringify(parseOwner(owner).name)} ` +
-        "was interrupted before Pulumi stored it. To remove it, run `pulumi up` with that change again, and revert the change afterwards."
+        `${nodeName} (${target}) may be in the cluster, but is not in the program: the join of ${JSON.stringify(parseOwner(owner).name)} ` +
+        "was interrupted before Pulumi stored it. To remove it, run `pulumi up` with that change again, and revert the change afterwards. " +
+        `If its machine is gone, run \`kubectl -n kube-system delete --ignore-not-found node/${nodeName} lease/pulumi-mke-node-${nodeName}\`; ` +
+        `for a controller, see ${documentPath("runbook.md")}#ghost-member.`
     );
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { RESOURCES } from "../../world/sim";
-import { isEviction, type Scene } from "../../world/engine/scene";
+import { isEviction, isReset, type Scene } from "../../world/engine/scene";
 import { describeScenes } from "./scenes";
 
 const OFFLINE = { cp: "c1", pools: { pool: "w1 w2" } };
@@ -27,6 +27,10 @@ describeScenes("the search of `diff` for open effects", __filename, [
             assert.match(scene.log.join("\n"), /Node w2 is still cordoned/);
             await scene.up();
             assert.deepEqual([scene.usable, await plannedSteps(scene)], [["c1", "w1", "w2"], []]);
+            const locks = scene.sim.cluster.store
+                .list(RESOURCES.leases)
+                .filter(({ metadata }) => metadata.name.startsWith("pulumi-mke-"));
+            assert.doesNotMatch(JSON.stringify(locks), /"holderIdentity":"[^"]/);
         },
     },
     {
@@ -75,6 +79,28 @@ describeScenes("the search of `diff` for open effects", __filename, [
             scene.sim.getHost("w2").powerOff();
             await scene.wait();
             assert.deepEqual(await plannedSteps(scene), []);
+        },
+    },
+    {
+        title: "a revert warns of an erased node whose host is off",
+        start: LIVE,
+        async play(scene) {
+            scene.once(isReset, scene.kill);
+            await scene.tryUp({ pools: { pool: "w1" } });
+            scene.sim.getHost("w2").powerOff();
+            await scene.up();
+            assert.match(scene.warnings, /did not complete, and its host is unreachable/);
+        },
+    },
+    {
+        title: "a dropped worker is reported if its killed join has enabled k0s, but not started it",
+        start: LIVE,
+        async play(scene) {
+            scene.once(({ detail }) => /service.*enable/.test(detail), scene.kill);
+            await scene.tryUp({ pools: { pool: "w1 w2 w3" } });
+            await scene.up();
+            assert.equal(scene.node("w3"), undefined);
+            assert.match(scene.warnings, /w3 .* is not in the program/);
         },
     },
     {
