@@ -6,6 +6,7 @@ import { loadHostsFile } from "../provider/hosts-file/read";
 import { type InspectionTarget, targetFromStack, targetFromHostsFile } from "../provider/inspect/inspection";
 import { parseStackNodes } from "../provider/inspect/stack";
 import type { Terminal } from "./terminal";
+import { omitUndefined } from "../provider/basics/omit-undefined";
 
 /** The CLI rewrites the argument `-` to this path before parsing, because yargs would read a lone dash as an option. */
 export const STANDARD_INPUT = "/dev/stdin";
@@ -84,11 +85,11 @@ function readHosts(file: string, options: ReadOptions): HostsFile {
     }
 }
 
-/** The first node's `cluster` input, in the form that `getKubeconfig` takes. */
+/** The first node's `cluster` input, in the form that `getKubeconfig` takes. A stored cluster ID is pinned. */
 export function clusterQueryOf([first]: readonly InspectionTarget[]): {
     readonly cluster: InspectionTarget["inputs"]["cluster"] | undefined;
 } {
-    return { cluster: first?.inputs.cluster };
+    return { cluster: first && { ...first.inputs.cluster, ...omitUndefined({ id: first.state?.clusterId }) } };
 }
 
 /**

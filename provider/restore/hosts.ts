@@ -4,6 +4,7 @@
  * those nodes with the backup's metadata to determine the settings of each host.
  */
 import type { Archive } from "../adapters/backup/archive";
+import { withoutHostArgs } from "../adapters/k0s/restored-flags";
 import { omitUndefined } from "../basics/omit-undefined";
 import { InputError } from "../basics/errors";
 import { haveCommonAddress } from "../model/addresses";
@@ -128,7 +129,6 @@ function selectK0sSource(k0s: NodeInputs["k0s"], { facts }: Archive): NodeInputs
 }
 
 /** Removes the node name and addresses from a controller's inputs, so that they can be used for another host. */
-function withoutIdentity({ nodeName: _name, privateAddress: _address, ...inputs }: NodeInputs): NodeInputs {
-    const installFlags = inputs.installFlags.filter((flag) => !/--(node-ip|hostname-override)\b/.test(flag));
-    return { ...inputs, installFlags };
+export function withoutIdentity({ nodeName: _name, privateAddress: _address, ...inputs }: NodeInputs): NodeInputs {
+    return { ...inputs, installFlags: withoutHostArgs(inputs.installFlags) };
 }

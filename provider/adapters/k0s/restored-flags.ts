@@ -20,14 +20,20 @@ export function buildRestoredFlags(inputs: NodeInputs, peerAddress: string, back
         ...flagNames(buildInstallFlags(inputs, peerAddress)).filter((name) => name !== KUBELET_ARGS),
         ...flagNames(inputs.installFlags),
     ];
-    const inheritedFlags = joinFlagValues(backupFlags).flatMap((flag) => {
+    const inheritedFlags = withoutHostArgs(joinFlagValues(backupFlags)).filter(
+        (flag) => ![...inputFlagNames, ...NON_INHERITED_FLAGS].includes(splitFlag(flag).name),
+    );
+    return buildInstallFlags({ ...inputs, installFlags: [...inheritedFlags, ...inputs.installFlags] }, peerAddress);
+}
+
+/** Drops the kubelet arguments that would give another host this host's identity. */
+export function withoutHostArgs(flags: readonly string[]): string[] {
+    return flags.flatMap((flag) => {
         const { name, value } = splitFlag(flag);
-        if ([...inputFlagNames, ...NON_INHERITED_FLAGS].includes(name)) return [];
         if (name !== KUBELET_ARGS) return [flag];
         const portableArgs = value.replace(HOST_KUBELET_ARGS, "").trim();
         return portableArgs === "" ? [] : [`${name}=${portableArgs}`];
     });
-    return buildInstallFlags({ ...inputs, installFlags: [...inheritedFlags, ...inputs.installFlags] }, peerAddress);
 }
 
 /** Rewrites `--flag value`, which a hand-edited unit may have, as `--flag=value`. */
