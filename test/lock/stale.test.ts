@@ -41,7 +41,10 @@ describe("a lock whose holder stopped renewing", () => {
         for (const name of ["pulumi-mke-node-w1", "pulumi-mke-drain-0"]) scene.leases.put({ name, holder: OURS });
         await scene.start(scene.node("w1"));
         await scene.clock.advance(66_000);
-        await scene.leases.kube.replaceLease(scene.leases.get("pulumi-mke-drain-0") ?? assert.fail());
+        await scene.leases.kube.replaceLease({
+            ...(scene.leases.get("pulumi-mke-drain-0") ?? assert.fail()),
+            holder: OURS,
+        });
         const second = await scene.start(scene.drain(1));
         await scene.clock.advance(55_000);
         assert.equal(isHeld(second), false);

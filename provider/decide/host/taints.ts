@@ -51,13 +51,18 @@ export function planTaintsChange(
 }
 
 /** Describes each managed taint that was removed from the Node, was given another value, or is not wanted. */
-export function taintDrift(node: NodeObject | undefined, wanted: readonly string[]): string[] {
+export function taintDrift(
+    node: NodeObject | undefined,
+    wanted: readonly string[],
+    { hasPartialInputs = false } = {},
+): string[] {
     if (node === undefined) return [];
     const presentIds = wanted
         .map(parseTaint)
         .flatMap((taint) => (includesTaint(node.taints, taint) ? taintId(taint) : []));
     return parseManagedTaintIds(node.annotations)
         .filter((id) => !presentIds.includes(id))
+        .filter((id) => !hasPartialInputs || wanted.map(parseTaint).map(taintId).includes(id))
         .map((id) => `taint ${id} of Node ${node.name} differs from the program`);
 }
 

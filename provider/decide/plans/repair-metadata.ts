@@ -49,8 +49,8 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     drift.push(...effects.filter(({ kind }) => kind !== "workloads").map((effect) => effect.drift.message));
     drift.push(
         ...apiServerAnnotationDrift(host, node),
-        ...labelDrift(node, situation.labels),
-        ...taintDrift(node, situation.taints),
+        ...labelDrift(node, situation),
+        ...taintDrift(node, situation.taints, situation),
     );
     return {
         drift: drift.map(otherDrift),
@@ -67,13 +67,17 @@ function withoutAdoptPolicy(message: string): string {
 }
 
 /** A missing Node is reported separately. */
-function labelDrift(node: NodeObject | undefined, desiredLabels: RepairSituation["labels"]): string[] {
+function labelDrift(
+    node: NodeObject | undefined,
+    { labels: desiredLabels, hasPartialInputs }: RepairSituation,
+): string[] {
     if (node === undefined) return [];
     const managedKeys = node.annotations[LABELS_ANNOTATION]?.split(",") ?? [];
     return [...new Set([...Object.keys(desiredLabels), ...managedKeys])].flatMap((key) => {
         const [actual, desired] = [node.labels[key], desiredLabels[key]];
         if (actual === desired) return [];
-        if (desired === undefined) return `label ${key} of Node ${node.name} is not in the program`;
+        if (desired === undefined)
+            return hasPartialInputs ? [] : `label ${key} of Node ${node.name} is not in the program`;
         const difference =
             actual === undefined ? "missing" : `${JSON.stringify(actual)}, not ${JSON.stringify(desired)}`;
         return `label ${key} of Node ${node.name} is ${difference}`;

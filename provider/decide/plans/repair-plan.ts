@@ -82,6 +82,7 @@ export interface RepairSituation extends Omit<ReachableSituation, "inputs" | "is
     readonly defaults?: "v1";
     /** Peer addresses of the controllers that this run is going to remove. */
     readonly departingAddresses?: readonly string[];
+    readonly hasPartialInputs?: true;
     readonly effects?: readonly OpenEffect[];
 }
 

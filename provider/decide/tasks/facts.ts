@@ -58,6 +58,8 @@ export interface Facts extends Situation {
     readonly requested: NodeInputs;
     /** The node's identity in the Pulumi state. */
     readonly state: KnownNode;
+    /** The inputs are not the owner's. A hosts file, for example, need not list all labels that the owner has set. */
+    readonly hasPartialInputs?: true;
     /** The resource is not in the state yet. */
     readonly isNew?: true | undefined;
     /** The host is the only controller, so the cluster is accessed through the host itself. */

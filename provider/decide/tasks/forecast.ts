@@ -101,7 +101,10 @@ function factsAsSeenByOwner(facts: Facts, token: string): Pick<OwnerForecast, "f
     const marker = ownershipMarkerOf(host);
     const state = { machineId: host.machineId, token: marker?.token ?? token };
     if (marker !== undefined)
-        return { facts: { ...facts, state, inputs: { ...inputs, owner: marker.owner } }, owner: marker.owner };
+        return {
+            facts: { ...facts, state, hasPartialInputs: true, inputs: { ...inputs, owner: marker.owner } },
+            owner: marker.owner,
+        };
     if (k0sUnitOf(host) === undefined && !hasK0sData(host)) return undefined;
     const ownership = { owner: inputs.owner, token, role: nodeKindOf(inputs.role), nodeName };
     // Only a node of this cluster can be adopted. "same-cluster" means that the host has this cluster's CA.
