@@ -11,7 +11,7 @@ import type { HeldLock } from "../lock/held-lease";
 import { NO_LOCK } from "../lock/no-lock";
 import { recoveryCommand } from "../model/preview-mode";
 import type { TrackedNode } from "../run/in-flight";
-import { Run } from "../run/run";
+import type { Run } from "../run/run";
 import { buildFacts } from "./reconcile/facts";
 import { withOperationLock } from "./reconcile/locks";
 import { runRounds } from "./reconcile/loop";
