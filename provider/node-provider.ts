@@ -61,10 +61,8 @@ export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
         const isChecked = run.program.intentOf(parseResourceId(news)) !== undefined;
         if (!isChecked || !previewsLive(news) || load.migrations().hasNewerSchema(stored)) return stored;
         const olds = migrate(stored);
-        // Read before this run's first change, even if this node has no use for the result.
-        await load.unfinished().readTracesOnce(run, olds);
-        if (olds.status === "joining" || load.diff().diff(stored, news, silentLog).replaces.length > 0) return stored;
-        const observed = await load.unfinished().refreshIfUnfinished(run, id, olds);
+        const isReplaced = (): boolean => load.diff().diff(stored, news, silentLog).replaces.length > 0;
+        const observed = await load.unfinished().refreshIfUnfinished(run, id, olds, isReplaced);
         if (observed === undefined) return stored;
         run.outputs.refreshed.set(olds.token, observed);
         return load.state().encodeOutputs({ ...olds, ...observed });

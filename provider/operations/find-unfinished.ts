@@ -38,7 +38,7 @@ const INTERRUPTED_DRIFT = otherDrift("an earlier operation on this node did not 
 const tracesByRun = new WeakMap<Run, Map<string | undefined, Promise<Traces | undefined>>>();
 
 /** Undefined if the cluster is unreachable. */
-export function readTracesOnce(run: Run, olds: NodeOutputs): Promise<Traces | undefined> {
+function readTracesOnce(run: Run, olds: NodeOutputs): Promise<Traces | undefined> {
     const byCluster = tracesByRun.get(run) ?? new Map<string | undefined, Promise<Traces | undefined>>();
     tracesByRun.set(run, byCluster);
     const traces = byCluster.get(olds.clusterId) ?? readTraces(run, olds);
@@ -89,10 +89,12 @@ export async function refreshIfUnfinished(
     run: Run,
     id: string,
     olds: NodeOutputs,
+    isReplaced: () => boolean,
 ): Promise<ObservedOutputs | undefined> {
+    // Read before this run's first change, even if this node has no use for the result.
     const traces = await readTracesOnce(run, olds);
     const verdict = judgeTraces(olds, traces);
-    if (verdict === "clean") return undefined;
+    if (verdict === "clean" || olds.status === "joining" || isReplaced()) return undefined;
     const inputs = inputsFromOutputs(olds);
     if (verdict === "ask-host") {
         const host = await bestEffort(probeBriefly(openTarget({ inputs, state: olds }), inputs, READ_SECONDS));
