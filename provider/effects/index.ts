@@ -50,9 +50,8 @@ export async function settleEffects(
             const records = { finish: new Set(), undo: new Set(), leave: new Set() };
             for (const found of await effect.find(source)) {
                 const isOwn = isEffectOn({ ...operation, role }, { ...found, kind });
-                records[rule({ isOwn, ...(await effect.assess?.(operation, found.record, occasion)) })].add(
-                    found.record,
-                );
+                const standing = { isOwn, ...(await effect.assess?.(operation, found.record, occasion)) };
+                records[rule(standing)].add(found.record);
             }
             return records;
         };

@@ -11,7 +11,7 @@ import { nodeNamesAwaitingDrain } from "../decide/workloads/awaited-drains";
 import type { NodeObject } from "../model/cluster";
 import { otherDrift } from "../model/drift";
 import { OWNER_ANNOTATION } from "../model/node-identity";
-import { stackOfOwner } from "../model/owner";
+import { areInSameStack } from "../model/owner";
 import { changeTaints } from "../stages/node/evict-taint";
 import type { Operation } from "../stages/operation";
 import { nothingToDo, retryTransientApiErrors, stage } from "../stages/stage";
@@ -64,7 +64,7 @@ function listAwaitingDrain({ clusterFacts, departures, drainMemory, handover }: 
 
 /** The Nodes of other stacks are left alone. */
 function isInStack({ inputs }: Operation, { annotations }: NodeObject): boolean {
-    return stackOfOwner(annotations[OWNER_ANNOTATION] ?? "") === stackOfOwner(inputs.owner);
+    return areInSameStack(annotations[OWNER_ANNOTATION] ?? "", inputs.owner);
 }
 
 async function setTaints(operation: Operation, nodes: readonly NodeObject[], isTainted: boolean): Promise<void> {

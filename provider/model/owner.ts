@@ -21,6 +21,10 @@ export function stackOfOwner(owner: string): string {
     return /^[^/]*\/[^/]*\/[^/]*/.exec(owner)?.[0] ?? owner;
 }
 
+export function areInSameStack(owner: string, otherOwner: string): boolean {
+    return stackOfOwner(owner) === stackOfOwner(otherOwner);
+}
+
 export function parseOwner(owner: string): OwnerParts {
     const stack = stackOfOwner(owner);
     const resourcePath = owner.slice(stack.length + 1);

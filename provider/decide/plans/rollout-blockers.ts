@@ -15,7 +15,7 @@ import { optionsOf } from "../../model/defaults";
 import type { NodeInputs } from "../../model/inputs";
 import { isOlder, minorsBehind } from "../../model/k0s-version";
 import { isControllerNode, OWNER_ANNOTATION } from "../../model/node-identity";
-import { parseOwner, stackOfOwner } from "../../model/owner";
+import { parseOwner, areInSameStack } from "../../model/owner";
 import { recoveryCommand } from "../../model/preview-mode";
 import { TURN_ANNOTATIONS, type TurnKind, listUnfinishedUpdates } from "../../model/rollout-turn";
 import {
@@ -127,7 +127,7 @@ function unfinishedUpdateBlockers({ cluster, inputs, nodeName, inProgress, depar
         const updates = listBlockingUpdates(object, inputs.owner);
         // Another stack may have no live preview, and then sees no diff after it has reverted a killed run.
         const owner = object.annotations[OWNER_ANNOTATION] ?? inputs.owner;
-        const isOtherStack = stackOfOwner(owner) !== stackOfOwner(inputs.owner);
+        const isOtherStack = !areInSameStack(owner, inputs.owner);
         return updates.map((update) => ({
             what: `the ${update} of ${kind} ${object.name} has not completed`,
             transient: false,

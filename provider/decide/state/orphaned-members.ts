@@ -12,7 +12,7 @@ import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
 import type { KnownNode } from "../../model/outputs";
-import { parseOwner } from "../../model/owner";
+import { parseOwner, areInSameStack } from "../../model/owner";
 import { recordedControllers, type RecordedNode } from "./recorded-nodes";
 
 /** True if an etcd member lacks the `pulumi-mke/resource` annotation. Only then must the caller read the Lease. */
@@ -72,10 +72,6 @@ function describeUnfinishedJoins(
         );
     }
     return findings;
-}
-
-function areInSameStack(owner: string, otherOwner: string): boolean {
-    return parseOwner(owner).stack === parseOwner(otherOwner).stack;
 }
 
 function findAnnotatedControllers(cluster: ClusterFacts): RecordedNode[] {

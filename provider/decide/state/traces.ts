@@ -7,7 +7,7 @@ import type { NodeInputs } from "../../model/inputs";
 import type { DeclaredNode } from "../../model/manifest";
 import { findNodeByName } from "../../model/node-lookup";
 import type { ObservedOutputs } from "../../model/outputs";
-import { parseOwner, stackOfOwner } from "../../model/owner";
+import { parseOwner, areInSameStack } from "../../model/owner";
 import { LABELS_ANNOTATION, TAINTS_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
 import { parseTaint, taintId } from "../host/taints";
 import { listSettingsToLoad } from "../settings/workers";
@@ -28,7 +28,7 @@ type StoredNode = ObservedOutputs &
     Partial<Pick<NodeInputs, "labels" | "taints">>;
 
 export function listEffectsOn(node: StoredNode, { effects }: Traces): OpenEffect[] {
-    const isInStack = ({ owner = node.owner }: OpenEffect): boolean => stackOfOwner(owner) === stackOfOwner(node.owner);
+    const isInStack = ({ owner = node.owner }: OpenEffect): boolean => areInSameStack(owner, node.owner);
     return effects.filter((effect) => isEffectOn(node, effect) && isInStack(effect));
 }
 
@@ -90,7 +90,7 @@ export function findAbandonedJoins(
     declaredNodes: readonly DeclaredNode[],
 ): OperationRecord[] {
     return locks.flatMap(({ record, nodeName, owner: holder }) => {
-        if (record?.kind !== "add" || stackOfOwner(record.owner) !== stackOfOwner(owner)) return [];
+        if (record?.kind !== "add" || !areInSameStack(record.owner, owner)) return [];
         const kind = nodeName === undefined ? "controller" : "worker";
         const { disposition } = new DeclaredNodeIndex(declaredNodes).match(kind, { ...record, host: record.target });
         const isInCluster = [...nodes, ...etcdMembers].some(({ name }) => name === (nodeName ?? record.nodeName));

@@ -7,7 +7,7 @@ import { risksLeakingCredentials, type SkippedPreparation } from "../../decide/p
 import { type ExpectedNode, isExpectedNode } from "../../decide/state/identity";
 import type { NodeObject } from "../../model/cluster";
 import { type NodeInputs, nodeKindOf } from "../../model/inputs";
-import { stackOfOwner } from "../../model/owner";
+import { areInSameStack } from "../../model/owner";
 import type { HostContext } from "../../stages/operation";
 import type { NodeToProbe } from "./layout";
 import { hostContextOf, openTarget, PROBE_STAGE, probeTarget, shortTimeoutSeconds } from "./target";
@@ -52,7 +52,7 @@ export async function openUnseenNode(
 ): Promise<HostView | undefined> {
     const { [OWNER_ANNOTATION]: owner = "", [TOKEN_ANNOTATION]: token } = annotations;
     if (host === undefined || token === undefined || own.connection.hostKey !== undefined) return undefined;
-    if (stackOfOwner(owner) !== stackOfOwner(own.owner)) return undefined;
+    if (!areInSameStack(owner, own.owner)) return undefined;
     const inputs = { ...own, host };
     const probed = await tryConnectAndProbe(inputs, undefined, { token });
     if ("skipped" in probed) return undefined;
