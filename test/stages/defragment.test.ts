@@ -73,9 +73,13 @@ describe("defragmenting a real etcd", function () {
 
     it("fails if too little was freed for the next write", async () => {
         await fill((count) => `key-${count}`);
-        // The data now ends just around the quota, so only a large write is certain to exceed it.
+        // Free pages count towards the quota, so it varies how much space returns. Use that space up before the test write.
         const keep = first.etcd.compareAndSwap.bind(first.etcd);
-        first.etcd.compareAndSwap = (name, _, previous) => keep(name, VALUE.repeat(12), previous);
+        first.etcd.compareAndSwap = async (...request) => {
+            for (let count = 0; count < (QUOTA / VALUE.length) * 10; count += 1)
+                await keep(`more-${count}`, VALUE, undefined);
+            return keep(...request);
+        };
         await assert.rejects(defragment(true), /still over its quota[^]*quota-backend-bytes/);
     });
 });
