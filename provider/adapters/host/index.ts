@@ -195,6 +195,8 @@ export type ServiceAction = "start" | "stop" | "end" | "restart" | "enable" | "d
 export interface ProbePaths extends InstallDirs {
     /** Where the k0s binary is or will be. */
     readonly k0sPath: string;
+    /** For polling: running the binary to read its version takes CPU time from a k0s that is starting. */
+    readonly skipsVersion?: true;
 }
 
 export interface InstallDirs {

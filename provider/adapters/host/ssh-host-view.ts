@@ -57,7 +57,12 @@ export abstract class SshHostView implements HostView {
     }
 
     async probe(paths: ProbePaths, deadline: Deadline): Promise<HostFacts> {
-        const values = { ...directoryVariables(paths), K0S: paths.k0sPath, MARKER: MARKER_PATH };
+        const values = {
+            ...directoryVariables(paths),
+            K0S: paths.k0sPath,
+            MARKER: MARKER_PATH,
+            ...(paths.skipsVersion && { SKIP_VERSION: "yes" }),
+        };
         const output = await this.runScript("probe", values, "probing", deadline, "the host probe failed");
         const facts = parseHostProbe(output.toString(), this.address, paths.dataDir, paths.kubeletRootDir);
         this.requireSameMachine(facts);

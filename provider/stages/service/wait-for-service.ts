@@ -10,7 +10,6 @@ import { waitWithDiagnosis } from "./wait-with-diagnosis";
 import { restartK0s } from "./install-service";
 import { failIfCrashLooping } from "./crash-loop";
 import { loggedStage, stage } from "../stage";
-import { reprobe } from "../reprobe";
 import { hostRefusal } from "../refusal";
 
 const STAGE = "waiting for k0s";
@@ -45,13 +44,14 @@ async function waitUntilResponding(
     deadline: Deadline,
 ): Promise<void> {
     const { target, inputs, kind } = operation;
+    const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath, skipsVersion: true } as const;
     await recordStateBeforeKubelet(operation, deadline);
     await waitWithDiagnosis<true>(operation, {
         stage: STAGE,
         deadline,
         ...options,
         poll: async () => {
-            const { status } = await reprobe({ target, inputs }, deadline);
+            const { status } = await target.probe(paths, deadline);
             if (status.state !== "responding") {
                 await failIfCrashLooping(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
                 return { pendingReason: `k0s is not responding: ${status.reason}` };

@@ -195,8 +195,9 @@ describe("the host probe, run on this machine", () => {
     beforeEach(() => (directory = mkdtempSync(join(tmpdir(), "mke-probe-"))));
     afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-    function probe(shell: string, args: readonly string[], path?: string): HostFacts {
+    function probe(shell: string, args: readonly string[], path?: string, more = {}): HostFacts {
         const values = {
+            ...more,
             DATA_DIR: join(directory, "data"),
             K0S: join(directory, "k0s"),
             KUBELET_ROOT_DIR: join(directory, "kubelet"),
@@ -241,6 +242,7 @@ describe("the host probe, run on this machine", () => {
             assert.equal(facts.apiServer, "https://10.0.0.1:6443");
             assert.deepEqual(facts.marker, MARKER);
             assert.deepEqual(facts.binary, { path: join(directory, "k0s"), version: "v1.36.3+k0s.2" });
+            assert.equal(probe(shell, args, undefined, { SKIP_VERSION: "yes" }).binary?.version, undefined);
             assert.ok(facts.cpus >= 1 && facts.diskFreeMiB > 0 && facts.os.id !== "");
             assert.ok(!inspect(facts, { depth: null }).includes("c2VjcmV0"));
         });

@@ -1,5 +1,6 @@
 #!/bin/sh
-# in:  DATA_DIR, K0S (the binary's current or future path), KUBELET_ROOT_DIR ("" = below the data directory), MARKER
+# in:  DATA_DIR, K0S (the binary's current or future path), KUBELET_ROOT_DIR ("" = below the data directory), MARKER,
+#      SKIP_VERSION (optional; yes = never run `k0s version`)
 # out: `key<TAB>value` lines, parsed by adapters/host/probe.ts. Keys that end in -b64 have base64 values. A missing file
 #      produces no line, and an unreadable file an empty value. The last line is `end`.
 #
@@ -313,6 +314,7 @@ find_program() {
 binary() {
     [ -n "$program" ] || return 0
     emit binary-path "$program"
+    [ "${SKIP_VERSION-}" != yes ] || return 0
     if [ "$answered" = yes ] && [ "$program" = "$service_program" ]; then return 0; fi
     emit binary-version "$(limited 20 "$program" version 2>/dev/null | head -n 1 | tr -d '\t')"
 }
