@@ -132,7 +132,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         title: "the lock's operation record is applied to any machine at the address",
         seed: 3,
         patches: [
-            replace("decide/plans/plan-add", "return isOwnedHost || !hasK0sServiceOrData(host)", "return true"),
+            replace("decide/plans/resume-add", "return isOwnedHost || !hasK0sServiceOrData(host)", "return true"),
             // A killed create leaves no state, and therefore no node name by which to find its lock.
             replace(
                 "operations/reconcile/locks",
