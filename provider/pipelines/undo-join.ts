@@ -1,12 +1,16 @@
-import type { PartialJoinCleanup } from "../decide/plans/plan";
+import type { PartialJoinCleanup } from "../decide/plans/plan-types";
+import { settleEffects } from "../effects";
+import type { NodeObject } from "../model/cluster";
 import { requireFlagFilesKept } from "../stages/files/files-in-use";
 import { removeUnstartedMember } from "../stages/membership/leave-etcd";
 import { requireLockHeld } from "../stages/hold-lock";
+import { deleteNode } from "../stages/node/delete-node";
 import { replaceJoinMetadata } from "../stages/node/mark-node";
 import { cleanFolders, resetHost, stopService } from "../stages/service/reset-host";
 import { requireResettable } from "../stages/service/reset-scope";
 import type { HostOperation } from "../stages/operation";
 import { clearUpgradeRecordIfDone } from "../stages/upgrade/progress";
+import { checkLossesOfRebuild } from "../stages/workloads/check-losses";
 import { pipeline, step } from "./pipeline";
 
 /**
@@ -20,6 +24,7 @@ export const undoJoin = pipeline(({ heldLock, kind, inputs }: HostOperation, und
     // Before changing anything, check that the reset can save the files that must survive it.
     undo.resetHost && [requireFlagFilesKept, requireResettable, stopService],
     undo.member && step(removeUnstartedMember, undo.member),
+    undo.node && [requireLockHeld, step(deleteNode, undo.node)],
     undo.resetHost && replaceJoinMetadata,
     // `resetHost` runs `k0s reset`, and `cleanFolders` deletes what that command leaves behind. Both erase data, so
     // each follows a check that this operation still holds its lock (a Kubernetes Lease). The two checks are the same,
@@ -29,3 +34,9 @@ export const undoJoin = pipeline(({ heldLock, kind, inputs }: HostOperation, und
     // Delete the record if all controllers other than the removed member run the same version.
     kind === "controller" && inputs.upgrade && step(clearUpgradeRecordIfDone, undo.member),
 ]);
+
+/** The removal of a broken controller deals with its volumes only after it has left etcd, so they may still be there. */
+export async function requireVolumesKept(operation: HostOperation, node: NodeObject): Promise<void> {
+    await settleEffects(operation, "rescue-failed");
+    await checkLossesOfRebuild(operation, node, "replacement");
+}

@@ -104,6 +104,8 @@ export type RemainingJoinSteps =
 export interface PartialJoinCleanup {
     /** A member that the interrupted join added but never started. It is removed by ID. */
     readonly member?: Member;
+    /** The Node of a controller that an interrupted removal has taken out of etcd. */
+    readonly node?: NodeObject;
     /** Whether to stop the k0s service, reset the host and empty its k0s directories before joining again. */
     readonly resetHost: boolean;
 }

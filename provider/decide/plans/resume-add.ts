@@ -1,4 +1,5 @@
 /** Plans the add of a host that an interrupted join or removal has left half done. plan-add.ts explains the terms. */
+import { omitUndefined } from "../../basics/omit-undefined";
 import type { Member } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
@@ -126,7 +127,7 @@ function planAfterPartialRemoval(
 }
 
 /**
- * Takes back a host on which this resource's removal has stopped k0s. For example, w3 replaces w1, the run is killed
+ * Takes back a host that this resource's removal has stopped or removed from etcd. For example, w3 replaces w1, the run is killed
  * during w1's delete, and the user reverts the program. Pulumi then creates w1 anew before it retries that delete.
  */
 function planAfterStop(
@@ -135,18 +136,21 @@ function planAfterStop(
     record: OperationRecord,
 ): AddOutline | undefined {
     const { host, cluster, nodeName, role } = situation;
-    if (ownershipMarkerOf(host)?.operation?.id !== record.id || host.status.state === "responding") return undefined;
+    if (ownershipMarkerOf(host)?.operation?.id !== record.id) return undefined;
+    const isStopped = host.status.state !== "responding";
     const isWorker = role === "worker";
     const hasOwnData = isWorker || (host.data.etcdDatabase && isRemovalOfMember(record, verdict.member?.id));
     const { action } = repairRowFor(scenario, verdict.verdict, nodeKindOf(role));
-    if (action === "start" && hasOwnData && k0sUnitOf(host) !== undefined)
+    if (isStopped && action === "start" && hasOwnData && k0sUnitOf(host) !== undefined)
         return { steps: { kind: "start", cleanStaleObject: false } };
-    // A removal deletes the Node only after it has dealt with the volumes, so nothing but the reset is left to do.
-    if (verdict.member !== undefined || findNodeOfHost(host, cluster, nodeName) !== undefined) return undefined;
+    const node = findNodeOfHost(host, cluster, nodeName);
     const { etcdIds } = host.data;
-    if (etcdIds !== undefined && !isRemovalOfMember(record, etcdIds.memberId)) return undefined;
+    // Only etcd's data proves that a host which runs k0s, or has a Node, is past the point of no return.
+    const isRemoved =
+        etcdIds === undefined ? isStopped && node === undefined : isRemovalOfMember(record, etcdIds.memberId);
+    if (verdict.member !== undefined || !isRemoved) return undefined;
     const hasLeft = verdict.verdict === "VerdictClean" || isRemovalOfMember(record, verdict.object?.memberId);
-    return hasLeft ? planRollbackAndRejoin(situation, record) : undefined;
+    return hasLeft ? planRollbackAndRejoin(situation, record, omitUndefined({ node })) : undefined;
 }
 
 /**
@@ -174,8 +178,7 @@ function planAfterPartialJoin(
         const remainingSteps = remainingJoinSteps(situation, classification);
         return remainingSteps === undefined ? undefined : { steps: remainingSteps, resumedOperation: record };
     }
-    const { undo, ...planOutline } = planRollbackAndRejoin(situation, record);
-    return { ...planOutline, undo: { ...undo, member: verdict.member } };
+    return planRollbackAndRejoin(situation, record, { member: verdict.member });
 }
 
 /**
@@ -193,10 +196,11 @@ function mayBeForeignMember(member: Member, situation: ReachableSituation): bool
 function planRollbackAndRejoin(
     { host }: ReachableSituation,
     record: OperationRecord,
-): AddOutline & { readonly undo: PartialJoinCleanup } {
+    leftovers: Omit<PartialJoinCleanup, "resetHost"> = {},
+): AddOutline {
     return {
         steps: { kind: "join", cleanStaleObject: false },
-        undo: { resetHost: hasK0sServiceOrData(host) },
+        undo: { resetHost: hasK0sServiceOrData(host), ...leftovers },
         resumedOperation: record,
     };
 }

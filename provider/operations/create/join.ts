@@ -17,7 +17,7 @@ import { parseRemovedControllers } from "../../cluster/removed-controllers";
 import { findUnappliedInputs, type UnappliedInputs } from "../../decide/host/applied-inputs";
 import { resourceId } from "../../decide/host/names";
 import { missingTokenFileWarning } from "../../decide/plans/bootstrap";
-import type { AddPlan, SkipDeletePlan } from "../../decide/plans/plan";
+import type { AddPlan, SkipDeletePlan } from "../../decide/plans/plan-types";
 import {
     removeUnreachableAdvice,
     findDownPredecessors,
@@ -35,7 +35,7 @@ import { completeYieldedJoin } from "../../pipelines/add-controller";
 import { addNode } from "../../pipelines/add-node";
 import { rehearseJoin } from "../../pipelines/join-checks";
 import { hasUpdatedJoinRecord } from "../../pipelines/join-settings";
-import { undoJoin } from "../../pipelines/undo-join";
+import { undoJoin, requireVolumesKept } from "../../pipelines/undo-join";
 import type { Run } from "../../run/run";
 import { refuseDuringVersionChange } from "../../stages/checks/check-versions";
 import { waitForCloudInit } from "../../stages/checks/new-host";
@@ -232,6 +232,7 @@ async function applyAddPlan(options: JoinOptions, round: ReconcileRound<AddPlanW
     // Refuse while an upgrade is in progress. For a join with nothing to roll back, `addNode` runs this check itself,
     // after the host checks.
     if (plan.undo !== undefined || !isJoin(plan)) await refuseDuringVersionChange(operation);
+    if (plan.undo?.node !== undefined) await requireVolumesKept(operation, plan.undo.node);
     const origin = facts.state.origin ?? originOf(plan);
     // If this plan resumes an interrupted operation, the host has already been written to.
     Object.assign(node.progress, { hasStartedChanges: true, hostChanged: plan.resumedOperation !== undefined, origin });

@@ -147,12 +147,12 @@ export async function planVolumes(operation: Subject, node: NodeObject): Promise
 }
 
 /** A rebuild joins the same address again, so it loses only the volumes that go with the reset, the Node or the old machine. */
-export const checkLossesOfRebuild = lossCheck(async (operation: Subject, node: NodeObject) => {
+export const checkLossesOfRebuild = lossCheck(async (operation: Subject, node: NodeObject, as?: "replacement") => {
     const { inputs, machineFacts, nodeName, log } = operation;
     const isSameMachine = machineFacts !== undefined;
     const policy: Policy = {
         protection: isSameMachine && inputs.drain.protection !== "none" ? policyOf(operation).protection : "none",
-        kind: "shrink",
+        kind: as ?? "shrink",
     };
     const { losses: found } = await requireNoStoppingLoss(operation, policy, async () => {
         const { volumes } = await readVolumes(operation, node, { keepsVolumes: isSameMachine });

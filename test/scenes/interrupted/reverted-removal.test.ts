@@ -41,12 +41,10 @@ describeScenes("the revert of a removal that was killed after its drain", __file
         },
     },
     {
-        title: "rejoins a replaced controller that has left etcd, but only once its Node is deleted",
+        title: "rejoins a replaced controller that has left etcd and still has its Node",
         start: CONTROLLERS,
         async play(scene) {
             await killAt(scene, isService("end"), { cp: "c1 c3" });
-            assert.match(await scene.tryUp(), /with the program that dropped this host/);
-            await killAt(scene, ({ detail }) => /^DELETE .*\/nodes\/c2/.test(detail), { cp: "c1 c3" });
             assert.deepEqual(scene.erased, []);
             await scene.up();
             assert.deepEqual(
