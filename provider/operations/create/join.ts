@@ -67,7 +67,7 @@ export interface JoinOptions {
      * Called once a new controller is an etcd voter. If it returns true, the join pauses and releases the cluster lock,
      * so that the next controller can start joining before this Node is Ready. By default the lock is kept.
      */
-    readonly shouldReleaseLockEarly?: (operation: HostOperation) => boolean;
+    readonly shouldReleaseLockEarly?: (operation: HostOperation, mayYield: boolean) => boolean;
     /** This call completes a join that released the lock early (see `shouldReleaseLockEarly`). */
     readonly hasYieldedLock?: true;
 }
@@ -214,8 +214,8 @@ async function applyAddPlan(options: JoinOptions, round: ReconcileRound<AddPlanW
     let operation = hostOperationOf(round, { isForDeadNode });
     // Remember whether the pipeline paused to release the lock, because the join is then incomplete.
     const lockState = { isYielded: false };
-    const shouldReleaseLockEarly = (): boolean => {
-        lockState.isYielded = options.shouldReleaseLockEarly?.(operation) === true;
+    const shouldReleaseLockEarly = (mayYield: boolean): boolean => {
+        lockState.isYielded = options.shouldReleaseLockEarly?.(operation, mayYield) === true;
         return lockState.isYielded;
     };
     const runPipeline = (

@@ -7,6 +7,7 @@
  * controller through which the provider accesses the cluster.
  */
 import type { HostView } from "../../adapters/host";
+import { bestEffort } from "../../basics/best-effort";
 import { addressesOf, haveCommonAddress, formatHostPort } from "../../model/addresses";
 import { apiPortOf, apiServerOf, externalHostOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
 import { PORTS } from "../../adapters/k0s/paths";
@@ -189,13 +190,20 @@ function controllerPaths(operation: JoinTopology, controllers: readonly HostView
     const inboundPaths = controllers.flatMap((from) =>
         inboundPorts.map((port) => ({ from, to: peerAddress, port, expectsListener: false })),
     );
-    const outboundPaths = peers.flatMap((to) => {
-        const ports = [PORTS.etcdPeer, cluster.apiPort, joinPortOf(cluster.config)];
-        return ports.map((port) => ({ from: target, to, port, expectsListener: true }));
-    });
+    const outboundPaths = peers.flatMap((to) => pathsToController(target, to, cluster));
     if (!isJoinServerCovered)
         outboundPaths.push({ from: target, to: joinServer.host, port: joinServer.port, expectsListener: true });
     return [...inboundPaths, ...outboundPaths];
+}
+
+function pathsToController(from: HostView, to: string, { apiPort, config }: JoinTopology["cluster"]): NetworkPath[] {
+    return [PORTS.etcdPeer, apiPort, joinPortOf(config)].map((port) => ({ from, to, port, expectsListener: true }));
+}
+
+/** Whether this controller has opened the ports that the next controller's join tests. */
+export async function acceptsJoins({ cluster, peerAddress }: HostOperation): Promise<boolean> {
+    const paths = pathsToController(cluster.helperController, peerAddress, cluster);
+    return (await bestEffort(describeClosedPaths(paths, Deadline.after(PROBE_TIMEOUT))))?.length === 0;
 }
 
 function workerPaths({ target, cluster }: JoinTopology): NetworkPath[] {

@@ -6,7 +6,7 @@ import { SWEPT_EDITS, type SweptEdit } from "../../world/soak/sweep/edits";
 import { interruptAndRecover } from "../../world/soak/sweep/sweep";
 import { describeScenes } from "../operator/scenes";
 
-const { move, join } = SWEPT_EDITS;
+const { controllers, move, join } = SWEPT_EDITS;
 
 async function assertReverted(scene: Scene, edit: SweptEdit, at: Matcher): Promise<void> {
     const { violations } = await interruptAndRecover(scene, edit, { at, next: "revert" });
@@ -30,6 +30,11 @@ describeScenes("one plain up after a killed edit", __filename, [
             await scene.up();
             assert.deepEqual(scene.erased.toSorted(), ["c2", "c3"]);
         },
+    },
+    {
+        title: "rejoins erased controllers on which beforeStop has closed the join port",
+        start: controllers.start,
+        play: (scene) => assertReverted(scene, controllers, (event) => isReset(event) && event.host === "c1"),
     },
     {
         title: "reinstalls the erased worker before it erases the next",
