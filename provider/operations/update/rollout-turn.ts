@@ -9,6 +9,7 @@
  * A "pool" here is an availability limit (`inputs.pool`): a name that workers share, and how many of them may be
  * unavailable at once. A "component" is the Pulumi component resource that declares a group of workers.
  */
+import { bestEffort } from "../../basics/best-effort";
 import { processDrift } from "../../decide/host/processes";
 import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
 import { type Refusal, refuse } from "../../decide/plans/refusal";
@@ -30,6 +31,7 @@ import type { NodeInputs } from "../../model/inputs";
 import type { ObservedOutputs } from "../../model/outputs";
 import { updateNode } from "../../pipelines/update-node";
 import type { TurnQueue } from "../../run/rollout";
+import { deleteProbePods } from "../../stages/health/probe-pod";
 import { isHealthWaived } from "../../stages/node/node-host";
 import type { HostOperation } from "../../stages/operation";
 import { withAddedDrift } from "../../state/outputs";
@@ -161,6 +163,8 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
             run.failures.add(facts.inputs, clusterId, { blocks: "turns", name: nodeName });
         throw error;
     }
+    // A run that was killed during a health check has left its pod, and this update may have run no such check.
+    if (run.outputs.refreshed.has(operation.token)) await bestEffort(deleteProbePods(operation.cluster, nodeName));
     if (countsAsCanary(operation, plan)) run.rolloutOf(clusterId).recordCanaryPassed(rolloutQueueOf(round));
     // Do not retry a completed upgrade or maintenance. The retry would find nothing to do, and wrongly report the work
     // as postponed.

@@ -32,16 +32,26 @@ export async function withProbePod<T>(
     try {
         return await action(probe);
     } finally {
-        await bestEffort(probe.delete());
+        // Without an image, `poll` has not created a pod.
+        if (probe.image !== undefined) await bestEffort(deleteProbePods(cluster, node.name));
     }
+}
+
+/**
+ * Uses no grace period, so that the Pod objects disappear even if the kubelet is down. The kubelet removes the sandbox
+ * by itself.
+ */
+export async function deleteProbePods({ kube: { system } }: ClusterConnection, nodeName: string): Promise<void> {
+    const probes = (await system.podsOn(nodeName)).filter(({ component }) => component === PROBE_POD_NAME);
+    for (const { name } of probes) await system.deletePod(name, 0);
 }
 
 export class ProbePod {
     readonly name = `${PROBE_POD_NAME}-${randomBytes(4).toString("hex")}`;
     address: string | undefined;
+    image: string | undefined;
     /** True if the pod has no IP address yet and has not failed. */
     private isStarting = false;
-    private image: string | undefined;
     private attempt = 1;
     private readonly startedAt = performance.now();
     /** The check results for the kubelet's latest rejection of the pod. Kept while the pod is recreated. */
@@ -92,18 +102,6 @@ export class ProbePod {
         if (pod !== undefined) await this.retry();
         if (this.rejection !== undefined) return this.rejection;
         return { [HEALTH_CHECK.address]: toCheckOutcome(false, `a new pod gets no address on Node ${nodeName}`) };
-    }
-
-    /**
-     * Deletes all probe pods on the Node. Uses no grace period, so that the Pod objects disappear even if the kubelet
-     * is down. The kubelet removes the sandbox by itself.
-     */
-    async delete(): Promise<void> {
-        // Without an image, `poll` has not created a pod.
-        if (this.image === undefined) return;
-        const { system } = this.cluster.kube;
-        const probes = (await system.podsOn(this.node.name)).filter(({ component }) => component === PROBE_POD_NAME);
-        for (const { name } of probes) await system.deletePod(name, 0);
     }
 
     /**

@@ -37,6 +37,14 @@ describeScenes("one plain up after a killed edit", __filename, [
         play: (scene) => assertReverted(scene, controllers, (event) => isReset(event) && event.host === "c1"),
     },
     {
+        title: "deletes the pod of a health check",
+        start: join.start,
+        play(scene) {
+            const restart = { ...join, prepare: () => ({ all: { restartTriggers: ["1"] } }) };
+            return assertReverted(scene, restart, ({ detail }) => /^POST .*kube-system\/pods$/.test(detail));
+        },
+    },
+    {
         title: "reinstalls the erased worker before it erases the next",
         start: join.start,
         async play(scene) {
