@@ -5,8 +5,7 @@ import { reasonOf } from "../basics/errors";
 import { settleAll } from "../basics/settle-all";
 import { readCluster } from "../cluster/cluster-view";
 import type { RecordedNode } from "../decide/state/recorded-nodes";
-import { WITHDRAWN_ANNOTATION, withdrawnControllers } from "../decide/state/withdrawn-controllers";
-import { tryParseMemberId } from "../model/cluster";
+import { isWithdrawn, WITHDRAWN_ANNOTATION, withdrawnControllers } from "../decide/state/withdrawn-controllers";
 import { otherDrift } from "../model/drift";
 import { recoveryCommand } from "../model/preview-mode";
 import { runAfterStart } from "../stages/hooks";
@@ -20,11 +19,11 @@ const WITHDRAWN_DRIFT = otherDrift("an interrupted removal has left the controll
 export const withdrawalEffect: Effect<string> = {
     kind: "withdrawal",
     find: async (source) =>
-        (await source.etcdMembers()).flatMap(({ annotations, memberId, leave, peerAddress }) => {
-            const record = annotations[WITHDRAWN_ANNOTATION];
-            const isWithdrawn = record !== undefined && tryParseMemberId(record) === memberId && !leave;
-            return isWithdrawn ? { record, peerAddress, drift: WITHDRAWN_DRIFT } : [];
-        }),
+        (await source.etcdMembers()).filter(isWithdrawn).map(({ annotations, peerAddress }) => ({
+            record: annotations[WITHDRAWN_ANNOTATION] ?? "",
+            peerAddress,
+            drift: WITHDRAWN_DRIFT,
+        })),
     // Only a controller's operation holds the control plane's lock.
     assess: ({ kind, withdrawals }, memberId) => ({
         isInScope: kind === "controller",

@@ -24,14 +24,17 @@ export function findActiveEtcdMember(
     return etcdMembers.find((object) => object.memberId === member.id && !object.leave);
 }
 
-/** False for a controller that is down or leaving etcd, because it must not return to the balancer. */
-function isWithdrawn(cluster: ClusterFacts, controller: Controller): boolean {
-    const object = findActiveEtcdMember(cluster, controller);
-    return object !== undefined && object.annotations[WITHDRAWN_ANNOTATION] === controller.memberId;
+/** False once the controller is leaving etcd. */
+export function isWithdrawn({ annotations, memberId, leave }: EtcdMemberObject): boolean {
+    return memberId !== undefined && tryParseMemberId(annotations[WITHDRAWN_ANNOTATION]) === memberId && !leave;
 }
 
+/** Omits a controller that is down, because it must not return to the balancer. */
 export function withdrawnControllers(cluster: ClusterFacts): RecordedNode[] {
-    return recordedControllers(cluster, []).filter((controller) => isWithdrawn(cluster, controller));
+    return recordedControllers(cluster, []).filter((controller) => {
+        const object = findActiveEtcdMember(cluster, controller);
+        return object !== undefined && isWithdrawn(object);
+    });
 }
 
 /**
