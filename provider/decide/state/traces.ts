@@ -1,4 +1,5 @@
 /** Interprets the traces of earlier runs: open effects, and locks that were never released. */
+import { shellQuoteIfNeeded } from "../../basics/shell";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import { DeclaredNodeIndex } from "../../model/declared-node-index";
 import { type LockTrace, type OpenEffect, isEffectOn } from "../../model/effects";
@@ -101,10 +102,11 @@ export function findAbandonedJoins(
 }
 
 export function describeAbandonedJoin({ owner, target, nodeName = target }: OperationRecord): string {
+    const objects = [`node/${nodeName}`, `lease/pulumi-mke-node-${nodeName}`].map(shellQuoteIfNeeded).join(" ");
     return (
         `${nodeName} (${target}) may be in the cluster, but is not in the program: the join of ${JSON.stringify(parseOwner(owner).name)} ` +
         "was interrupted before Pulumi stored it. To remove it, run `pulumi up` with that change again, and revert the change afterwards. " +
-        `If its machine is gone, run \`kubectl -n kube-system delete --ignore-not-found node/${nodeName} lease/pulumi-mke-node-${nodeName}\`; ` +
+        `If its machine is gone, run \`kubectl -n kube-system delete --ignore-not-found ${objects}\`; ` +
         `for a controller, see ${documentPath("runbook.md")}#ghost-member.`
     );
 }
