@@ -4,11 +4,13 @@
  * with the nodes that the cluster's annotations describe (`RecordedNode`).
  */
 import { haveCommonAddress } from "../../model/addresses";
-import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
+import { type ClusterFacts, tryParseMemberId, type NodeObject } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
 import type { RemovalContext } from "../../model/manifest";
-import { stackOfOwner } from "../../model/owner";
+import { OWNER_ANNOTATION, isControllerNode, isNodeOfMember } from "../../model/node-identity";
+import { stackOfOwner, areInSameStack } from "../../model/owner";
 import { DeclaredNodeIndex } from "../../model/declared-node-index";
+import { CORDON_ANNOTATION } from "../host/names";
 import type { HealthExemptions } from "./cluster-health";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "./recorded-nodes";
 
@@ -70,10 +72,21 @@ export function exemptDeparting(
             // The Nodes that another operation of this run is removing, rebuilding or starting right now.
             ...departures.inFlightNodeNames,
             ...departingNodes.map(({ nodeName }) => nodeName),
+            ...cluster.nodes.filter((node) => isHalfRemoved(node, owner, cluster)).map(({ name }) => name),
         ],
         memberIds: [
             ...exemptions.memberIds,
             ...departingNodes.flatMap(({ memberId }) => tryParseMemberId(memberId) ?? []),
         ],
     };
+}
+
+/** This stack has drained the controller and removed it from etcd. Even a revert deletes its Node, but perhaps last. */
+function isHalfRemoved(node: NodeObject, owner: string, cluster: ClusterFacts): boolean {
+    return (
+        CORDON_ANNOTATION in node.annotations &&
+        areInSameStack(node.annotations[OWNER_ANNOTATION] ?? "", owner) &&
+        isControllerNode(node, cluster) &&
+        !cluster.members.some((member) => isNodeOfMember(node, member))
+    );
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { isReset, isScript, type Matcher } from "../../world/engine/events";
+import { isReset, isScript, type Matcher, serviceActionOf } from "../../world/engine/events";
 import { MOVE_STEPS } from "../../world/engine/move-steps";
 import type { Scene } from "../../world/engine/scene";
 import { SWEPT_EDITS, type SweptEdit } from "../../world/soak/sweep/edits";
@@ -43,6 +43,12 @@ describeScenes("one plain up after a killed edit", __filename, [
             const restart = { ...join, prepare: () => ({ all: { restartTriggers: ["1"] } }) };
             return assertReverted(scene, restart, ({ detail }) => /^POST .*kube-system\/pods$/.test(detail));
         },
+    },
+    {
+        title: "rejoins an erased controller while the next has left etcd but not lost its Node",
+        start: controllers.start,
+        play: (scene) =>
+            assertReverted(scene, controllers, (event) => serviceActionOf(event) === "end" && event.host === "c3"),
     },
     {
         title: "reinstalls the erased worker before it erases the next",

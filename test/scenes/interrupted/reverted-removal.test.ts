@@ -41,6 +41,18 @@ describeScenes("the revert of a removal that was killed after its drain", __file
         },
     },
     {
+        title: "does not erase a half-removed controller whose volume would go with its Node",
+        start: CONTROLLERS,
+        async play(scene) {
+            scene.once(isService("disable"), () =>
+                scene.apps.add({ name: "db", kind: "StatefulSet", volume: "topolvm", on: ["c2"] }),
+            );
+            await killAt(scene, isService("end"), { cp: "c1 c3" });
+            assert.match(await scene.tryUp(), /checking for losses.*data-db-0/);
+            assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
         title: "rejoins a replaced controller that has left etcd and still has its Node",
         start: CONTROLLERS,
         async play(scene) {
