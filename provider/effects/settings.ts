@@ -7,13 +7,12 @@ import {
     type ClusterBaseline,
     parseClusterBaseline,
 } from "../decide/settings/cluster-checks";
-import { RESOURCE_ANNOTATION } from "../decide/state/recorded-nodes";
+import { parseResourceAnnotation } from "../decide/state/recorded-nodes";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../lock/leases";
 import { parseAllRecords } from "../lock/records";
 import { haveCommonAddress } from "../model/addresses";
 import { otherDrift } from "../model/drift";
 import { RECONFIGURE } from "../model/host";
-import { parseJsonObject } from "../model/raw-object";
 import { endTrial, reportLastingHarm } from "../stages/health/cluster-trial";
 import type { Effect } from "./effect";
 
@@ -33,10 +32,8 @@ export const settingsEffect: Effect<OpenTrial> = {
         const baseline = parseClusterBaseline((await source.clusterAnnotations())[CLUSTER_BASELINE_ANNOTATION]);
         if (baseline === undefined) return [];
         const records = (await source.leases(LOCK_NAMESPACE, LOCK_SELECTOR)).flatMap(parseAllRecords);
-        const changing = members.filter(({ annotations }) => {
-            const { owner } = parseJsonObject(annotations[RESOURCE_ANNOTATION]);
-            return records.some((record) => record.kind === RECONFIGURE && record.owner === owner);
-        });
+        const owners = new Set<unknown>(records.filter(({ kind }) => kind === RECONFIGURE).map(({ owner }) => owner));
+        const changing = members.filter((member) => owners.has(parseResourceAnnotation(member)["owner"]));
         const isAbandoned = changing.length === 0;
         return (isAbandoned ? members : changing).map(({ peerAddress = "" }) => ({
             peerAddress,

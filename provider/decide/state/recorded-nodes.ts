@@ -88,7 +88,7 @@ function toRecordedController(
     const { name, peerAddress } = etcdMember;
     if (etcdMember.memberId === undefined || peerAddress === undefined) return undefined;
     const memberId = memberIdToHex(etcdMember.memberId);
-    const { owner, host, lifecycle, defaults } = parseResourceAnnotation(etcdMember, memberId);
+    const { owner, host, lifecycle, defaults } = parseResourceAnnotation(etcdMember);
     const member = members.find(({ id }) => id === etcdMember.memberId);
     const node =
         nodes.find((candidate) => isNodeOfMember(candidate, { ...member, peerHosts: [peerAddress] })) ??
@@ -115,9 +115,9 @@ function toRecordedController(
  * Parses `RESOURCE_ANNOTATION`. k0s reuses the EtcdMember when its host rejoins, so an annotation with another member
  * ID is ignored.
  */
-function parseResourceAnnotation({ annotations }: EtcdMemberObject, memberId: string): RawObject {
+export function parseResourceAnnotation({ annotations, memberId }: EtcdMemberObject): RawObject {
     const record = parseJsonObject(annotations[RESOURCE_ANNOTATION]);
-    return record["memberId"] === memberId ? record : {};
+    return memberId !== undefined && record["memberId"] === memberIdToHex(memberId) ? record : {};
 }
 
 function ownerOf({ annotations }: NodeObject): string | undefined {
