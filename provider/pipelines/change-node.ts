@@ -31,7 +31,7 @@ import { recordCommandsDone } from "../stages/maintenance/progress";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
 import type { HostOperation } from "../stages/operation";
-import { captureAppliedSettings } from "../stages/record-operation";
+import { captureAppliedSettings, capturePreviousInputs } from "../stages/record-operation";
 import { dryRunReconfigure } from "../stages/service/dry-run-reconfigure";
 import { redirectKubelet } from "../stages/service/redirect-kubelet";
 import { commandDeadline } from "../stages/timing";
@@ -178,6 +178,7 @@ const applySettingsAndRepair = pipeline((operation: HostOperation, context: Upda
     const isStopped = action === "start";
     return [
         plan.restart && transferEtcdLeadership,
+        operation.kind === "controller" && (() => capturePreviousInputs(operation, changes.previous)),
         step(reconfigureNode, plan, { stopped: isStopped }),
         !plan.restart && !isStopped && repairSteps,
     ];

@@ -1,10 +1,13 @@
 /** The steps that one node's update runs on another node, whose interrupted restart blocks that update. */
-import { differingNames, settingsOf } from "../decide/host/applied-inputs";
+import { findDriftedFiles } from "../decide/host/file-drift";
 import { findFailingProcesses } from "../decide/host/processes";
+import { inputsToRestore } from "../decide/settings/revert";
 import { ownershipMarkerOf } from "../decide/state/identity";
 import { settingsWithVariables } from "../decide/tasks/changes";
 import { RECONFIGURE } from "../model/host";
+import { isContainerdDropIn } from "../model/upgrade";
 import { waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";
+import { writeManagedFiles } from "../stages/files/managed-files";
 import { takeBaseline } from "../stages/health/baseline";
 import { extendLockLease } from "../stages/hold-lock";
 import { runAfterStart } from "../stages/hooks";
@@ -25,19 +28,22 @@ export const verifyInterruptedRestart = pipeline((_: HostOperation) => [
 
 /**
  * Performs the rollback that a killed run did not reach, for a controller that is down and so blocks the others. The
- * program must have returned to the last settings that worked on the host.
+ * host keeps no old `files`, so it gets the program's. Its own update then applies any new settings, with all checks.
  */
 async function rollBackInterruptedRestart(failed: HostOperation): Promise<void> {
-    const { hostFacts, kind, inputs, log } = failed;
-    // An adopted node has no record of applied settings until its first change.
-    const { operation: record, applied = { installFlags: [], taints: [] } } = ownershipMarkerOf(hostFacts) ?? {};
-    if (kind !== "controller" || record?.kind !== RECONFIGURE || record.restart !== true) return;
+    const { hostFacts, kind, log } = failed;
+    const marker = ownershipMarkerOf(hostFacts);
+    if (kind !== "controller" || marker?.operation?.kind !== RECONFIGURE || marker.operation.restart !== true) return;
     if (hostFacts.status.state === "responding" && findFailingProcesses(hostFacts).length === 0) return;
-    const operation = { ...failed, inputs: { ...inputs, taints: applied.taints } };
-    if (differingNames(applied, settingsOf(operation.inputs)).length > 0) return;
+    const inputs = inputsToRestore(failed.inputs, marker.applied);
+    if (inputs === undefined || marker.owner !== inputs.owner) return;
+    const paths = findDriftedFiles(marker, hostFacts.files, inputs.files).filter((path) => !isContainerdDropIn(path));
+    const files = Object.entries(inputs.files).filter(([path]) => paths.includes(path));
+    const operation = { ...failed, token: marker.token, inputs: { ...inputs, files: Object.fromEntries(files) } };
     const plan = await compareSettings(operation, settingsWithVariables(operation.inputs));
-    if (plan === undefined || plan.rollbackFiles.length === 0) return;
+    if (plan === undefined || plan.rollbackFiles.length + files.length === 0) return;
     await requireRestartable(operation);
+    await writeManagedFiles(operation);
     await extendLockLease(operation);
     log.warn(
         `${operation.nodeName} has failed since an interrupted restart. ${await restoreSettings(operation, plan, "starting")}`,

@@ -137,6 +137,8 @@ export interface Peers {
     hasPendingControllers(): boolean;
     /** Connects to up to `count` workers that Pulumi processes after this controller. Skips unreachable ones. */
     openWorkers(count: number): Promise<HostContext[]>;
+    /** Whether SSH to such a worker was tried, and got no response. */
+    isWorkerUnreachable(owner: string | undefined): Promise<boolean>;
 }
 
 export interface PeerController {

@@ -19,7 +19,8 @@ import { joinRecordOf } from "../decide/tasks/changes";
 import { joinSettingsOf } from "../decide/tasks/join-attempts";
 import { OtherMachineError } from "../basics/errors";
 import { environmentHash } from "../model/environment";
-import type { HostMarker, OperationRecord, CreatedOnHost } from "../model/host";
+import type { AppliedInputs, HostMarker, OperationRecord, CreatedOnHost } from "../model/host";
+import type { NodeInputs } from "../model/inputs";
 import { clearRemovalRecords } from "./membership/record-removed";
 import type { HostOperation, InstallContext, HostContext, MarkerChanges, Operation } from "./operation";
 import { reprobe } from "./reprobe";
@@ -183,10 +184,19 @@ export async function captureAppliedSettings(operation: InstallContext, deadline
     const environment = environmentHash(inputs.environment);
     const hasSettings = inputs.installFlags.length > 0 || environment !== undefined;
     const host = hasSettings ? await reprobe(operation, deadline) : undefined;
-    progress.marker.applied = { ...joinSettingsOf(inputs), paths: Object.keys(inputs.files) };
+    progress.marker.applied = appliedInputsOf(inputs);
     progress.marker.flags = host && managedServiceFlags(host.units[kind]?.args ?? [], inputs.installFlags);
     // An adopted node may not have the program's environment yet.
     progress.marker.environment = host?.environment === environment ? environment : undefined;
+}
+
+/** Adoption records no inputs. If the first change is killed, another controller's update needs them for the rollback. */
+export function capturePreviousInputs(operation: HostContext, previous: NodeInputs): void {
+    if (currentMarker(operation).applied === undefined) operation.progress.marker.applied = appliedInputsOf(previous);
+}
+
+function appliedInputsOf(inputs: NodeInputs): AppliedInputs {
+    return { ...joinSettingsOf(inputs), paths: Object.keys(inputs.files) };
 }
 
 /** The files, directories and other items that pulumi-mke has created on the host, in this operation or earlier. */

@@ -6,7 +6,7 @@ import { shouldRunOnNode } from "../state/system-pods";
 import type { SettingChange } from "../../model/settings/changes";
 import { DAEMON_SET_SETTINGS, isBelowAny } from "../../model/settings/table";
 import { hasHeartbeat } from "../state/liveness";
-import { unmanagedWorkers } from "../state/other-nodes";
+import { isWorker, unmanagedWorkers } from "../state/other-nodes";
 
 export interface AbsentNodes {
     /** NotReady Nodes that do not count. */
@@ -14,6 +14,22 @@ export interface AbsentNodes {
     /** Their pods in `kube-system`. */
     readonly pods: readonly SystemPod[];
     readonly daemonSets: readonly DaemonSet[];
+}
+
+/**
+ * The silent workers for which the settings are not to blame, provided that their machines are gone. Settings act on all
+ * workers, so only one may have gone silent, and another must live. A DaemonSet, however, stops at the first Node that it breaks.
+ */
+export function findLostWorkers(
+    cluster: ClusterFacts,
+    aliveBefore: readonly string[],
+    rollouts: readonly SystemRollout[],
+): NodeObject[] {
+    const workers = cluster.nodes.filter((node) => isWorker(node, cluster));
+    const silent = workers.filter((node) => !hasHeartbeat(node, cluster));
+    const isIsolated = silent.filter(({ name }) => aliveBefore.includes(name)).length <= 1;
+    const isRolling = rollouts.some(({ pods }) => pods !== undefined && pods.updated < pods.desired);
+    return isIsolated && silent.length < workers.length && !isRolling ? silent : [];
 }
 
 /** Judges a rollout by its pods on the other Nodes. */

@@ -6,7 +6,9 @@ import type { StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { settingsWithVariables } from "../tasks/changes";
-import { ENCRYPTION } from "../../model/settings/table";
+import { differingNames, settingsOf } from "../host/applied-inputs";
+import { compareSettingValues } from "../../model/settings/changes";
+import { ENCRYPTION, isBelowAny } from "../../model/settings/table";
 import { effectiveValuesOf } from "../../model/settings/values";
 
 const SETTING_INPUTS = ["k0sConfig", "installFlags", "environment"] as const;
@@ -41,6 +43,20 @@ export function inputsWithSettings(
         environment: variables,
         files: { ...oldFiles, ...inputs.files },
     };
+}
+
+/**
+ * The inputs that bring back a controller whose restart was interrupted, given the settings that last worked on it. Undefined
+ * if those are unknown, or lack the program's charts or encryption, with which the other controllers may have stored data.
+ */
+export function inputsToRestore(program: NodeInputs, applied: StoredNodeSettings | undefined): NodeInputs | undefined {
+    const inputs = { ...program, taints: applied?.taints ?? [] };
+    if (differingNames(applied ?? { installFlags: [], taints: [] }, settingsOf(inputs)).length === 0) return inputs;
+    const changes = compareSettingValues({ k0sConfig: applied?.k0sConfig }, inputs);
+    const risksData = changes.some(({ name }) => isBelowAny(name, [ENCRYPTION, "spec.extensions.helm.charts"]));
+    // The marker has only a hash of the environment.
+    const isKnown = applied !== undefined && [undefined, settingsOf(inputs).environment].includes(applied.environment);
+    return isKnown && !risksData ? inputsWithSettings(inputs, applied, {}) : undefined;
 }
 
 interface EditedController {

@@ -7,6 +7,7 @@ import { check } from "../../inputs/check";
 import { expandControllers } from "../../inputs/controllers";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
 import type { DeclaredDependent } from "../../model/intent";
+import type { Run } from "../../run/run";
 
 /** Validates a dependent's inputs. Its own `cluster` input is not resolved yet, so the controller's is used instead. */
 export function inputsOfDependent(
@@ -18,6 +19,13 @@ export function inputsOfDependent(
     const [failure] = checkResult.failures;
     if (failure !== undefined) return { skipped: `${failure.property} ${failure.reason}` };
     return expandControllers(checkResult.inputs as unknown as StoredInputs);
+}
+
+/** One dependent's inputs, with only those `files` that are known to hold no secret. */
+export function findDependentInputs(run: Run, controller: NodeInputs, owner?: string): NodeInputs | undefined {
+    const found = run.dependents.listWaitingFor(controller.owner).find((dependent) => dependent.owner === owner);
+    if (found?.inputs === undefined) return undefined;
+    return validDependentInputs([{ ...found, inputs: { ...found.inputs, files: found.literalFiles } }], controller)[0];
 }
 
 /** Omits the dependents whose inputs are unavailable or invalid. */

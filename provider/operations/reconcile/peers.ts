@@ -1,9 +1,12 @@
 /** Gives an operation access to the program's other nodes, which Pulumi does not pass to it. */
+import { TimeoutError } from "../../basics/errors";
+import { risksLeakingCredentials } from "../../decide/plans/early-copy";
 import type { Run } from "../../run/run";
 import { type HostOperation, type Operation, type Peers, newProgress } from "../../stages/operation";
 import { type NodeOutputs, inputsFromOutputs } from "../../state/outputs";
-import { validDependentInputs } from "./dependents";
+import { findDependentInputs, validDependentInputs } from "./dependents";
 import { tryConnectAndProbe, openOtherHost } from "./other-hosts";
+import { isConnectionLost } from "./retry-policy";
 
 /** Each unreachable worker costs a connection timeout, so only this many are tried for each one that is needed. */
 const ATTEMPTS_PER_WORKER = 2;
@@ -41,6 +44,12 @@ export function peersOf(run: Run, operation: Operation): Peers {
             const candidates = validDependentInputs(workers.slice(0, count * ATTEMPTS_PER_WORKER), inputs);
             const hosts = await Promise.all(candidates.map((worker) => tryConnectAndProbe(worker)));
             return hosts.flatMap((host) => ("skipped" in host ? [] : host)).slice(0, count);
+        },
+        async isWorkerUnreachable(owner) {
+            const worker = findDependentInputs(run, inputs, owner);
+            if (worker === undefined || risksLeakingCredentials(worker)) return false;
+            const outcome = await openOtherHost({ inputs: worker, state: {} }, {}).catch((error: unknown) => error);
+            return isConnectionLost(outcome) || outcome instanceof TimeoutError;
         },
     };
 }

@@ -4,7 +4,9 @@ import { RefusedError } from "../../basics/errors";
 import { risksLeakingCredentials } from "../../decide/plans/early-copy";
 import type { RecordedNode } from "../../decide/state/recorded-nodes";
 import { completeInputs } from "../../inputs/check";
-import type { NodeInputs } from "../../model/inputs";
+import { type NodeInputs, nodeKindOf } from "../../model/inputs";
+import type { RawObject } from "../../model/raw-object";
+import type { Run } from "../../run/run";
 import type { HostContext } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
 import { openOtherHost } from "./other-hosts";
@@ -38,19 +40,28 @@ function withCurrentHooks({ run, inputs }: Session, context: HostContext, stored
  */
 function inferInputs({ run, inputs, cluster }: Session, controller: RecordedNode): NodeInputs {
     const { host, owner, lifecycle } = controller;
-    const { program, controllers } = run;
     const isOwnHost = host === inputs.host;
-    const hooks = isOwnHost ? inputs.hooks : program.findComponent(lifecycle?.component)?.settings["hooks"];
-    const { hostKey: _, ...sharedConnection } = inputs.connection;
-    const listed = [inputs, ...controllers.findLinked(cluster.helperControllerFacts.clusterId, [])];
-    const { connection = sharedConnection } = listed.find((candidate) => candidate.host === host) ?? {};
-    const inferred = completeInputs("controller", { ...inputs, host, owner, connection, hooks });
+    const hooks = isOwnHost ? inputs.hooks : run.program.findComponent(lifecycle?.component)?.settings["hooks"];
+    const inferred = siblingInputs(run, inputs, cluster.helperControllerFacts.clusterId, { host, owner, hooks });
     if ((inferred.hooks.afterStart ?? []).length === 0 && !isOwnHost)
         throw refusal(controller, "its hooks are not known");
-    const mayLeakHooks = inferred.connection.hostKey === undefined && program.mayHaveSecretRules();
-    if (!isOwnHost && (mayLeakHooks || risksLeakingCredentials(inferred)))
+    if (!isOwnHost && needsHostKey(run, inferred))
         throw refusal(controller, "a password or a secret hook requires its host key, which is not known yet");
     return inferred;
+}
+
+/** Applies this node's inputs to another host of its component. That host has another key, and may have other files. */
+export function siblingInputs(run: Run, own: NodeInputs, clusterId: string | undefined, other: RawObject): NodeInputs {
+    const { hostKey: _, ...sharedConnection } = own.connection;
+    const listed = [own, ...run.controllers.findLinked(clusterId, [])];
+    const { connection = sharedConnection } = listed.find(({ host }) => host === other["host"]) ?? {};
+    return completeInputs(nodeKindOf(own.role), { ...own, ...other, connection, files: {} });
+}
+
+/** Whether a password or a secret hook would go to a host whose key cannot be verified (safety.md 28). */
+export function needsHostKey({ program }: Run, inputs: NodeInputs): boolean {
+    const mayHaveSecretHook = (inputs.hooks.afterStart ?? []).length > 0 && program.mayHaveSecretRules();
+    return (mayHaveSecretHook && inputs.connection.hostKey === undefined) || risksLeakingCredentials(inputs);
 }
 
 function refusal({ host }: RecordedNode, what: string): RefusedError {

@@ -4,19 +4,18 @@
  * (safety.md 36). The turn stays on record for c2's own update.
  */
 import { MkeError, reasonOf } from "../../basics/errors";
-import { risksLeakingCredentials } from "../../decide/plans/early-copy";
 import { refuse } from "../../decide/plans/refusal";
 import { isExpectedNode } from "../../decide/state/identity";
 import type { RecordedNode } from "../../decide/state/recorded-nodes";
 import type { Plan } from "../../decide/tasks/facts";
 import { expandControllers } from "../../inputs/controllers";
 import type { HostFacts } from "../../model/host";
-import type { NodeInputs } from "../../model/inputs";
 import { verifyInterruptedRestart } from "../../pipelines/interrupted-restart";
 import { inputsFromOutputs } from "../../state/outputs";
-import { validDependentInputs } from "../reconcile/dependents";
+import { findDependentInputs } from "../reconcile/dependents";
 import { reconcile } from "../reconcile/loop";
 import { hostOperationOf } from "../reconcile/operation";
+import { needsHostKey, siblingInputs } from "../reconcile/recorded-controller";
 import { type ManagedNode, newNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import type { UpdateRequest } from "./update-attempt";
@@ -56,16 +55,14 @@ function findAccess(
     const { owner, host, nodeName, machineId = "" } = other;
     const { clusterId = "", caFingerprint } = olds;
     const stored = run.outputs.findNode(clusterId, { name: nodeName, machineId });
-    if (stored !== undefined) return { inputs: inputsFromOutputs(stored), state: stored };
+    // The stored `files` may be older than the host's, and lack an encryption key.
+    if (stored !== undefined) return { inputs: { ...inputsFromOutputs(stored), files: {} }, state: stored };
     const own = expandControllers(newInputs);
-    const dependents = run.dependents.listWaitingFor(own.owner).filter((dependent) => dependent.owner === owner);
-    const [declared] = validDependentInputs(dependents, own);
+    const declared = findDependentInputs(run, own, owner);
     const { component, host: declaredHost = host } = run.program.nodes().find((node) => node.owner === owner) ?? {};
-    const inputs: NodeInputs = declared ?? { ...own, owner, nodeName, host: declaredHost };
+    const inputs = declared ?? siblingInputs(run, own, clusterId, { owner, nodeName, host: declaredHost });
     const hasHook = (inputs.hooks.afterStart ?? []).length > 0;
     // Only a sibling without hooks can do with this node's inputs.
     if (declared === undefined && (hasHook || component !== run.program.lifecycleOf(own).component)) return undefined;
-    const mayLeakHook = hasHook && inputs.connection.hostKey === undefined && run.program.mayHaveSecretRules();
-    if (mayLeakHook || risksLeakingCredentials(inputs)) return undefined;
-    return { inputs, state: { ...other, clusterId, caFingerprint } };
+    return needsHostKey(run, inputs) ? undefined : { inputs, state: { ...other, clusterId, caFingerprint } };
 }

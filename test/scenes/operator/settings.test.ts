@@ -256,12 +256,12 @@ describeScenes("changed k0s settings", __filename, [
         },
     },
     {
-        title: "a worker that dies during an edit does not block the next run",
+        title: "workers that all die during an edit fail it, but do not block the next run",
         start: ONE,
         async play(scene) {
             deployUnderC3(scene);
-            scene.once(isStart, () => scene.sim.getHost("w2").powerOff());
-            assert.match(await scene.tryUp(withApiArgs({ v: "2" })), /w2 does not renew/);
+            scene.once(isStart, () => ["w1", "w2"].forEach((name) => scene.sim.getHost(name).powerOff()));
+            assert.match(await scene.tryUp(withApiArgs({ v: "2" })), /w1 does not renew/);
             await scene.up(withApiArgs({ v: "2" }));
         },
     },
