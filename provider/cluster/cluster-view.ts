@@ -6,7 +6,7 @@ import { isIP } from "node:net";
 import type { EtcdMembers } from "../adapters/etcd";
 import { etcdQuotaOf } from "../adapters/k0s/etcd-quota";
 import type { Kube, LeaseObject } from "../adapters/kube";
-import { normalizeAddress, haveCommonAddress } from "../model/addresses";
+import { normalizeAddress, haveCommonAddress, hostOfUrl } from "../model/addresses";
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
 import { ApiError, TimeoutError } from "../basics/errors";
 import { ReadBatcher } from "../basics/read-batcher";
@@ -176,10 +176,10 @@ function toMember(member: ListedEtcdMember, health: MemberHealth): Member {
     return { ...toIdentity(member), learner: member.learner, health };
 }
 
-/** The host of a URL, without IPv6 brackets or zone. Go allows a zone in URLs, but JavaScript does not. */
+/** Like `hostOfUrl`, but throws if the URL is invalid. */
 export function hostOf(url: string): string {
-    const urlWithoutZone = url.replace(/%[^\]]*(?=\])/, "");
-    if (URL.canParse(urlWithoutZone)) return new URL(urlWithoutZone).hostname.replace(/^\[|\]$/g, "");
+    const host = hostOfUrl(url);
+    if (host !== undefined) return host;
     throw new ApiError({ stage: "inspecting the cluster", what: `${JSON.stringify(url)} is not a URL` });
 }
 

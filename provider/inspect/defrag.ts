@@ -5,7 +5,6 @@
 import { connectEtcd } from "../adapters/etcd/client";
 import type { HostView } from "../adapters/host";
 import { etcdQuotaOf } from "../adapters/k0s/etcd-quota";
-import { findEtcdDirectories } from "../adapters/k0s/host-specific-config";
 import { readRunningConfig } from "../adapters/kube/local-api-server";
 import { Deadline } from "../basics/deadline";
 import { ConnectionError, LockError, MkeError, reasonOf } from "../basics/errors";
@@ -19,6 +18,8 @@ import { isEtcdNearlyFull } from "../decide/state/warnings";
 import type { QueryInputs } from "../inputs/query-inputs";
 import { CONTROL_PLANE_LEASE, LOCK_NAMESPACE, LOCK_SELECTOR, withLock } from "../lock";
 import { describeHeldLocks } from "../lock/read-locks";
+import { effectiveArg } from "../model/raw-args";
+import { asString, objectAt } from "../model/raw-object";
 import { DEFRAG_STAGE, defragmentMembers, type DefragReport, type MemberClient } from "../stages/defragment";
 import { type CallerOptions, openHost, withClusterConnection } from "./cluster-connection";
 
@@ -169,7 +170,8 @@ async function connectMember(
     if (facts.status.state !== "responding" || facts.status.role !== "controller") return undefined;
     // etcd often has a volume of its own. The probe measures the file system of the directory that it is given.
     const config = await readRunningConfig(host, deadline);
-    const etcdDir = findEtcdDirectories(config, ["data-dir"])[0] ?? `${facts.status.dataDir}/etcd`;
+    const customDir = asString(effectiveArg(objectAt(config, "spec", "storage", "etcd"), "data-dir"));
+    const etcdDir = customDir?.startsWith("/") === true ? customDir : `${facts.status.dataDir}/etcd`;
     const { diskFreeMiB } = await host.probe({ dataDir: etcdDir, k0sPath: helperControllerFacts.k0sPath }, deadline);
     const etcd = await connectEtcd(host, facts.status.dataDir, deadline);
     const { memberId, clusterId } = await etcd.status().catch((error: unknown) => {

@@ -37,7 +37,7 @@ export function urlHost(host: string): string {
 }
 
 /** For example `10.0.0.1:6443` or `[fd00::1]:6443`. */
-export function formatHostPort({ host, port }: { readonly host: string; readonly port: number }): string {
+export function formatHostPort({ host, port }: HostPort): string {
     return `${urlHost(host)}:${port}`;
 }
 
@@ -130,7 +130,7 @@ export function isSameServer({ host, port }: HostPort, other: HostPort | undefin
     return port === other?.port && haveCommonAddress([host], [other.host]);
 }
 
-/** Parses the `server` of a kubeconfig. */
+/** Parses the `server` of a kubeconfig, such as `https://[fd00::11]:6443`. Undefined if it is invalid. */
 export function serverOfUrl(url = ""): HostPort | undefined {
     if (!URL.canParse(url)) return undefined;
     const { hostname, port } = new URL(url);
@@ -139,4 +139,10 @@ export function serverOfUrl(url = ""): HostPort | undefined {
 
 export function isSameAddress(left: string, right: string): boolean {
     return normalizeAddress(left) === normalizeAddress(right);
+}
+
+/** The host of a URL, without IPv6 brackets or zone. Go allows a zone in URLs, but JavaScript does not. */
+export function hostOfUrl(url: string): string | undefined {
+    const urlWithoutZone = url.replace(/%[^\]]*(?=\])/, "");
+    return URL.canParse(urlWithoutZone) ? new URL(urlWithoutZone).hostname.replace(/^\[|\]$/g, "") : undefined;
 }

@@ -1,7 +1,7 @@
 /** The requirements for a k0s upgrade that changes etcd's minor version. k0s checks none of them (observed.md 11). */
-import { objectOrEmpty, objectAt } from "./raw-object";
+import { objectAt } from "./raw-object";
 import { crossesMinor } from "./k0s-version";
-import { parseRawArgs } from "./raw-args";
+import { componentArgs } from "./raw-args";
 
 export interface EtcdUpgradeStep {
     /** The k0s minor version that brings the new etcd. */
@@ -43,8 +43,7 @@ export function findEtcdUpgradeStep(from: string, to: string): EtcdUpgradeStep |
 
 /** Why the new etcd would not start with this k0s configuration. The message names flags, never their values. */
 export function findEtcdFlagProblem(config: unknown, source: string, step: EtcdUpgradeStep): string | undefined {
-    const { extraArgs, rawArgs } = objectAt(config, "spec", "storage", "etcd");
-    const names = [...Object.keys(objectOrEmpty(extraArgs)), ...parseRawArgs(rawArgs).map(({ name }) => name)];
+    const names = componentArgs(objectAt(config, "spec", "storage", "etcd")).map(([name]) => name);
     const unsupportedNames = [...new Set(names)].filter((name) => step.removedFlags.test(name));
     if (unsupportedNames.length === 0) return undefined;
     const flags = unsupportedNames.map((name) => `--${name}`).join(", ");

@@ -1,4 +1,4 @@
-import { stringify } from "./raw-object";
+import { stringify, objectOrEmpty, type RawObject } from "./raw-object";
 
 /** One flag from a `rawArgs` list in k0s.yaml, which k0s appends verbatim to a component's command line. */
 export interface RawArg {
@@ -29,4 +29,15 @@ export function parseRawArgs(list: unknown): RawArg[] {
 /** The list entries for this flag with a new value, in the flag's original one-entry or two-entry form. */
 export function replaceRawArgValue({ name, tokens }: RawArg, value: string): readonly string[] {
     return tokens.length > 1 ? [tokens[0] ?? `--${name}`, value] : [`--${name}=${value}`];
+}
+
+/** The arguments of a section of k0s.yaml, such as `spec.api`. k0s appends `rawArgs` after `extraArgs`. */
+export function componentArgs({ extraArgs, rawArgs }: RawObject): (readonly [name: string, value: unknown])[] {
+    const appended = parseRawArgs(rawArgs).map(({ name, value }) => [name, value] as const);
+    return [...Object.entries(objectOrEmpty(extraArgs)), ...appended];
+}
+
+/** The last occurrence of a flag wins. */
+export function effectiveArg(section: RawObject, flag: string): unknown {
+    return componentArgs(section).findLast(([name, value]) => name === flag && value !== undefined)?.[1];
 }

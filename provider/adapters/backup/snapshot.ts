@@ -1,6 +1,6 @@
 /** An etcd snapshot: a bbolt database, followed by its SHA-256. */
 import { createHash } from "node:crypto";
-import { normalizeAddress } from "../../model/addresses";
+import { normalizeAddress, hostOfUrl } from "../../model/addresses";
 import { objectOrEmpty, stringify } from "../../model/raw-object";
 import type { BackedUpMember, SecretSample } from "../../model/restore";
 import { parseEncryptionKeyName } from "../k0s/encryption";
@@ -176,8 +176,9 @@ function parseK0sVersion(controlNode: Buffer): string[] {
 
 function parseMember([id, json]: KeyValuePair): BackedUpMember {
     const { name = "", peerURLs } = objectOrEmpty(JSON.parse(json.toString()));
-    const url = new URL(stringify(Array.isArray(peerURLs) ? peerURLs[0] : ""));
-    return { id: id.toString(), name: stringify(name), address: normalizeAddress(url.hostname) };
+    const host = hostOfUrl(stringify(Array.isArray(peerURLs) ? peerURLs[0] : ""));
+    if (host === undefined) throw new Error("an etcd member has no valid peer URL");
+    return { id: id.toString(), name: stringify(name), address: normalizeAddress(host) };
 }
 
 /**

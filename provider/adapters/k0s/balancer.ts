@@ -1,7 +1,6 @@
 import type { Deadline } from "../../basics/deadline";
-import type { HostPort } from "../../model/addresses";
+import { type HostPort, serverOfUrl } from "../../model/addresses";
 import type { HostView } from "../host";
-import { parseServerUrl } from "../kube/local-api-server";
 
 /** Exists while k0s runs a node-local balancer on the host. */
 export const BALANCER_KUBECONFIG = "/run/k0s/nllb/kubeconfig.yaml";
@@ -13,5 +12,5 @@ export const BALANCER_KUBECONFIG = "/run/k0s/nllb/kubeconfig.yaml";
 export async function readBalancerAddress(host: HostView, deadline: Deadline): Promise<HostPort | null | undefined> {
     const kubeconfig = await host.readFile(BALANCER_KUBECONFIG, deadline);
     if (kubeconfig === undefined) return undefined;
-    return parseServerUrl(/^\s*server: *(\S+)$/m.exec(kubeconfig.toString())?.[1]) ?? null;
+    return serverOfUrl(/^\s*server: *(\S+)$/m.exec(kubeconfig.toString())?.[1]) ?? null;
 }

@@ -1,5 +1,5 @@
-import { objectOrEmpty, objectAt } from "../../model/raw-object";
-import { parseRawArgs } from "../../model/raw-args";
+import { objectAt } from "../../model/raw-object";
+import { effectiveArg } from "../../model/raw-args";
 
 const QUOTA_FLAG = "quota-backend-bytes";
 const DEFAULT_QUOTA = 2 * 1024 ** 3;
@@ -9,8 +9,6 @@ const DEFAULT_QUOTA = 2 * 1024 ** 3;
  * the quota.
  */
 export function etcdQuotaOf(config: unknown): number {
-    const { extraArgs, rawArgs } = objectAt(config, "spec", "storage", "etcd");
-    const quotaArgs = parseRawArgs(rawArgs).filter(({ name }) => name === QUOTA_FLAG);
-    const quota = Number(quotaArgs.at(-1)?.value ?? objectOrEmpty(extraArgs)[QUOTA_FLAG]) || DEFAULT_QUOTA;
+    const quota = Number(effectiveArg(objectAt(config, "spec", "storage", "etcd"), QUOTA_FLAG)) || DEFAULT_QUOTA;
     return quota < 0 ? Infinity : quota;
 }

@@ -1,6 +1,6 @@
-import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
+import { normalizeAddress, haveCommonAddress, hostOfUrl } from "../../model/addresses";
 import { isObject, objectOrEmpty, stringify, objectAt } from "../../model/raw-object";
-import { parseRawArgs, replaceRawArgValue } from "../../model/raw-args";
+import { parseRawArgs, replaceRawArgValue, componentArgs } from "../../model/raw-args";
 
 type MutableTree = Record<string, unknown>;
 
@@ -31,13 +31,9 @@ export function stripHostSettings(
 }
 
 /** The custom data directories that etcd's arguments set, sorted. k0s's default directory is not included. */
-export function findEtcdDirectories(config: unknown, flags: readonly string[] = ["data-dir", "wal-dir"]): string[] {
-    const { extraArgs, rawArgs } = objectAt(config, "spec", "storage", "etcd");
-    const args = [
-        ...Object.entries(objectOrEmpty(extraArgs)),
-        ...parseRawArgs(rawArgs).map(({ name, value }) => [name, value] as const),
-    ];
-    const paths = args.filter(([name]) => flags.includes(name)).map(([, value]) => stringify(value));
+export function findEtcdDirectories(config: unknown): string[] {
+    const args = componentArgs(objectAt(config, "spec", "storage", "etcd"));
+    const paths = args.filter(([name]) => ["data-dir", "wal-dir"].includes(name)).map(([, value]) => stringify(value));
     return [...new Set(paths.filter((path) => path.startsWith("/")))].sort();
 }
 
@@ -55,7 +51,7 @@ const rewriteEtcdArg: ArgRewriter = (name, value) => {
     if (!HOST_ETCD_ARGS.test(name)) return value;
     if (name !== "listen-metrics-urls") return undefined;
     // Keep the metrics URLs that work on any host.
-    const urls = value.split(",").filter((url) => WILDCARD_OR_LOOPBACK.test(hostOf(url)));
+    const urls = value.split(",").filter((url) => WILDCARD_OR_LOOPBACK.test(hostOfUrl(url) ?? ""));
     return urls.length === 0 ? undefined : urls.join(",");
 };
 
@@ -105,10 +101,6 @@ function rewriteArgs(component: unknown, configPath: string, rule: ArgRewriter):
         });
     }
     return changedPaths;
-}
-
-function hostOf(url: string): string {
-    return URL.canParse(url) ? new URL(url).hostname.replace(/^\[|\]$/g, "") : "";
 }
 
 /**

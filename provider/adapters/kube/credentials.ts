@@ -1,10 +1,9 @@
 import { ConnectionError } from "../../basics/errors";
 import type { Deadline } from "../../basics/deadline";
-import type { HostPort } from "../../model/addresses";
+import { type HostPort, serverOfUrl } from "../../model/addresses";
 import type { HostView } from "../host";
 import { asArray, asNonEmptyString, objectAt, objectOrEmpty } from "../../model/raw-object";
-import { parseYamlDocuments } from "../yaml-documents";
-import { parseServerUrl } from "./local-api-server";
+import { tryParseK0sYaml } from "../k0s/yaml";
 
 /** In PEM format. The key grants cluster-admin access, so it is kept only in memory and never logged. */
 export interface KubeCredentials {
@@ -35,7 +34,8 @@ export async function readKubeCredentials(host: HostView, dataDir: string, deadl
 
 /** Returns undefined unless the text is a kubeconfig with an embedded CA, client certificate and key. */
 export function parseAdminConf(text: string): AdminConf | undefined {
-    const { clusters, users } = objectOrEmpty(tryParseYaml(text));
+    // The parser's error is suppressed, because it could quote the private key.
+    const { clusters, users } = objectOrEmpty(tryParseK0sYaml(text));
     const cluster = objectAt(asArray(clusters)[0], "cluster");
     const user = objectAt(asArray(users)[0], "user");
     const ca = asNonEmptyString(cluster["certificate-authority-data"]);
@@ -46,18 +46,8 @@ export function parseAdminConf(text: string): AdminConf | undefined {
         ca: fromBase64(ca),
         cert: fromBase64(cert),
         key: fromBase64(key),
-        server: parseServerUrl(cluster["server"]),
+        server: serverOfUrl(asNonEmptyString(cluster["server"])),
     };
-}
-
-/** Suppresses the parser's error, which could quote the private key. */
-function tryParseYaml(text: string): unknown {
-    try {
-        const [first] = parseYamlDocuments(text);
-        return first === undefined || first.errors.length > 0 ? undefined : first.toJS();
-    } catch {
-        return undefined;
-    }
 }
 
 function fromBase64(text: string): string {

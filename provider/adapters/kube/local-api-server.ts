@@ -1,10 +1,10 @@
 import type { Deadline } from "../../basics/deadline";
 import type { HostPort } from "../../model/addresses";
 import type { HostView } from "../host";
-import { parseRawArgs } from "../../model/raw-args";
+import { effectiveArg } from "../../model/raw-args";
 import { PORTS } from "../k0s/paths";
 import { tryParseK0sYaml } from "../k0s/yaml";
-import { asNonEmptyString, objectAt, objectOrEmpty } from "../../model/raw-object";
+import { asNonEmptyString, objectAt } from "../../model/raw-object";
 
 /** Exists while k0s runs, and is readable only by root (observed.md 7). */
 export const RUNTIME_CONFIG = "/run/k0s/k0s.yaml";
@@ -20,11 +20,12 @@ const SERVED_ON_LOOPBACK = new Set(["0.0.0.0", "::", "localhost"]);
  * kubeconfig.
  */
 export function resolveLocalApiServer(nodeConfig: unknown, adminConfServer: HostPort | undefined): HostPort {
-    const { address, port, onlyBindToAddress, extraArgs, rawArgs } = objectAt(nodeConfig, "spec", "api");
+    const { address, port, onlyBindToAddress, ...args } = objectAt(nodeConfig, "spec", "api");
     const exclusiveAddress = onlyBindToAddress === true && typeof address === "string" ? address : undefined;
     // admin.conf is only a fallback, because it does not reflect a `--bind-address` flag that the user passes to
     // kube-apiserver. k0s writes the bind address there only with `onlyBindToAddress` (api.go, 1.36.3).
-    const bindAddress = findBindAddress(extraArgs, rawArgs) ?? exclusiveAddress ?? adminConfServer?.host ?? LOOPBACK;
+    const bindAddress =
+        asNonEmptyString(effectiveArg(args, "bind-address")) ?? exclusiveAddress ?? adminConfServer?.host ?? LOOPBACK;
     return {
         host: SERVED_ON_LOOPBACK.has(bindAddress) ? LOOPBACK : bindAddress,
         // k0s's default is used if neither its configuration nor admin.conf specifies a port.
@@ -36,17 +37,4 @@ export function resolveLocalApiServer(nodeConfig: unknown, adminConfServer: Host
 export async function readRunningConfig(host: HostView, deadline: Deadline): Promise<unknown> {
     const content = await host.readFile(RUNTIME_CONFIG, deadline);
     return objectAt(tryParseK0sYaml(content?.toString("utf8") ?? ""), "spec")["nodeConfig"];
-}
-
-/** k0s appends `rawArgs` after `extraArgs`, and the last occurrence of a flag wins. */
-function findBindAddress(extraArgs: unknown, rawArgs: unknown): string | undefined {
-    const fromRawArgs = parseRawArgs(rawArgs).filter(({ name }) => name === "bind-address");
-    return fromRawArgs.at(-1)?.value ?? asNonEmptyString(objectOrEmpty(extraArgs)["bind-address"]);
-}
-
-/** Parses a URL such as `https://[fd00::11]:6443`. Returns undefined if it is invalid or has no port. */
-export function parseServerUrl(url: unknown): HostPort | undefined {
-    if (typeof url !== "string" || !URL.canParse(url)) return undefined;
-    const { hostname, port } = new URL(url);
-    return port === "" ? undefined : { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) };
 }

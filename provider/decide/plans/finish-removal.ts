@@ -20,7 +20,7 @@ export function findAlreadyRemovedMember(
     { member, resumedOperation }: Pick<RemovePlan, "member"> & Partial<Pick<RemovePlan, "resumedOperation">>,
 ): bigint | undefined {
     // The Lease may hold another node's record, so compare the host and the Pulumi resource (`owner`).
-    const isRecordOfThisNode = lockRecord?.target === host && lockRecord.owner === owner;
+    const isRecordOfThisNode = lockRecord?.owner === owner && haveCommonAddress([lockRecord.target], [host]);
     const record = resumedOperation ?? (isRecordOfThisNode ? lockRecord : undefined);
     // `member` is set while the member is still in etcd. `removing` is the ID of the member that was to be removed.
     if (member !== undefined || record?.removing === undefined || record.kind === "add") return undefined;

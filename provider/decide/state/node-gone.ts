@@ -3,6 +3,7 @@ import type { HostFacts } from "../../model/host";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { KnownNode } from "../../model/outputs";
 import { isRestoredController } from "../../model/restore";
+import { hasK0sState } from "../plans/bootstrap";
 
 export interface NodePresenceFacts {
     /** Undefined if the host is unreachable, which does not prove that the node is gone. */
@@ -24,13 +25,8 @@ export function isNodeGone(situation: NodePresenceFacts): boolean {
     // new controller.
     return (
         isRestoredController(host, cluster.helperController.clusterId) ||
-        (isBlankHost(host) && !isInCluster(situation, host))
+        (!hasK0sState(host) && !isInCluster(situation, host))
     );
-}
-
-export function isBlankHost({ units, data }: HostFacts): boolean {
-    const hasUnit = units.controller !== undefined || units.worker !== undefined;
-    return !hasUnit && !data.pki && !data.etcdMember && !data.kubeletConf;
 }
 
 function isInCluster({ cluster, nodeName, peerAddress, state }: NodePresenceFacts, host: HostFacts): boolean {

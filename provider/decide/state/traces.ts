@@ -11,9 +11,9 @@ import type { ObservedOutputs } from "../../model/outputs";
 import { parseOwner, areInSameStack } from "../../model/owner";
 import { LABELS_ANNOTATION, TAINTS_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
 import { parseTaint, taintId } from "../host/taints";
+import { hasK0sState } from "../plans/bootstrap";
 import { listSettingsToLoad } from "../settings/workers";
 import { isOtherMachine, ownershipMarkerOf } from "./identity";
-import { isBlankHost } from "./node-gone";
 import { k0sUnitOf } from "./scenario";
 import { documentPath } from "../../basics/docs-path";
 
@@ -60,7 +60,7 @@ export function confirmsInterruption(host: HostFacts, node: StoredNode, traces: 
     const marker = ownershipMarkerOf(host);
     if (marker?.operation !== undefined || marker?.baseline !== undefined) return true;
     if (traces === undefined) return false;
-    if (marker === undefined) return hasLeft(node, traces) && isBlankHost(host);
+    if (marker === undefined) return hasLeft(node, traces) && !hasK0sState(host);
     if (traces.isUpgrading === true && host.status.state === "responding" && host.status.version !== node.k0sVersion)
         return true;
     return mustLoadSettings(node, traces, k0sUnitOf(host)?.args ?? []);

@@ -3,7 +3,7 @@
  * goes unnoticed until the next restart (safety.md 36).
  */
 import type { Host } from "../../adapters/host";
-import { CONFIG_PATH } from "../../adapters/k0s/paths";
+import { configPathOf } from "../../adapters/k0s/paths";
 import {
     controllerReferencesIn,
     type FileReference,
@@ -15,7 +15,6 @@ import type { Deadline } from "../../basics/deadline";
 import { referencesInFlags } from "../../decide/host/reset-files";
 import { workerProfileOf } from "../../decide/host/worker-config";
 import { k0sUnitOf } from "../../decide/state/scenario";
-import { lastFlagValue } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { type HostOperation, type InstallContext, runsWorkloads } from "../operation";
@@ -203,7 +202,7 @@ async function readConfig(
     deadline: Deadline,
 ): Promise<unknown> {
     const args = hostFacts.units.controller?.args;
-    const path = args && (lastFlagValue(args, "--config") ?? CONFIG_PATH);
+    const path = args && configPathOf(args);
     const content = config?.content ?? (path && (await target.readFile(path, deadline))?.toString("utf8"));
     return content === undefined ? undefined : tryParseK0sYaml(content);
 }

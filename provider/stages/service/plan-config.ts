@@ -1,7 +1,7 @@
 /** Plans the edit of a controller's k0s.yaml and, with dynamic configuration, of the ClusterConfig object. */
 import { isDeepStrictEqual } from "node:util";
 import { applyConfigChange, withoutConflictingBalancer } from "../../adapters/k0s/config";
-import { CONFIG_PATH } from "../../adapters/k0s/paths";
+import { configPathOf } from "../../adapters/k0s/paths";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Deadline } from "../../basics/deadline";
 import { API_SERVER_ANNOTATION } from "../../decide/host/names";
@@ -12,7 +12,7 @@ import { editClusterConfig } from "../../decide/settings/cluster-config";
 import { serverOfUrl } from "../../model/addresses";
 import type { ConfigEdit } from "../../model/config-edit";
 import { formatPath } from "../../model/config-fields";
-import { lastFlagValue, usesDynamicConfig } from "../../model/flags";
+import { usesDynamicConfig } from "../../model/flags";
 import type { NodeSettings } from "../../model/host";
 import { type RawObject, isObject } from "../../model/raw-object";
 import { type HostOperation, declarerOf } from "../operation";
@@ -49,7 +49,7 @@ export async function planConfigChange(
     const { target, cluster, clusterFacts, kind, peerAddress } = operation;
     const unchanged = { change: undefined, rollbackFiles: [], kept: [], before: undefined, after: undefined };
     if (kind === "worker") return unchanged;
-    const path = lastFlagValue(args, "--config") ?? CONFIG_PATH;
+    const path = configPathOf(args);
     const currentContent = (await target.readFile(path, deadline))?.toString("utf8");
     if (
         currentContent === undefined &&

@@ -5,7 +5,7 @@
  */
 import type { DirsToEmpty } from "../../adapters/host";
 import type { ResetReport } from "../../adapters/host/reset-report";
-import { CONFIG_PATH } from "../../adapters/k0s/paths";
+import { configPathOf } from "../../adapters/k0s/paths";
 import { type FileReference, controllerReferencesIn } from "../../adapters/k0s/file-references";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import { Deadline } from "../../basics/deadline";
@@ -36,7 +36,7 @@ export async function planResetScope(machine: HostContext, deadline: Deadline): 
     // The operation in progress, from pulumi-mke's state file on the host (the marker). A record that this operation
     // has written is newer than the record in `hostFacts`.
     const record = progress.marker.operation ?? ownershipMarkerOf(hostFacts)?.operation;
-    const configPath = lastFlagValue(args, "--config", "-c") ?? CONFIG_PATH;
+    const configPath = configPathOf(args);
     return {
         dataDir,
         ...omitUndefined({ kubeletRootDir, criSocket: lastFlagValue(args, "--cri-socket") }),

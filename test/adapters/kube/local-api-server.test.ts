@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { resolveLocalApiServer, parseServerUrl } from "../../../provider/adapters/kube/local-api-server";
+import { resolveLocalApiServer } from "../../../provider/adapters/kube/local-api-server";
+import { serverOfUrl } from "../../../provider/model/addresses";
 
 const ADMIN = { host: "localhost", port: 6443 };
 const at = (api: unknown, admin = ADMIN): string => {
@@ -46,8 +47,8 @@ describe("where a controller's API server is asked from its own host", () => {
     });
 
     it("is read from admin.conf's URL, brackets and all", () => {
-        assert.deepEqual(parseServerUrl("https://[fd00::11]:6443"), { host: "fd00::11", port: 6443 });
-        assert.deepEqual(parseServerUrl("https://localhost:7443"), { host: "localhost", port: 7443 });
-        assert.deepEqual([parseServerUrl("nothing"), parseServerUrl(undefined)], [undefined, undefined]);
+        assert.deepEqual(serverOfUrl("https://[fd00::11]:6443"), { host: "fd00::11", port: 6443 });
+        assert.deepEqual(serverOfUrl("https://localhost:7443"), { host: "localhost", port: 7443 });
+        assert.deepEqual([serverOfUrl("nothing"), serverOfUrl(undefined)], [undefined, undefined]);
     });
 });
