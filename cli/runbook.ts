@@ -35,23 +35,9 @@ export function readTopicsBySymptom(): { readonly symptom: string; readonly topi
 }
 
 /** A subsection of the runbook's first steps, without its title. Each one explains and defines shell functions. */
-function readDefinitions(title: "Querying etcd" | "Resetting a host"): string {
+export function readDefinitions(title: "Querying etcd" | "Resetting a host"): string {
     const subsections = readSection("Before anything else").split(/^### /m);
     return subsections.find((text) => text.startsWith(`${title}\n`))?.slice(title.length + 2) ?? "";
-}
-
-function firstShellBlock(text: string): string {
-    return /```sh\n([^]*?)```/.exec(text)?.[1] ?? "";
-}
-
-/** Shell text that defines `reset_k0s`, a safer `k0s reset`: it unmounts volumes first, so that they are not erased. */
-export function readResetFunction(): string {
-    return firstShellBlock(readDefinitions("Resetting a host"));
-}
-
-/** Shell text that defines `etcd_api` and `etcd_members`. */
-export function readEtcdFunctions(): string {
-    return firstShellBlock(readDefinitions("Querying etcd"));
 }
 
 /** Returns the section for printing on its own, with the definitions of the shell functions that it calls. */

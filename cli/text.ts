@@ -33,7 +33,7 @@ export function inspectionAsText(inspection: Inspection, { steps = false } = {})
         report.role,
         STATE_LABELS[report.state],
         describeCondition(report),
-        formatHostOwner(report),
+        formatOwner(report.owner),
     ]);
     const hasPlans = hosts.some((host) => listPlans(host).length > 0);
     const lines = [
@@ -83,12 +83,8 @@ export function describeCondition({ scenario, service }: HostReport): string {
     return scenario === undefined ? "" : describeScenario(scenario.number);
 }
 
-function formatHostOwner({ owner }: HostReport): string {
-    return owner === undefined ? "" : formatOwner(owner);
-}
-
-export function formatOwner({ stack, resource }: Owner): string {
-    return `${resource} in ${stack}`;
+export function formatOwner(owner: Owner | undefined): string {
+    return owner === undefined ? "" : `${owner.resource} in ${owner.stack}`;
 }
 
 function formatHost(host: HostReport, withSteps: boolean): string[] {
@@ -215,7 +211,7 @@ function nodeRow({ name, addresses, ready, schedulable, owner }: NodeReport): st
         addresses.join(", "),
         ready ? "Ready" : "NotReady",
         schedulable ? "" : "cordoned",
-        owner === undefined ? "" : formatOwner(owner),
+        formatOwner(owner),
     ];
 }
 

@@ -6,6 +6,7 @@
  * Pulumi output. The links are the controllers' addresses, and the common prefix of the controllers' owner IDs. An
  * owner ID names a resource, in the form `organization/project/stack/name`.
  */
+import { listedHostsOf } from "../provider/inputs/controllers";
 import { objectOrEmpty } from "../provider/model/raw-object";
 import type { ClusterLinks } from "../provider/model/manifest";
 import { sdk } from "./program-sdk";
@@ -23,11 +24,8 @@ export function registerClusterLinks(cluster: object, links: ClusterLinks | unde
  */
 export function findClusterLinks(cluster: unknown): ClusterLinks | undefined {
     if (sdk.Output.isInstance(cluster)) return linksByOutput.get(cluster);
-    const { controllers } = objectOrEmpty(cluster);
-    if (!Array.isArray(controllers)) return undefined;
-    const hosts = controllers.map((controller: unknown) =>
-        typeof controller === "string" ? controller : objectOrEmpty(controller)["host"],
-    );
+    if (!Array.isArray(objectOrEmpty(cluster)["controllers"])) return undefined;
+    const hosts = listedHostsOf(cluster);
     return hosts.every((host) => typeof host === "string") ? hosts : undefined;
 }
 

@@ -52,13 +52,10 @@ export class ManifestDelivery {
 
     private registerManifestResource(): void {
         const { name, intent } = this.getManifest();
-        new Manifest(`unjoined-nodes-${createHash("sha256").update(name).digest("hex").slice(0, 8)}`, intent);
+        const resourceName = `unjoined-nodes-${createHash("sha256").update(name).digest("hex").slice(0, 8)}`;
+        new Manifest(manifestStub, resourceName, { intent }, {}, "mke", "Manifest");
     }
 }
 
 /** A resource that only passes the manifest to the provider. The next run that does not need it deletes it. */
-class Manifest extends sdk.dynamic.Resource {
-    constructor(name: string, intent: IntentInputs) {
-        super(manifestStub, name, { intent }, {}, "mke", "Manifest");
-    }
-}
+class Manifest extends sdk.dynamic.Resource {}

@@ -1,5 +1,5 @@
 import type * as pulumi from "@pulumi/pulumi";
-import type { StoredController } from "../provider/model/inputs";
+import { listedHostsOf } from "../provider/inputs/controllers";
 import type { NodeArgs } from "./args";
 import { inheritedDefaults, offerDefaults } from "./inherited-defaults";
 import { intentProperties } from "./intent";
@@ -93,15 +93,9 @@ export abstract class MkeNode extends sdk.dynamic.Resource implements NodeResult
     }
 }
 
-interface ClusterControllers {
-    readonly controllers: readonly (string | StoredController | null)[];
-}
-
 /**
  * `cluster` may be undefined under Pulumi's mocks. An entry has no address if `pulumi up --target` skipped its machine.
  */
-function listControllerHosts(cluster: ClusterControllers | undefined): string[] {
-    return (cluster?.controllers ?? []).flatMap((controller) =>
-        typeof controller === "string" ? controller : (controller?.host ?? []),
-    );
+function listControllerHosts(cluster: unknown): string[] {
+    return listedHostsOf(cluster).filter((host) => typeof host === "string");
 }

@@ -13,11 +13,7 @@ const alwaysFailingProvider: pulumi.dynamic.ResourceProvider = {
  * the deletes. `pulumi destroy --run-program` is not blocked, because it does not call `check` on any resource.
  */
 export function refuseUpdate(name: string, reason: string, parent?: pulumi.Resource): pulumi.Resource {
-    return new Refusal(name, reason, parent);
+    return new Refusal(alwaysFailingProvider, name, { reason }, omitUndefined({ parent }), "mke", "Refusal");
 }
 
-class Refusal extends sdk.dynamic.Resource {
-    constructor(name: string, reason: string, parent?: pulumi.Resource) {
-        super(alwaysFailingProvider, name, { reason }, omitUndefined({ parent }), "mke", "Refusal");
-    }
-}
+class Refusal extends sdk.dynamic.Resource {}

@@ -124,7 +124,7 @@ export class NamedQueues {
     }
 }
 
-function once(action: () => void): () => void {
+export function once(action: () => void): () => void {
     let done = false;
     return () => {
         if (!done) action();

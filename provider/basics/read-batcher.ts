@@ -44,13 +44,9 @@ export class ReadBatcher<Query, Result> {
         this.nextBatch = undefined;
         const startedAt = performance.now();
         const result = this.readBatch(queries);
-        const settled = result.then(
-            () => undefined,
-            () => undefined,
-        );
         const settledOrTimedOut = awaitWithDeadline(
             Deadline.after(this.maxWait),
-            settled,
+            result,
             () => new Error("late"),
         ).catch(() => undefined);
         this.nextMayStart = settledOrTimedOut.then(() =>

@@ -56,12 +56,7 @@ export async function copyFromHelper(
     }
 }
 
-async function startDownload(
-    helper: Host,
-    path: string,
-    stage: string,
-    deadline: Deadline,
-): Promise<Omit<HelperFile, "content"> & { readonly spool: Spool }> {
+async function startDownload(helper: Host, path: string, stage: string, deadline: Deadline): SharedDownload["file"] {
     const [sha256, { size, content }] = await Promise.all([
         helper.sha256(path, deadline),
         helper.openFile(path, deadline),

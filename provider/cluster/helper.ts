@@ -210,9 +210,9 @@ async function connectViaTargetIfAlone(
     );
     // If another controller's k0s responds, the target may not be the only controller.
     if (!areOthersDown) return undefined;
-    const { host, connection: sshSettings } = request.targetAsHelper;
+    const { host } = request.targetAsHelper;
     const controllerRequest = {
-        controller: { host, connection: sshSettings },
+        controller: request.targetAsHelper,
         // Read-only callers may be given a cached inspection, which no other controller could confirm here. So always
         // connect as a caller that writes, which gets a fresh inspection.
         isReadOnlyCaller: false,

@@ -5,7 +5,7 @@
 import { normalizeAddress, haveCommonAddress, intersectAddresses } from "../model/addresses";
 import { omitUndefined } from "../basics/omit-undefined";
 import { type Member, memberIdToHex } from "../model/cluster";
-import { asArray, tryParseJson } from "../model/raw-object";
+import { asArray, tryParseJson, isStringArray, objectOrEmpty } from "../model/raw-object";
 
 /**
  * Holds a JSON array of `RemovedController`. It is set on the `kube-system` namespace, because that object identifies
@@ -46,12 +46,8 @@ export function parseRemovedControllers(annotations: Annotations): RemovedContro
 }
 
 function isRemovedController(entry: unknown): entry is RemovedController {
-    const fields = (entry ?? {}) as Partial<Record<keyof RemovedController, unknown>>;
-    const { addresses, memberId, etcdClusterId, machineId = "" } = fields;
-    const isString = (value: unknown): boolean => typeof value === "string";
-    return (
-        Array.isArray(addresses) && [...(addresses as unknown[]), memberId, etcdClusterId, machineId].every(isString)
-    );
+    const { addresses, memberId, etcdClusterId, machineId = "" } = objectOrEmpty(entry);
+    return isStringArray(addresses) && isStringArray([memberId, etcdClusterId, machineId]);
 }
 
 /**

@@ -1,4 +1,5 @@
 import type { HostView } from "../adapters/host";
+import { once } from "../basics/queue";
 import type { OpenController } from "./controller";
 
 /** Milliseconds for which idle clients stay open, so that the run's next operation can reuse them. */
@@ -26,13 +27,10 @@ export class SharedClients {
     acquire(): () => void {
         this.refCount += 1;
         clearTimeout(this.idleTimer);
-        let isHeld = true;
-        return () => {
-            if (!isHeld) return;
-            isHeld = false;
+        return once(() => {
             this.refCount -= 1;
             if (this.refCount === 0) this.idleTimer = setTimeout(() => this.close(), IDLE_TIMEOUT).unref();
-        };
+        });
     }
 
     async withClients<T>(action: (controller: OpenController) => Promise<T>): Promise<T> {

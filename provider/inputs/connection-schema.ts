@@ -11,18 +11,7 @@ import { validateHostKey, validatePrivateKey } from "./ssh-key-validators";
 import { connectionShape } from "./open-ssh";
 import { KEY_PATH_HINT } from "./hints";
 import { validateSingleLine } from "./connection-validators";
-import {
-    withSchema,
-    type Fields,
-    list,
-    number,
-    object,
-    pattern,
-    quote,
-    type ReportProblem,
-    type Shape,
-    text,
-} from "./shape";
+import { withSchema, type Fields, list, number, object, pattern, quote, type ReportProblem, text } from "./shape";
 
 const HOST_NAME = /^[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9-]*[A-Za-z0-9])?)*\.?$/;
 
@@ -41,6 +30,7 @@ export const host = text((value) =>
 );
 
 export const seconds = number({ min: 0, expected: "0 or more seconds" });
+export const positiveInteger = number({ min: 1, integer: true, expected: "a whole number of at least 1" });
 
 const sshFields: Fields = {
     user: { shape: pattern(/^[^\s:@]+$/, "a user name"), fallback: SSH_DEFAULTS.user },
@@ -100,16 +90,12 @@ export const cluster = object({
     },
     caFingerprint: { shape: pattern(/^sha256:[0-9a-f]{64}$/, "sha256:<64 hexadecimal digits, lower case>") },
     // 0 is not accepted: a separate input, `onLastController`, permits removing the last controller.
-    minControllers: { shape: controllerCount(), fallback: 1 },
+    minControllers: { shape: positiveInteger, fallback: 1 },
     // etcd gains nothing from more than seven members.
-    maxControllers: { shape: controllerCount(), fallback: 7 },
+    maxControllers: { shape: positiveInteger, fallback: 7 },
 });
 
 function validateControllers(value: unknown, path: string, report: ReportProblem): unknown {
     if (Array.isArray(value) && value.length === 0) report(path, "must name at least one controller of the cluster");
     return controllerList(value, path, report);
-}
-
-export function controllerCount(): Shape {
-    return number({ min: 1, integer: true, expected: "a whole number of at least 1" });
 }

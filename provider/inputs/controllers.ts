@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { type RawObject, isObject } from "../model/raw-object";
+import { type RawObject, isObject, asArray, objectOrEmpty } from "../model/raw-object";
 import type { StoredInputs, NodeInputs } from "../model/inputs";
 
 /**
@@ -37,4 +37,9 @@ export function dedupeConnections(cluster: unknown): unknown {
         (controller) => !isObject(controller) || controller["connection"] === undefined,
     );
     return { ...rest, controllers, ...(isSharedConnectionUsed && { connection: sharedConnection }) };
+}
+
+/** The address of each entry of `cluster.controllers`, which may be unknown or invalid. */
+export function listedHostsOf(cluster: unknown): unknown[] {
+    return asArray(objectOrEmpty(cluster)["controllers"]).map((entry) => (isObject(entry) ? entry["host"] : entry));
 }

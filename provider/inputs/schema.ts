@@ -9,7 +9,7 @@ import { drainRules } from "./drain-rules";
 import { deleteLocalData, withStoredLocalData } from "./local-data";
 import type { NodeKind } from "../model/inputs";
 import { NODE_NAME_PATTERN } from "../model/node-name";
-import { cluster, connection, host, seconds } from "./connection-schema";
+import { cluster, connection, host, seconds, positiveInteger } from "./connection-schema";
 import { hostFiles } from "./host-files";
 import { nodeInputHints, hookHints } from "./hints";
 import {
@@ -84,10 +84,7 @@ const drainFields = object({
         fallback: -1,
     },
     onFailure: { shape: oneOf("continue", "fail"), fallback: "continue" },
-    concurrency: {
-        shape: number({ min: 1, integer: true, expected: "a whole number of at least 1" }),
-        fallback: 1,
-    },
+    concurrency: { shape: positiveInteger, fallback: 1 },
     podSelector: { shape: text(validateLabelSelector) },
     deleteBlockedPodsAfter: { shape: seconds },
     evictTaint: { shape: text(validateTaint) },

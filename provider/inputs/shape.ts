@@ -62,10 +62,12 @@ export function pattern(expression: RegExp, expected: string): Shape {
 
 export function number(limits: { min: number; max?: number; integer?: boolean; expected: string }): Shape {
     const { min, max, integer } = limits;
+    const isValidNumber = integer === true ? Number.isInteger : Number.isFinite;
     const schema = { type: integer === true ? "integer" : "number", minimum: min, ...omitUndefined({ maximum: max }) };
     return withSchema(schema, (value, path, report) => {
         if (typeof value !== "number") report(path, `must be a number, got ${describeType(value)}`);
-        else if (!isWithin(value, limits)) report(path, `must be ${limits.expected}, got ${value}`);
+        else if (!isValidNumber(value) || value < min || value > (max ?? Infinity))
+            report(path, `must be ${limits.expected}, got ${value}`);
         // The state stores -0 as 0, so -0 would cause a permanent diff.
         return Object.is(value, -0) ? 0 : value;
     });
@@ -185,13 +187,6 @@ function validateField(field: Field, value: unknown, path: string, report: Repor
     if (field.fallback !== undefined) return field.shape(field.fallback, path, report);
     if (field.required !== undefined) report(path, field.required);
     return undefined;
-}
-
-function isWithin(
-    value: number,
-    { min, max = Infinity, integer = false }: { min: number; max?: number; integer?: boolean },
-) {
-    return Number.isFinite(value) && value >= min && value <= max && (!integer || Number.isInteger(value));
 }
 
 function validateNotEmpty(value: string): string | undefined {

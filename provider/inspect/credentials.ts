@@ -37,7 +37,9 @@ export async function getOrIssueCredentials(
         )
             return { ca, ...storedCertificate };
         if (skipWrites) return adminCertificate && { ca, ...adminCertificate };
-        const newCertificate = adminCertificate ?? (await issueCertificate(cluster, client, deadline));
+        const { user = "", groups, expiresAfter } = client;
+        const subject = { user, groups, lifetimeSeconds: Math.round(expiresAfter * SECONDS_PER_HOUR) };
+        const newCertificate = adminCertificate ?? (await kube.certificates.issue(subject, deadline));
         if (await etcd.compareAndSwap(storageKey, JSON.stringify(newCertificate), storedEntry))
             return { ca, ...newCertificate };
     }
@@ -47,17 +49,6 @@ export async function getOrIssueCredentials(
         what: `another client changed the certificate in etcd during each of ${MAX_STORE_ATTEMPTS} attempts`,
         retryable: true,
     });
-}
-
-function issueCertificate(
-    { kube }: ClusterConnection,
-    { user = "", groups, expiresAfter }: ClientSpec,
-    deadline: Deadline,
-): Promise<ClientCertificate> {
-    return kube.certificates.issue(
-        { user, groups, lifetimeSeconds: Math.round(expiresAfter * SECONDS_PER_HOUR) },
-        deadline,
-    );
 }
 
 /**

@@ -4,8 +4,9 @@
  */
 import { ConnectionError, type MkeError } from "../basics/errors";
 import { ClusterNotFoundError, NoClusterError } from "../cluster/no-helper";
+import { listedHostsOf } from "../inputs/controllers";
 import { haveCommonAddress } from "../model/addresses";
-import { type RawObject, objectOrEmpty, stringify } from "../model/raw-object";
+import { type RawObject, stringify } from "../model/raw-object";
 
 /** The controller resources that the query depends on and that Pulumi has yet to create or replace. */
 export interface PendingControllers {
@@ -21,10 +22,7 @@ export function isPendingControllerError(
     args: RawObject,
     { controllers, mayCreateMachines }: PendingControllers,
 ): boolean {
-    const entries = [objectOrEmpty(args["cluster"])["controllers"]].flat();
-    const listedHosts = entries.map((entry) =>
-        stringify(typeof entry === "string" ? entry : objectOrEmpty(entry)["host"]),
-    );
+    const listedHosts = listedHostsOf(args["cluster"]).map(stringify);
     if (!haveCommonAddress(listedHosts, controllers)) return false;
     // Both errors mean that none of the listed hosts is a controller.
     const isClusterMissing = error instanceof NoClusterError || error instanceof ClusterNotFoundError;

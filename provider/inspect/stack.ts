@@ -1,5 +1,5 @@
 import { InputError } from "../basics/errors";
-import { type RawObject, objectOrEmpty, isObject, stringify } from "../model/raw-object";
+import { objectOrEmpty, isObject, stringify } from "../model/raw-object";
 import { assertSupportedSchema } from "../state/migrations";
 import { type NodeOutputs, readNodeOutputs } from "../state/outputs";
 
@@ -21,17 +21,13 @@ export function parseStackNodes(text: string): StackNode[] {
     if (!Array.isArray(resources)) throw invalidExportError("the input is not a stack export");
     const nodes = resources
         .map(objectOrEmpty)
-        .filter(({ type, delete: isPendingDeletion }) => isNodeType(type) && isPendingDeletion !== true);
+        .filter(({ type, delete: isPendingDeletion }) => NODE_TYPE.test(stringify(type)) && isPendingDeletion !== true);
     if (nodes.length === 0) throw invalidExportError("the stack has no pulumi-mke nodes");
     return nodes.map(({ urn, outputs }) => {
         const outs = objectOrEmpty(unwrapSecrets(outputs));
         assertSupportedSchema(outs);
         return { name: stringify(urn).split("::").at(-1) ?? "", outs: readNodeOutputs(outs) };
     });
-}
-
-function isNodeType(type: unknown): boolean {
-    return typeof type === "string" && NODE_TYPE.test(type);
 }
 
 function parseJson(text: string): unknown {
@@ -48,7 +44,7 @@ function unwrapSecrets(value: unknown): unknown {
     if (!isObject(value)) return value;
     if (!(SECRET_SIGNATURE_KEY in value))
         return Object.fromEntries(Object.entries(value).map(([name, child]) => [name, unwrapSecrets(child)]));
-    const { plaintext } = value as RawObject & { readonly plaintext?: unknown };
+    const { plaintext } = value;
     if (typeof plaintext !== "string") throw invalidExportError("the secrets in the export are encrypted");
     return unwrapSecrets(parseJson(plaintext));
 }

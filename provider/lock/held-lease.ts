@@ -131,7 +131,8 @@ export class HeldLease implements HeldLock {
                 return;
             } catch (error) {
                 if (clock.monotonic() + retryIntervalMs > retryDeadline) {
-                    this.logFailedRelease(error);
+                    const what = `the lock ${this.current.name} could not be released and is no longer renewed`;
+                    this.log.line(`${what}: ${reasonOf(error)}`, "quiet");
                     return;
                 }
             }
@@ -253,13 +254,6 @@ export class HeldLease implements HeldLock {
             if (error instanceof LockError) return false;
             throw error;
         }
-    }
-
-    private logFailedRelease(error: unknown): void {
-        this.log.line(
-            `the lock ${this.current.name} could not be released and is no longer renewed: ${reasonOf(error)}`,
-            "quiet",
-        );
     }
 
     private lockError(what: string): LockError {

@@ -5,6 +5,7 @@
 import { randomBytes, randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import type { LeaseObject, NewLease } from "../adapters/kube";
+import { omitUndefined } from "../basics/omit-undefined";
 import {
     slotAnnotations,
     countsAgainstLimit,
@@ -157,10 +158,6 @@ function buildLeaseAnnotations(kind: LockKind): Record<string, string> {
     return {
         [PROCESS_ANNOTATION]: PROCESS_ID,
         [HELD_FROM_ANNOTATION]: `${hostname()}, process ${process.pid}`,
-        ...(isSemaphoreSlot(kind) ? slotAnnotations(kind) : machineAnnotation(kind)),
+        ...(isSemaphoreSlot(kind) ? slotAnnotations(kind) : omitUndefined({ [MACHINE_ANNOTATION]: kind.machineId })),
     };
-}
-
-function machineAnnotation({ machineId }: OperationLock): Record<string, string> {
-    return machineId === undefined ? {} : { [MACHINE_ANNOTATION]: machineId };
 }

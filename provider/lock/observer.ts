@@ -1,5 +1,5 @@
 import type { LeaseObject } from "../adapters/kube";
-import { parseOwner } from "../model/owner";
+import { areInSameStack } from "../model/owner";
 import { isHeldByThisProcess, ownerOfHolder } from "./leases";
 import type { LockClock } from "./timing";
 
@@ -109,9 +109,5 @@ export class LeaseObserver {
  * used, because a previous holder may have written it.
  */
 function belongToSameStack(holder: string, otherHolder: string): boolean {
-    return stackOf(holder) === stackOf(otherHolder);
-}
-
-function stackOf(holder: string): string {
-    return parseOwner(ownerOfHolder(holder)).stack;
+    return areInSameStack(ownerOfHolder(holder), ownerOfHolder(otherHolder));
 }

@@ -181,3 +181,7 @@ export function tryParseMemberId(text: unknown): bigint | undefined {
 export function memberIdToHex(id: bigint): string {
     return id.toString(16);
 }
+
+export function isSameTaint(a: NodeTaint, b: NodeTaint): boolean {
+    return a.key === b.key && a.effect === b.effect && (a.value ?? "") === (b.value ?? "");
+}

@@ -1,13 +1,11 @@
 /** Helm releases, and the Chart objects through which k0s installs, upgrades and uninstalls them. */
 import { readField } from "./config-fields";
-import { objectOrEmpty } from "./raw-object";
+import { objectOrEmpty, asArray } from "./raw-object";
+import type { ObjectName } from "./workloads";
 
 export const CHARTS_PATH = ["spec", "extensions", "helm", "charts"];
 
-export interface ReleaseId {
-    readonly name: string;
-    readonly namespace: string;
-}
+export type ReleaseId = ObjectName;
 
 export interface ReleaseRevision {
     readonly revision: number;
@@ -33,8 +31,7 @@ export interface ChartObject {
 }
 
 export function listConfiguredReleases(config: unknown): ReleaseId[] {
-    const charts = readField(config, CHARTS_PATH);
-    return (Array.isArray(charts) ? charts : [])
+    return asArray(readField(config, CHARTS_PATH))
         .map(objectOrEmpty)
         .flatMap(({ name, namespace, $patch }) =>
             typeof name === "string" && typeof namespace === "string" && $patch !== "delete" ? { name, namespace } : [],
@@ -43,8 +40,4 @@ export function listConfiguredReleases(config: unknown): ReleaseId[] {
 
 export function listsChart(config: unknown, { name }: ReleaseId): boolean {
     return listConfiguredReleases(config).some((release) => release.name === name);
-}
-
-export function formatRelease({ namespace, name }: ReleaseId): string {
-    return `${namespace}/${name}`;
 }

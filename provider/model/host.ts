@@ -50,7 +50,6 @@ export interface HostFacts {
     readonly os: {
         readonly id: string;
         readonly idLike: readonly string[];
-        readonly versionId: string;
         readonly name: string;
     };
     /** A GOARCH value: `amd64`, `arm64` or `arm`. */

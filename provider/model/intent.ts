@@ -10,7 +10,7 @@
 import { shellQuoteIfNeeded } from "../basics/shell";
 import { haveCommonAddress } from "./addresses";
 import { omitUndefined } from "../basics/omit-undefined";
-import { type RawObject, isObject, objectOrEmpty, asString } from "./raw-object";
+import { type RawObject, isObject, objectOrEmpty, asString, asNumber } from "./raw-object";
 import type { BootstrapTicket } from "./bootstrap";
 import type { CascadeLimit } from "./cascade";
 import type { NodeKind } from "./inputs";
@@ -124,9 +124,9 @@ export function parseIntent(value: unknown): NodeIntent {
         machine: asObject(raw.machine),
         hasSecretCommands: asBoolean(raw.hasSecretCommands),
         hosts: asString(raw.hosts),
-        hostCount: typeof raw.hostCount === "number" ? raw.hostCount : undefined,
+        hostCount: asNumber(raw.hostCount),
         settings: asObject(raw.settings),
-        minControllers: typeof raw.minControllers === "number" ? raw.minControllers : undefined,
+        minControllers: asNumber(raw.minControllers),
         joinsFirst: asBoolean(raw.joinsFirst),
         cascadeLimit: asObject(raw.cascadeLimit) as CascadeLimit | undefined,
         ticket: ticket && omitUndefined({ id: asString(ticket["id"]), urn: asString(ticket["urn"]) }),

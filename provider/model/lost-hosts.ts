@@ -1,4 +1,5 @@
 import type { HostMarker } from "./host";
+import { asArray } from "./raw-object";
 
 /**
  * Suppose that controllers c1 and c2 are lost for good, and `pulumi-mke restore` restores the cluster on c3. The Pulumi
@@ -18,6 +19,5 @@ export function withLostHosts(marker: HostMarker, lostInRestore: readonly string
 }
 
 export function parseLostHosts(marker: MarkerAfterRestore | undefined): string[] {
-    const entries: readonly unknown[] = Array.isArray(marker?.lostInRestore) ? marker.lostInRestore : [];
-    return entries.filter((address) => typeof address === "string");
+    return asArray(marker?.lostInRestore).filter((address) => typeof address === "string");
 }

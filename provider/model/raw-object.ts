@@ -74,3 +74,12 @@ export function asString(value: unknown): string | undefined {
 export function asNonEmptyString(value: unknown): string | undefined {
     return value === "" ? undefined : asString(value);
 }
+
+export function asNumber(value: unknown): number | undefined {
+    return typeof value === "number" ? value : undefined;
+}
+
+/** Undefined unless the value is a string that is already known in a preview. */
+export function asKnownString(value: unknown): string | undefined {
+    return value === UNKNOWN ? undefined : asString(value);
+}

@@ -2,6 +2,7 @@
  * Errors and advice that previews and operations share. They are here so that a preview need not load the operations.
  */
 import { RefusedError } from "../basics/errors";
+import type { Topic } from "../basics/topics";
 import type { Role } from "./inputs";
 
 export const DESTROY_CLUSTER_ADVICE =
@@ -36,3 +37,13 @@ export const KEEP_KEYS_ADVICE =
 export const MKE_RESTORE_WARNING =
     "This restores etcd, the certificates and k0s, and has never run on a real MKE cluster: MKE's add-ons and its etcd maintenance " +
     "service are not checked. Prefer `mkectl restore` if you have an archive of `mkectl backup`; it accepts no other";
+
+export function notReplacedError(
+    host: string,
+    what: string,
+    fix: string,
+    topic: Topic = "replacement-refused",
+): RefusedError {
+    const advice = `The node was not changed. ${fix}`;
+    return new RefusedError({ stage: "planning the replacement", host, what, advice, topic });
+}

@@ -85,14 +85,11 @@ export function findFormerOwners(
     current: readonly DeclaredGroup[],
 ): [string, string][] {
     const currentOwners = new Set(current.flatMap(ownersOf));
-    const formerOwners: [address: string, owner: string][] = [];
-    for (const { prefix, hosts } of stored) {
-        for (const { key, host } of hosts) {
-            const owner = prefix + key;
-            if (host !== undefined && !currentOwners.has(owner)) formerOwners.push([normalizeAddress(host), owner]);
-        }
-    }
-    return formerOwners;
+    return stored
+        .flatMap((group) => hostsToNodes(group.kind, group))
+        .flatMap(({ host, owner }) =>
+            host === undefined || currentOwners.has(owner) ? [] : [[normalizeAddress(host), owner]],
+        );
 }
 
 /**

@@ -8,7 +8,7 @@ import { formatCount } from "../basics/text";
 import { expandControllers } from "../inputs/controllers";
 import { haveCommonAddress } from "../model/addresses";
 import { needsRebuild } from "../model/drift";
-import { type RawObject, objectOrEmpty, containsUnknown } from "../model/raw-object";
+import { type RawObject, objectOrEmpty, containsUnknown, asKnownString } from "../model/raw-object";
 import type { Role } from "../model/inputs";
 import { isOlder } from "../model/k0s-version";
 import { requestsMaintenance } from "../model/maintenance";
@@ -156,8 +156,7 @@ export function ignoredVersionWarning(old: NodeOutputs, news: RawObject): string
 }
 
 function versionIn({ k0s }: RawObject): string | undefined {
-    const { version } = objectOrEmpty(k0s);
-    return typeof version === "string" && !containsUnknown(version) ? version : undefined;
+    return asKnownString(objectOrEmpty(k0s)["version"]);
 }
 
 export interface ReplacementOrder {
@@ -172,8 +171,7 @@ export interface ReplacementOrder {
 
 export function effectOfReplacement(old: NodeOutputs, news: RawObject, order: ReplacementOrder): string {
     const { deletesFirst, isCertain, voters } = order;
-    const { host } = news;
-    const successor = typeof host === "string" && !containsUnknown(host) ? host : "the new host";
+    const successor = asKnownString(news["host"]) ?? "the new host";
     const removal = `${old.host} is ${order.oldHostOutcome ?? describeRemoval(old.role, old.drain)}`;
     const condition = isCertain ? "" : "if the value changes, ";
     if (!deletesFirst) return `${condition}${successor} joins first; then ${removal}`;

@@ -14,7 +14,7 @@
 import { ConnectionError } from "../basics/errors";
 import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
 import { expandControllers } from "../inputs/controllers";
-import { type RawObject, containsUnknown } from "../model/raw-object";
+import { type RawObject, asKnownString } from "../model/raw-object";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
 import { successorKeepsVolumes } from "../operations/delete/handover";
 import { parseResourceId } from "../run/program";
@@ -124,9 +124,7 @@ function recordUnpredictedCreate(
 ): void {
     // An additional worker needs no record, because it cannot unblock another node's operation.
     if (kind === "worker" && old === undefined) return;
-    const { host } = previewInputs;
-    const joiningController =
-        typeof host === "string" && !containsUnknown(host) ? host : `the successor of ${report.name}`;
+    const joiningController = asKnownString(previewInputs["host"]) ?? `the successor of ${report.name}`;
     earlierSteps.add({
         clusterId: old?.clusterId,
         unpredictedResource: report.name,

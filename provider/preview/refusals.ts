@@ -8,7 +8,7 @@ import { describeShortfall, ONE_MACHINE_PER_RUN_ADVICE, CASCADE_LIMIT_INPUT } fr
 import { nodeKindOf } from "../model/inputs";
 import type { DeclaredNode } from "../model/manifest";
 import { resolveMaxUnavailable } from "../model/pool";
-import { DESTROY_CLUSTER_ADVICE, otherClusterError } from "../model/refusals";
+import { DESTROY_CLUSTER_ADVICE, otherClusterError, notReplacedError } from "../model/refusals";
 import type { NodeOutputs } from "../state/outputs";
 import { faultTolerance } from "./effects";
 
@@ -35,13 +35,13 @@ export function refuseDeleteFirst(replacement: DeleteFirstReplacement): RefusedE
     const { old, news, voters } = replacement;
     if (news["adopt"] === "required" && haveCommonAddress([old.host], [String(news["host"])])) {
         const what = 'the replacement erases the host, which then could not join, because adopt is "required"';
-        return notReplacedError(old, what, 'Revert the change, or set `adopt: "unmarked"`.');
+        return notReplacedError(old.host, what, 'Revert the change, or set `adopt: "unmarked"`.');
     }
     // The status "joining" means that the old node never finished its join.
     if (old.role === "worker" || old.status === "joining" || voters === undefined) return undefined;
     if (voters > 1) return refuseBelowMinimum(replacement, voters);
     return notReplacedError(
-        old,
+        old.host,
         `changing ${replacement.replaces.join(", ")} erases the only controller before its successor joins, which would destroy the cluster`,
         `Revert the change, or add another controller in a separate \`pulumi up\` first. ${UNLISTED_CONTROLLERS_ADVICE} ${DESTROY_CLUSTER_ADVICE}`,
     );
@@ -62,7 +62,7 @@ function refuseBelowMinimum(replacement: DeleteFirstReplacement, voters: number)
     const isPresumedHealthy = replacedSoFar > faultTolerance(voters) || (keepsMachine && old.status === "ready");
     if (!isPresumedHealthy) return undefined;
     return notReplacedError(
-        old,
+        old.host,
         `changing ${replaces.join(", ")} removes the controller before its successor joins: ${describeTooFewControllers(voters - 1, minControllers)}`,
         `${minControllersAdvice(voters, isComponent)} If the controller is down, run \`pulumi refresh\` first. ${UNLISTED_CONTROLLERS_ADVICE}`,
     );
@@ -163,15 +163,4 @@ export function refuseClusterChange(
         listedClusterId !== old.clusterId &&
         clusterIds.every((candidate) => candidate === listedClusterId);
     return isOtherCluster ? otherClusterError(old, listedClusterId) : undefined;
-}
-
-function notReplacedError({ host }: NodeOutputs, what: string, advice: string): RefusedError {
-    const stage = "planning the replacement";
-    return new RefusedError({
-        stage,
-        host,
-        what,
-        advice: `The node was not changed. ${advice}`,
-        topic: "replacement-refused",
-    });
 }

@@ -12,9 +12,9 @@
 import { rowLog } from "../basics/diagnostics";
 import { type Log, prefixedLog } from "../basics/log";
 import { formatCount, shortList } from "../basics/text";
-import { expandControllers } from "../inputs/controllers";
+import { listedHostsOf } from "../inputs/controllers";
 import { normalizeAddress } from "../model/addresses";
-import { type RawObject, objectOrEmpty, containsUnknown, stringify } from "../model/raw-object";
+import { type RawObject, containsUnknown, stringify } from "../model/raw-object";
 import { nodeKindOf } from "../model/inputs";
 import { type DeclaredGroup, parseManifest, MANIFEST_INPUT } from "../model/manifest";
 import { parseOwner, buildUrn } from "../model/owner";
@@ -261,8 +261,7 @@ function requireMinControllers({ storedGroup, currentGroup }: GroupChange, minCo
 
 /** The known addresses in a node's `cluster.controllers`. */
 export function listedControllerHosts(node: RawObject): string[] {
-    const { controllers } = objectOrEmpty(expandControllers(node)["cluster"]);
-    return Array.isArray(controllers) ? controllers.map((entry) => stringify(objectOrEmpty(entry)["host"])) : [];
+    return listedHostsOf(node["cluster"]).map(stringify);
 }
 
 /** Returns a log whose messages appear on the group's row in Pulumi's output. */

@@ -11,18 +11,14 @@ import { haveCommonAddress } from "../model/addresses";
 import { lastFlagValue, nodeIps } from "../model/flags";
 import type { Directories } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
+import type { KnownNode } from "../model/outputs";
 import { RESTORING_OWNER } from "../model/restore";
 
 /** A node as read from the hosts file or the stack export. */
 export interface RestoreInputNode {
     readonly inputs: NodeInputs;
     /** The node's stored outputs. Absent if the node comes from a hosts file. */
-    readonly state?: {
-        readonly clusterId?: string | undefined;
-        readonly caFingerprint?: string | undefined;
-        readonly peerAddress?: string | undefined;
-        readonly directories?: Directories | undefined;
-    };
+    readonly state?: Pick<KnownNode, "clusterId" | "caFingerprint" | "peerAddress" | "directories">;
 }
 
 /** A host that takes part in the restore. */

@@ -1,5 +1,5 @@
 import type { ControllerAddress } from "../model/inputs";
-import { type RawObject, objectOrEmpty, containsUnknown, isObject } from "../model/raw-object";
+import { type RawObject, objectOrEmpty, containsUnknown, isObject, asArray, asKnownString } from "../model/raw-object";
 
 /** The controllers that one resource's inputs or outputs list. */
 interface ControllerList {
@@ -37,8 +37,7 @@ export class KnownControllers {
     remember(properties: RawObject, isTentative = false): void {
         const cluster = objectOrEmpty(properties["cluster"]);
         const controllers = parseControllers(cluster, impliedControllers(properties));
-        const id = properties["clusterId"] ?? cluster["id"];
-        const clusterId = typeof id === "string" && !containsUnknown(id) ? id : undefined;
+        const clusterId = asKnownString(properties["clusterId"] ?? cluster["id"]);
         if (controllers.length === 0) return;
         this.lists.set(JSON.stringify([clusterId, controllers, isTentative]), {
             clusterId,
@@ -103,9 +102,7 @@ function impliedControllers({ role, status, host, connection, helperHost }: RawO
  * The entries of `cluster.controllers` and of `extraEntries`, except those that are incomplete or have unknown values.
  */
 export function parseControllers(cluster: unknown, extraEntries: readonly unknown[]): ControllerAddress[] {
-    const { controllers } = objectOrEmpty(cluster);
-    const entries: readonly unknown[] = Array.isArray(controllers) ? controllers : [];
-    return [...entries, ...extraEntries].filter(isAddress);
+    return [...asArray(objectOrEmpty(cluster)["controllers"]), ...extraEntries].filter(isAddress);
 }
 
 function isAddress(entry: unknown): entry is ControllerAddress {

@@ -1,7 +1,8 @@
 import type { Log } from "../basics/log";
+import { listedHostsOf } from "../inputs/controllers";
 import { haveCommonAddress } from "../model/addresses";
 import { parseLifecycle } from "../model/intent";
-import { containsUnknown, objectOrEmpty, type RawObject } from "../model/raw-object";
+import { type RawObject, asKnownString } from "../model/raw-object";
 import type { Run } from "./run";
 
 const WARNING =
@@ -31,8 +32,5 @@ export function warnOfLostDefaults(
 }
 
 function controllersOf({ cluster }: RawObject): string[] {
-    return [objectOrEmpty(cluster)["controllers"]]
-        .flat()
-        .map((entry) => objectOrEmpty(entry)["host"] ?? entry)
-        .filter((host): host is string => typeof host === "string" && !containsUnknown(host));
+    return listedHostsOf(cluster).flatMap((host) => asKnownString(host) ?? []);
 }

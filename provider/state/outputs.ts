@@ -90,10 +90,9 @@ export function diagnosticRowOf(node: {
     readonly role?: unknown;
 }): ResourceRow {
     const { owner, role } = node;
-    const kind = role === "worker" ? role : "controller";
     return {
         name: resourceName(node),
-        urn: typeof owner === "string" && owner !== "" ? buildNodeUrn(owner, kind) : undefined,
+        urn: typeof owner === "string" && owner !== "" ? buildNodeUrn(owner, nodeKindOf(role)) : undefined,
     };
 }
 

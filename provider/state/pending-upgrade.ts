@@ -5,7 +5,7 @@
 import { RefusedError } from "../basics/errors";
 import { hasDrift, pendingUpgradeDrift, summarizeDrift } from "../model/drift";
 import type { StoredInputs } from "../model/inputs";
-import { type RawObject, objectOrEmpty, stringify, UNKNOWN } from "../model/raw-object";
+import { type RawObject, objectOrEmpty, stringify, UNKNOWN, asKnownString } from "../model/raw-object";
 import { isOlder } from "../model/k0s-version";
 import { findUpgradePathProblem, type UpgradePathInputs, upgradeTarget } from "../model/upgrade";
 import type { DiffResult } from "./diff";
@@ -100,8 +100,7 @@ export function upgradeRefusedError(
 
 /** Undefined if there is no target version, or if it is unknown in a preview. */
 function readTargetVersion({ upgrade, k0s }: Pick<StoredInputs, "upgrade" | "k0s"> | RawObject): string | undefined {
-    const { version } = objectOrEmpty(k0s);
-    return upgrade === "in-place" && typeof version === "string" && version !== UNKNOWN ? version : undefined;
+    return upgrade === "in-place" ? asKnownString(objectOrEmpty(k0s)["version"]) : undefined;
 }
 
 /**

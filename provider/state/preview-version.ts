@@ -1,8 +1,9 @@
 /** Version checks that need no connection, so that a preview fails before a replacement deletes anything. */
-import { RefusedError } from "../basics/errors";
+import type { RefusedError } from "../basics/errors";
 import type { Problem } from "../inputs/shape";
 import { type RawObject, objectOrEmpty, stringify, UNKNOWN } from "../model/raw-object";
 import { describeUnsupportedVersion, isOlder } from "../model/k0s-version";
+import { notReplacedError } from "../model/refusals";
 import type { DiffResult } from "./diff";
 
 /**
@@ -28,13 +29,7 @@ export function requireInstallableSuccessor(olds: RawObject, news: RawObject, di
     const version = objectOrEmpty(news["k0s"])["version"] ?? runningVersion;
     if (typeof version !== "string" || version === UNKNOWN) return;
     const refusalError = (what: string, advice: string): RefusedError =>
-        new RefusedError({
-            stage: "planning the replacement",
-            host: stringify(olds["host"]),
-            what,
-            advice: `The node was not changed. ${advice}`,
-            topic: "version-mismatch",
-        });
+        notReplacedError(stringify(olds["host"]), what, advice, "version-mismatch");
     const unsupportedReason = describeUnsupportedVersion(version);
     if (unsupportedReason !== undefined) {
         throw refusalError(

@@ -6,7 +6,7 @@
  */
 import { isIP } from "node:net";
 import type * as pulumi from "@pulumi/pulumi";
-import { controllerCount } from "../../provider/inputs/connection-schema";
+import { positiveInteger } from "../../provider/inputs/connection-schema";
 import { nodeInputHints } from "../../provider/inputs/hints";
 import { maxUnavailable, NODE_FIELDS } from "../../provider/inputs/schema";
 import {
@@ -53,7 +53,7 @@ function clusterShape({ shouldCheckMinimum }: { readonly shouldCheckMinimum: boo
             return requirePlainValue(object({}))(value, propertyPath, report);
         const limit = value["minControllers"];
         if (shouldCheckMinimum && !isMissing(limit))
-            skipIfUnresolved(controllerCount())(limit, `${propertyPath}.minControllers`, report);
+            skipIfUnresolved(positiveInteger)(limit, `${propertyPath}.minControllers`, report);
         return value;
     };
 }
@@ -66,7 +66,7 @@ function clusterShape({ shouldCheckMinimum }: { readonly shouldCheckMinimum: boo
 export function dropInvalidMinControllers(name: string, limit: pulumi.Input<number> | undefined): typeof limit {
     return mapInput(limit, (resolvedLimit) => {
         const problems: string[] = [];
-        if (!isMissing(resolvedLimit)) controllerCount()(resolvedLimit, "", (_, reason) => problems.push(reason));
+        if (!isMissing(resolvedLimit)) positiveInteger(resolvedLimit, "", (_, reason) => problems.push(reason));
         if (problems.length > 0)
             void sdk.log.warn(`${name}: \`cluster.minControllers\` is ignored: it ${problems.join("; ")}`);
         return problems.length === 0 ? resolvedLimit : undefined;

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { before, describe, it } from "mocha";
-import { readResetFunction, readSection, standaloneSection } from "../../cli/runbook";
+import { readSection, standaloneSection } from "../../cli/runbook";
 import { TOPICS } from "../../provider/basics/topics";
 import { runStepsInNamespace, requireNamespaces } from "../world/support/namespace";
+import { readResetFunction } from "../world/support/runbook-functions";
 
 /** A volume behind a symlinked data directory, and a stopped k0s whose reset deletes through every mount. */
 const NODE = `

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { describe, it } from "mocha";
-import { fillInSection, readEtcdFunctions, readSection, standaloneSection } from "../../cli/runbook";
+import { fillInSection, readSection, standaloneSection } from "../../cli/runbook";
 import type { RunbookTargets } from "../../provider/inspect/runbook-targets";
 import { TOPICS } from "../../provider/basics/topics";
+import { readEtcdFunctions } from "../world/support/runbook-functions";
 
 const C9 = { name: "c9", host: "nine.example", address: "10.1.0.9", memberId: "ff" };
 const MEANT: RunbookTargets = {

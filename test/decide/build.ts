@@ -108,7 +108,7 @@ export function blankHost(name: string, change: Partial<HostFacts> = {}): HostFa
         machineId: `machine-${name}`,
         hostName: name,
         addresses: [address(name)],
-        os: { id: "ubuntu", idLike: ["debian"], versionId: "24.04", name: "Ubuntu 24.04" },
+        os: { id: "ubuntu", idLike: ["debian"], name: "Ubuntu 24.04" },
         arch: "amd64",
         cpus: 2,
         memoryMiB: 4096,

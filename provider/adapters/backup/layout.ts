@@ -1,7 +1,7 @@
 /** Repairs the paths and file owners of a backup that a user has unpacked and repacked. */
 import { posix } from "node:path";
 import { controllerReferencesIn } from "../k0s/file-references";
-import { objectOrEmpty, objectAt } from "../../model/raw-object";
+import { objectAt, asString } from "../../model/raw-object";
 import type { TarEntry } from "./tar";
 
 export const SNAPSHOT_PATH = "etcd-snapshot.db";
@@ -66,10 +66,8 @@ export function withComponentOwner(entry: TarEntry, config: unknown): TarEntry {
     const referringField = controllerReferencesIn(config).find(({ path }) => path === entry.path)?.from ?? "spec.api";
     const component = COMPONENT_USERS.find(({ section }) => referringField.startsWith(section));
     if (component === undefined) return entry;
-    const { installConfig } = objectAt(config, "spec");
-    const { users } = objectOrEmpty(installConfig);
-    const configuredUser = objectOrEmpty(users)[component.userField];
-    const user = typeof configuredUser === "string" ? configuredUser : component.defaultUser;
+    const user =
+        asString(objectAt(config, "spec", "installConfig", "users")[component.userField]) ?? component.defaultUser;
     return { ...entry, user, group: "root" };
 }
 

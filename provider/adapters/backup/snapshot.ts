@@ -4,6 +4,7 @@ import { normalizeAddress, hostOfUrl } from "../../model/addresses";
 import { objectOrEmpty, stringify } from "../../model/raw-object";
 import type { BackedUpMember, SecretSample } from "../../model/restore";
 import { parseEncryptionKeyName } from "../k0s/encryption";
+import { decodeProtobuf } from "../protobuf";
 import { BoltDatabase, type KeyValuePair } from "./bolt";
 import { type RandomAccessBytes, type ChunkedBytes, readChunksUpTo } from "./bytes";
 
@@ -186,22 +187,6 @@ function parseMember([id, json]: KeyValuePair): BackedUpMember {
  * absent.
  */
 function readProtobufField(message: Buffer, fieldNumber: number): Buffer {
-    let offset = 0;
-    const readVarint = (): number => {
-        for (let value = 0, weight = 1; ; weight *= 128) {
-            const byte = message.readUInt8(offset++);
-            value += (byte % 128) * weight;
-            if (byte < 128) return value;
-        }
-    };
-    while (offset < message.length) {
-        // A tag holds the wire type in its lowest three bits, and the field number in the rest.
-        const tag = readVarint();
-        const value = readVarint();
-        // Wire type 2 is length-delimited, and `value` is its length. A varint field has been consumed already.
-        if (tag % 8 !== 2) continue;
-        if (tag >> 3 === fieldNumber) return message.subarray(offset, offset + value);
-        offset += value;
-    }
-    return Buffer.alloc(0);
+    const value = decodeProtobuf(message).get(fieldNumber);
+    return Buffer.isBuffer(value) ? value : Buffer.alloc(0);
 }

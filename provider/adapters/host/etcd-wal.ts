@@ -1,4 +1,5 @@
 import type { EtcdIds } from "../../model/host";
+import { decodeProtobuf, type ProtobufFields } from "../protobuf";
 
 /**
  * Reads the member and cluster IDs from the start of a write-ahead log file. Every such file begins with a checksum
@@ -31,8 +32,6 @@ const METADATA_RECORD_TYPE = 1n;
 const RECORDS_TO_READ = 2;
 const LENGTH_SIZE = 8;
 const ALIGNMENT = 8;
-const WIRE_TYPE_VARINT = 0;
-const WIRE_TYPE_BYTES = 2;
 
 /** Each record starts with a 64-bit length, whose most significant byte describes the padding. */
 function parseRecords(walStart: Buffer): ProtobufFields[] {
@@ -46,39 +45,4 @@ function parseRecords(walStart: Buffer): ProtobufFields[] {
         offset = start + Math.ceil(size / ALIGNMENT) * ALIGNMENT;
     }
     return records;
-}
-
-type ProtobufFields = ReadonlyMap<number, bigint | Buffer>;
-
-/** Decodes the protobuf subset that these messages use: varints and bytes. Throws a RangeError for anything else. */
-function decodeProtobuf(message: Buffer): ProtobufFields {
-    const fields = new Map<number, bigint | Buffer>();
-    let offset = 0;
-    const readVarint = (): bigint => {
-        let value = 0n;
-        for (let shift = 0n; shift < 64n; shift += 7n) {
-            const byte = message.readUInt8(offset);
-            offset += 1;
-            value |= BigInt(byte & 0x7f) << shift;
-            if (byte < 0x80) return value;
-        }
-        throw new RangeError("more than 64 bits");
-    };
-    while (offset < message.length) {
-        const tag = Number(readVarint());
-        const wireType = tag & 7;
-        const fieldNumber = tag >> 3;
-        if (wireType !== WIRE_TYPE_VARINT && wireType !== WIRE_TYPE_BYTES)
-            throw new RangeError(`wire type ${wireType}`);
-        if (wireType === WIRE_TYPE_VARINT) {
-            fields.set(fieldNumber, readVarint());
-            continue;
-        }
-        const length = Number(readVarint());
-        const end = offset + length;
-        if (end > message.length) throw new RangeError("cut short");
-        fields.set(fieldNumber, message.subarray(offset, end));
-        offset = end;
-    }
-    return fields;
 }

@@ -75,7 +75,7 @@ export class MachineGuard {
         throw otherMachineError(
             stage,
             host,
-            hasDifferentId ? `machine ${describeMachineId(machineId)}` : `a machine ${describeMarker(token)}`,
+            hasDifferentId ? `machine ${machineId || "without a machine id"}` : `a machine ${describeMarker(token)}`,
             hasDifferentId ? `machine ${expected}` : `one ${describeMarker(this.acceptedTokens?.[0] ?? "")}`,
         );
     }
@@ -91,10 +91,6 @@ export function otherMachineError(stage: string, host: string, actual: string, e
             "or another client claimed the machine. Check that `host` refers to the intended machine, then run again.",
         topic: "other-machine",
     });
-}
-
-function describeMachineId(machineId: string): string {
-    return machineId === "" ? "without a machine id" : machineId;
 }
 
 function describeMarker(token: string): string {

@@ -8,6 +8,7 @@ import { CommandError, messageOf } from "../../basics/errors";
 import { deepPrintable } from "../../basics/text";
 import { isNodeHealth } from "../../model/health";
 import type { NodeKind } from "../../model/inputs";
+import { isStringArray } from "../../model/raw-object";
 import { parseCertificates } from "./certificate-expiry";
 import { parseEtcdIds } from "./etcd-wal";
 import {
@@ -167,9 +168,7 @@ function validateCreatedItems(createdItems: Partial<CreatedOnHost>): void {
 }
 
 function requireStringList(field: string, list: unknown): void {
-    if (!Array.isArray(list) || list.some((item) => typeof item !== "string")) {
-        throw new Error(`${field} is not a list`);
-    }
+    if (!isStringArray(list)) throw new Error(`${field} is not a list`);
 }
 
 function parseOsFacts(record: ProbeRecord): HostFacts["os"] {
@@ -181,7 +180,6 @@ function parseOsFacts(record: ProbeRecord): HostFacts["os"] {
     return {
         id: fields.get("ID") ?? "",
         idLike: (fields.get("ID_LIKE") ?? "").split(/\s+/).filter((word) => word !== ""),
-        versionId: fields.get("VERSION_ID") ?? "",
         name: fields.get("PRETTY_NAME") ?? fields.get("NAME") ?? "",
     };
 }

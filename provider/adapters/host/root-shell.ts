@@ -1,12 +1,11 @@
 import { createHash, randomBytes } from "node:crypto";
 import { PassThrough, Transform, type Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import type { ClientChannel } from "ssh2";
 import type { Deadline } from "../../basics/deadline";
 import { CommandError, ConnectionError, MkeError, TimeoutError } from "../../basics/errors";
 import { formatMiB } from "../../basics/text";
 import type { SshEndpoint } from "../ssh/endpoint";
-import { AbortPromise, StreamTail, type ExitStatus } from "../ssh/remote-command";
+import { AbortPromise, StreamTail, type ExitStatus, type RemoteCommand } from "../ssh/remote-command";
 import { buildCommandLine, type CommandLine, type RemoteTask, type RootAccess } from "./command-line";
 import type { ScriptStream } from "./relay";
 import { diagnoseRootFailure } from "./root-failure";
@@ -39,10 +38,8 @@ export interface ScriptOutcome extends ScriptResult {
 }
 
 /** A task that has started, as root. */
-interface RunningTask {
-    readonly channel: ClientChannel;
+interface RunningTask extends RemoteCommand {
     readonly stderr: StreamTail;
-    readonly exit: Promise<ExitStatus>;
     readonly abort: AbortPromise;
 }
 
@@ -79,7 +76,10 @@ export class RootShell {
         task.channel.on("data", (chunk: Buffer) => {
             length += chunk.length;
             if (length <= MAX_OUTPUT_BYTES) stdout.push(chunk);
-            else task.abort.abort(this.outputTooLargeError(stage));
+            else
+                task.abort.abort(
+                    new CommandError({ stage, host: this.host, what: "the host's output exceeds the size limit" }),
+                );
         });
         task.channel.resume();
         task.channel.end(encodeScript(name, values, buildScriptBody(name), deadline.remaining / 1000));
@@ -323,10 +323,6 @@ export class RootShell {
                 ? "If this recurs, check the network, and that `ChannelTimeout` in sshd_config is at least 10 s."
                 : undefined;
         return new ConnectionError({ stage, host: this.host, what, advice });
-    }
-
-    private outputTooLargeError(stage: string): CommandError {
-        return new CommandError({ stage, host: this.host, what: "the host's output exceeds the size limit" });
     }
 }
 

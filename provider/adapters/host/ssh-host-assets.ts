@@ -1,5 +1,6 @@
 import type { Deadline } from "../../basics/deadline";
 import { CommandError, InputError } from "../../basics/errors";
+import { parseJsonObject, stringify } from "../../model/raw-object";
 import {
     absentFileFacts,
     type AccountNames,
@@ -195,10 +196,6 @@ function withoutNumericIds(names: readonly string[]): string[] {
  */
 function parseBundleMtimes(row: string): ReadonlyMap<string, number> {
     const [, label = "{}"] = /io\.k0sproject\.ocibundle-paths=(\{.*?"\})/.exec(row) ?? [];
-    try {
-        const times = Object.entries(JSON.parse(label) as Record<string, string>);
-        return new Map(times.map(([path, time]) => [path, Math.floor(Date.parse(time) / 1000)]));
-    } catch {
-        return new Map();
-    }
+    const times = Object.entries(parseJsonObject(label));
+    return new Map(times.map(([path, time]) => [path, Math.floor(Date.parse(stringify(time)) / 1000)]));
 }

@@ -100,10 +100,7 @@ export abstract class SshHostView implements HostView {
         return checksum === "absent" ? undefined : checksum;
     }
 
-    async serviceState(
-        role: NodeKind,
-        deadline: Deadline,
-    ): Promise<{ active: string; sub: string; restarts: number } | undefined> {
+    async serviceState(role: NodeKind, deadline: Deadline): ReturnType<HostView["serviceState"]> {
         const stage = `checking ${serviceName(role)}`;
         const values = { SERVICE: serviceName(role) };
         const output = (await this.runScript("service-state", values, stage, deadline)).toString().trim();

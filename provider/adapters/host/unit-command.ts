@@ -38,7 +38,8 @@ function readEscapeAt(line: string, index: number): { readonly char: string; rea
     if ((char === "%" || char === "$") && nextChar === char) return { char, length: 2 };
     if (char !== "\\" || nextChar === "") return undefined;
     const hex = /^x([0-9a-fA-F]{2})/.exec(line.slice(index + 1))?.[1];
-    return hex === undefined ? { char: nextChar, length: 2 } : { char: charFromHex(hex), length: 4 };
+    if (hex === undefined) return { char: nextChar, length: 2 };
+    return { char: String.fromCharCode(parseInt(hex, 16)), length: 4 };
 }
 
 /** Removes the escapes of a double-quoted shell string, such as OpenRC's `command_args`. */
@@ -49,8 +50,4 @@ export function unescapeDoubleQuoted(text: string): string {
 /** systemd allows `-`, `@`, `:`, `+` and `!` before the program. */
 function stripExecPrefix(binary: string): string {
     return binary.replace(/^[-@:+!]+(?=\/)/, "");
-}
-
-function charFromHex(hex: string): string {
-    return String.fromCharCode(parseInt(hex, 16));
 }

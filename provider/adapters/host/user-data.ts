@@ -3,7 +3,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { shellQuote } from "../../basics/shell";
 import { renderEnvironmentFile } from "../../model/environment";
 import { KUBELET_EXTRA_ARGS } from "../../model/flags";
-import type { WorkerTemplate } from "../../model/join-token";
+import type { WorkerTemplate, JoinTokenState } from "../../model/join-token";
 import { parseProxySettings } from "../../model/proxy";
 import { RELEASE_ARCHITECTURES, releaseUrls } from "../../model/release";
 import { ENVIRONMENT_PATH, envLoaderPath, renderEnvLoader } from "../k0s/environment";
@@ -11,15 +11,10 @@ import { buildInstallFlags } from "../k0s/install-flags";
 import { TOKEN_PATH } from "../k0s/paths";
 import { loadScript } from "./scripts";
 
-interface ClusterSettings {
-    readonly k0sVersion: string;
-    readonly clusterFlags: readonly string[];
-}
-
 /** The result is a secret. */
 export function renderUserData(
     template: WorkerTemplate,
-    { k0sVersion, clusterFlags }: ClusterSettings,
+    { k0sVersion, clusterFlags }: Pick<JoinTokenState, "k0sVersion" | "clusterFlags">,
     token: string,
 ): string {
     const proxy = parseProxySettings(template.environment);

@@ -112,7 +112,7 @@ function nodeLocalBalancerConfig(nodeLocalLoadBalancing: RawObject): RawObject {
 export function notesForJoiner(helperConfig: unknown, joiner: JoinerAddresses): string[] {
     const config = structuredClone(isObject(helperConfig) ? helperConfig : {});
     const isMissingFromPeers = lacksUnicastPeer(config, joiner.address);
-    const { droppedPaths } = stripHostSettings(config, joiner.address);
+    const droppedPaths = stripHostSettings(config, joiner.address);
     const notes: string[] = [];
     if (droppedPaths.length > 0)
         notes.push(`host-specific settings were not copied to the node's k0s.yaml: ${droppedPaths.join(", ")}`);

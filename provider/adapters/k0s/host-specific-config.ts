@@ -1,5 +1,5 @@
-import { normalizeAddress, haveCommonAddress, hostOfUrl } from "../../model/addresses";
-import { isObject, objectOrEmpty, stringify, objectAt } from "../../model/raw-object";
+import { haveCommonAddress, hostOfUrl, isSameAddress } from "../../model/addresses";
+import { isObject, objectOrEmpty, stringify, objectAt, asArray } from "../../model/raw-object";
 import { parseRawArgs, replaceRawArgValue, componentArgs } from "../../model/raw-args";
 
 type MutableTree = Record<string, unknown>;
@@ -16,10 +16,7 @@ const WILDCARD_OR_LOOPBACK = /^(0\.0\.0\.0|::|127\.\d+\.\d+\.\d+|::1|localhost)$
  * Adapts one controller's k0s.yaml for a new controller at `joinerAddress`, by removing or rewriting its host-specific
  * settings in place (safety.md 17). Returns the paths of the settings that were wholly or partly removed.
  */
-export function stripHostSettings(
-    config: MutableTree,
-    joinerAddress: string,
-): { readonly droppedPaths: readonly string[] } {
+export function stripHostSettings(config: MutableTree, joinerAddress: string): string[] {
     const { api, storage, network } = objectOrEmpty(config["spec"]);
     const droppedPaths = [
         ...rewriteArgs(api, "spec.api", rewriteApiArg),
@@ -27,7 +24,7 @@ export function stripHostSettings(
     ];
     setBindAddress(api, joinerAddress);
     for (const instance of unicastInstances(network)) setUnicastSource(instance, joinerAddress);
-    return { droppedPaths };
+    return droppedPaths;
 }
 
 /** The custom data directories that etcd's arguments set, sorted. k0s's default directory is not included. */
@@ -110,9 +107,7 @@ function rewriteArgs(component: unknown, configPath: string, rule: ArgRewriter):
 function setUnicastSource(instance: MutableTree, joinerAddress: string): void {
     const addresses = unicastAddresses(instance);
     instance["unicastSourceIP"] = joinerAddress;
-    instance["unicastPeers"] = [...new Set(addresses)].filter(
-        (address) => normalizeAddress(address) !== normalizeAddress(joinerAddress),
-    );
+    instance["unicastPeers"] = [...new Set(addresses)].filter((address) => !isSameAddress(address, joinerAddress));
 }
 
 /** The instance's peers and its source address. */
@@ -123,10 +118,10 @@ function unicastAddresses(instance: MutableTree): string[] {
 
 /** The VRRP instances that use unicast. */
 function unicastInstances(network: unknown): MutableTree[] {
-    const { keepalived } = objectAt(network, "controlPlaneLoadBalancing");
-    const { vrrpInstances } = objectOrEmpty(keepalived);
-    if (!Array.isArray(vrrpInstances)) return [];
-    return vrrpInstances.filter(isObject).filter((instance) => peersOf(instance).length > 0);
+    const { vrrpInstances } = objectAt(network, "controlPlaneLoadBalancing", "keepalived");
+    return asArray(vrrpInstances)
+        .filter(isObject)
+        .filter((instance) => peersOf(instance).length > 0);
 }
 
 function peersOf({ unicastPeers }: Readonly<Record<string, unknown>>): string[] {

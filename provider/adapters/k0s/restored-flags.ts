@@ -1,8 +1,8 @@
-import { flagNames, splitFlag } from "../../model/flags";
+import { flagNames, splitFlag, KUBELET_EXTRA_ARGS } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
+import { parseRawArgs } from "../../model/raw-args";
 import { buildInstallFlags } from "./install-flags";
 
-const KUBELET_ARGS = "--kubelet-extra-args";
 /** Flags that are never copied from the backup, even if the inputs do not set them. `-c` is short for `--config`. */
 const NON_INHERITED_FLAGS = ["-c", "--enable-worker", "--single", "--kubelet-root-dir"];
 /** Kubelet arguments that identify the host on which the backup was taken. */
@@ -17,7 +17,7 @@ export function buildRestoredFlags(inputs: NodeInputs, peerAddress: string, back
     // These flags override the backup's flags. `--kubelet-extra-args` counts only if the user set it in `installFlags`.
     // Generated kubelet arguments, such as `--node-ip`, are merged with the backup's kubelet arguments instead.
     const inputFlagNames = [
-        ...flagNames(buildInstallFlags(inputs, peerAddress)).filter((name) => name !== KUBELET_ARGS),
+        ...flagNames(buildInstallFlags(inputs, peerAddress)).filter((name) => name !== KUBELET_EXTRA_ARGS),
         ...flagNames(inputs.installFlags),
     ];
     const inheritedFlags = withoutHostArgs(joinFlagValues(backupFlags)).filter(
@@ -30,7 +30,7 @@ export function buildRestoredFlags(inputs: NodeInputs, peerAddress: string, back
 export function withoutHostArgs(flags: readonly string[]): string[] {
     return flags.flatMap((flag) => {
         const { name, value } = splitFlag(flag);
-        if (name !== KUBELET_ARGS) return [flag];
+        if (name !== KUBELET_EXTRA_ARGS) return [flag];
         const portableArgs = value.replace(HOST_KUBELET_ARGS, "").trim();
         return portableArgs === "" ? [] : [`${name}=${portableArgs}`];
     });
@@ -38,12 +38,6 @@ export function withoutHostArgs(flags: readonly string[]): string[] {
 
 /** Rewrites `--flag value`, which a hand-edited unit may have, as `--flag=value`. */
 function joinFlagValues(args: readonly string[]): string[] {
-    const flags: string[] = [];
-    for (const [index, arg] of args.entries()) {
-        if (!arg.startsWith("-")) continue;
-        const next = args[index + 1];
-        const hasSeparateValue = next !== undefined && !next.startsWith("-");
-        flags.push(hasSeparateValue ? `${arg}=${next}` : arg);
-    }
-    return flags;
+    const joined = parseRawArgs(args).map(({ tokens }) => tokens.join("="));
+    return joined.filter((arg) => arg.startsWith("-"));
 }

@@ -2,7 +2,13 @@ import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { ApiError } from "../../basics/errors";
 import type { HostPort } from "../../model/addresses";
-import type { ControlNodeObject, EtcdMemberObject, NodeObject, NodeTaint } from "../../model/cluster";
+import {
+    type ControlNodeObject,
+    type EtcdMemberObject,
+    type NodeObject,
+    type NodeTaint,
+    isSameTaint,
+} from "../../model/cluster";
 import type { RawObject } from "../../model/raw-object";
 import type { HostView } from "../host";
 import { KubeRequester, type CustomKind, withPreconditions, parseListPage, ignoringStatuses } from "./requester";
@@ -336,8 +342,4 @@ class KubeClient implements Kube {
         const body = withPreconditions({ uid });
         await this.requester.remove(({ custom }) => custom.deleteClusterCustomObject({ ...kind, name, body }));
     }
-}
-
-function isSameTaint(a: NodeTaint, b: NodeTaint): boolean {
-    return a.key === b.key && a.effect === b.effect && (a.value ?? "") === (b.value ?? "");
 }

@@ -2,14 +2,13 @@ import { ConnectionError } from "../../basics/errors";
 import type { Deadline } from "../../basics/deadline";
 import { type HostPort, serverOfUrl } from "../../model/addresses";
 import type { HostView } from "../host";
+import type { ClientCertificate } from ".";
 import { asArray, asNonEmptyString, objectAt, objectOrEmpty } from "../../model/raw-object";
 import { tryParseK0sYaml } from "../k0s/yaml";
 
 /** In PEM format. The key grants cluster-admin access, so it is kept only in memory and never logged. */
-export interface KubeCredentials {
+export interface KubeCredentials extends ClientCertificate {
     readonly ca: string;
-    readonly cert: string;
-    readonly key: string;
 }
 
 /** The content of a controller's admin.conf. */

@@ -11,7 +11,7 @@ import type {
     AutopilotPlanObject,
     WorkloadObject,
 } from "../../model/mke";
-import { asArray, asNonEmptyString, objectAt, objectOrEmpty, type RawObject } from "../../model/raw-object";
+import { asArray, asNonEmptyString, objectAt, objectOrEmpty, type RawObject, asNumber } from "../../model/raw-object";
 import { type KubeRequester, type CustomKind, ignoringStatuses } from "./requester";
 import { CONFLICT, INVALID, KubeError } from "./errors";
 import { JsonReader } from "./json-reader";
@@ -121,9 +121,7 @@ export class MkeClient implements MkeKube {
 
     workerConfig(profile: string, k0sVersion: string): Promise<WorkerConfig | undefined> {
         const name = encodeURIComponent(workerConfigName(profile, k0sVersion));
-        return this.requester.find(async ({ get }) =>
-            parseWorkerConfig(await get(`/api/v1/namespaces/kube-system/configmaps/${name}`)),
-        );
+        return this.requester.findRaw(`/api/v1/namespaces/kube-system/configmaps/${name}`, parseWorkerConfig);
     }
 
     async dockerConfig(secretName: string): Promise<string | undefined> {
@@ -202,8 +200,8 @@ function parseRelease(json: unknown): MkeReleaseObject {
 }
 
 /** Each value in `data` is JSON; an address is `host:port` (k0s 1.36.3, pkg/component/worker/config). */
-function parseWorkerConfig(json: string): WorkerConfig {
-    const data = Object.entries(JsonReader.of(JSON.parse(json)).stringMap("data"));
+function parseWorkerConfig(json: unknown): WorkerConfig {
+    const data = Object.entries(JsonReader.of(json).stringMap("data"));
     const values = JsonReader.of(Object.fromEntries(data.map(([key, value]) => [key, JSON.parse(value)])));
     const pause = values.object("pauseImage");
     return {
@@ -245,8 +243,4 @@ function parseConditions(status: RawObject): ConditionObject[] {
         status: asNonEmptyString(condition["status"]) ?? "",
         message: asNonEmptyString(condition["message"]) ?? "",
     }));
-}
-
-function asNumber(value: unknown): number | undefined {
-    return typeof value === "number" ? value : undefined;
 }

@@ -145,13 +145,7 @@ function describeWithoutContent(error: unknown): string {
     return error instanceof Error ? error.name : typeof error;
 }
 
-interface DeleteOptions {
-    readonly kind: string;
-    readonly apiVersion: string;
-    readonly preconditions: { readonly uid?: string; readonly resourceVersion?: string };
-}
-
-export function withPreconditions(preconditions: DeleteOptions["preconditions"]): DeleteOptions {
+export function withPreconditions(preconditions: { uid?: string; resourceVersion?: string }): object {
     return { kind: "DeleteOptions", apiVersion: "v1", preconditions };
 }
 

@@ -124,13 +124,8 @@ function podNetworkAddressOf(pod: JsonReader): string | undefined {
     return pod.object("status").string("podIP") || undefined;
 }
 
-interface CrashRestart {
-    readonly restartedAt: number;
-    readonly uptimeBeforeCrashMs: number;
-}
-
 /** Returns undefined unless the container is running again after a crash. */
-function parseCrashRestart(container: JsonReader): CrashRestart | undefined {
+function parseCrashRestart(container: JsonReader): Record<"restartedAt" | "uptimeBeforeCrashMs", number> | undefined {
     const startedAt = container.object("state").object("running").time("startedAt");
     const previous = container.object("lastState").object("terminated");
     if (startedAt === undefined || (previous.integer("exitCode") ?? 0) === 0) return undefined;

@@ -16,15 +16,7 @@ export const ARMOR_HEADER = "-----BEGIN AGE ENCRYPTED FILE-----";
 /** The file cannot be decrypted with this passphrase. This does not imply that the file is damaged. */
 export class PassphraseError extends Error {}
 
-const scryptAsync = promisify(
-    (
-        password: string,
-        salt: Buffer,
-        length: number,
-        options: object,
-        done: (error: Error | null, key: Buffer) => void,
-    ) => scrypt(password, salt, length, options, done),
-);
+const scryptAsync = promisify<string, Buffer, number, object, Buffer>(scrypt);
 
 /**
  * Encrypts a stream with a passphrase in the `age` format (age-encryption.org/v1). Errors of `content` are passed on

@@ -16,11 +16,6 @@ export interface RegistryAccess {
     readonly ca: string | undefined;
 }
 
-export interface FetchedManifest {
-    readonly digest: string;
-    readonly content: unknown;
-}
-
 const MANIFEST_TYPES = [
     "application/vnd.oci.image.index.v1+json",
     "application/vnd.oci.image.manifest.v1+json",
@@ -30,6 +25,7 @@ const MANIFEST_TYPES = [
 
 const MAX_RESPONSE_BYTES = 4 * 1024 * 1024;
 const MAX_REDIRECTS = 3;
+const REDIRECTS = [301, 302, 303, 307, 308];
 const UNAUTHORIZED = 401;
 const TOO_MANY_REQUESTS = 429;
 const SERVER_ERROR = 500;
@@ -56,7 +52,7 @@ export class Registry {
     }
 
     /** Fetches a manifest by tag or digest. If `reference` is a digest, the content is verified against it. */
-    async manifest(repository: string, reference: string, deadline: Deadline): Promise<FetchedManifest> {
+    async manifest(repository: string, reference: string, deadline: Deadline): Promise<unknown> {
         const url = this.url(repository, "manifests", reference);
         const response = await this.get(url, MANIFEST_TYPES, deadline);
         const body = await this.readAll(response, url);
@@ -64,7 +60,7 @@ export class Registry {
         if (reference.startsWith("sha256:") && reference !== digest) {
             throw this.apiError(url, `the manifest's digest is ${digest}`);
         }
-        return { digest, content: this.parseJson(body, url) };
+        return this.parseJson(body, url);
     }
 
     /** Streams a blob. The caller must verify its digest. */
@@ -94,7 +90,7 @@ export class Registry {
             const authorization = currentUrl.host === url.host ? this.authorization : undefined;
             const response = await this.send(currentUrl, { accept, ...(authorization && { authorization }) }, deadline);
             const { location } = response.headers;
-            if (!isRedirect(response.statusCode) || location === undefined) return response;
+            if (!REDIRECTS.includes(response.statusCode ?? 0) || location === undefined) return response;
             response.resume();
             if (!URL.canParse(location, currentUrl.href)) throw this.apiError(url, "it redirects to an invalid URL");
             currentUrl = new URL(location, currentUrl);
@@ -197,10 +193,6 @@ export class Registry {
 }
 
 const CERTIFICATE_ERROR_CODES = /^(DEPTH_ZERO_|SELF_SIGNED_|UNABLE_TO_|CERT_|ERR_TLS_CERT_)/;
-
-function isRedirect(status: number | undefined): boolean {
-    return status !== undefined && [301, 302, 303, 307, 308].includes(status);
-}
 
 /** The first message of the protocol's error document. */
 function parseErrorMessage(text: string): string {

@@ -38,7 +38,7 @@ export async function findK0sLayer(
     deadline: Deadline,
 ): Promise<K0sLayer> {
     const readManifest = async (tagOrDigest: string): Promise<RawObject> =>
-        objectOrEmpty((await registry.manifest(repository, tagOrDigest, deadline)).content);
+        objectOrEmpty(await registry.manifest(repository, tagOrDigest, deadline));
     const manifestOrIndex = await readManifest(reference);
     const isIndex = Array.isArray(manifestOrIndex["manifests"]);
     const manifest = isIndex

@@ -34,8 +34,6 @@ export interface Credentials {
     readonly skipped: Identities["skipped"];
 }
 
-type SshSettingsWithUser = SshSettings & { readonly user: string };
-
 interface AuthOption {
     readonly label: string;
     readonly methods: readonly (AuthenticationType | AnyAuthMethod)[];
@@ -83,39 +81,28 @@ export function resolveCredentials(
  * environment's agent comes last, because each of its keys counts against the server's MaxAuthTries.
  */
 function listAuthOptions(
-    settings: SshSettingsWithUser,
+    settings: SshSettings & { readonly user: string },
     host: string,
     environment: NodeJS.ProcessEnv,
     identities: Identities,
 ): AuthOption[] {
-    const { user: username, agentSocketPath, password } = settings;
-    const options = [
-        ...connectionKeyOptions(settings, host),
-        ...environmentKeyOptions(username, host, environment),
-        ...identities.keys.map(({ path, key }) => publicKeyOption(path, username, key)),
-    ];
+    const { user: username, privateKey, privateKeyPassword, agentSocketPath, password } = settings;
+    const options: AuthOption[] = [];
+    if (privateKey !== undefined) {
+        const source = { host, name: "connection.privateKey", passphraseName: "privateKeyPassword" };
+        options.push(publicKeyOption("private key", username, requireKey(privateKey, privateKeyPassword, source)));
+    }
+    if (environment[KEY_VARIABLE]) {
+        const source = { host, name: KEY_VARIABLE, passphraseName: PASSPHRASE_VARIABLE };
+        const key = requireKey(environment[KEY_VARIABLE], environment[PASSPHRASE_VARIABLE] || undefined, source);
+        options.push(publicKeyOption(`key in ${KEY_VARIABLE}`, username, key));
+    }
+    options.push(...identities.keys.map(({ path, key }) => publicKeyOption(path, username, key)));
     if (agentSocketPath !== undefined) options.push({ label: AGENT_LABEL, methods: ["agent"] });
     if (password !== undefined) options.push({ label: "password", methods: PASSWORD_METHODS });
     if (agentSocketPath === undefined && identities.agent !== undefined)
         options.push({ label: AGENT_LABEL, methods: [{ type: "agent", username, agent: identities.agent }] });
     return options;
-}
-
-function connectionKeyOptions(
-    { user, privateKey, privateKeyPassword }: SshSettingsWithUser,
-    host: string,
-): AuthOption[] {
-    if (privateKey === undefined) return [];
-    const keySource = { host, name: "connection.privateKey", passphraseName: "privateKeyPassword" };
-    return [publicKeyOption("private key", user, requireKey(privateKey, privateKeyPassword, keySource))];
-}
-
-function environmentKeyOptions(username: string, host: string, environment: NodeJS.ProcessEnv): AuthOption[] {
-    const keyText = environment[KEY_VARIABLE] || undefined;
-    if (keyText === undefined) return [];
-    const keySource = { host, name: KEY_VARIABLE, passphraseName: PASSPHRASE_VARIABLE };
-    const key = requireKey(keyText, environment[PASSPHRASE_VARIABLE] || undefined, keySource);
-    return [publicKeyOption(`key in ${KEY_VARIABLE}`, username, key)];
 }
 
 function publicKeyOption(label: string, username: string, key: ParsedKey): AuthOption {

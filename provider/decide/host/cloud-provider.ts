@@ -1,4 +1,4 @@
-import { splitFlag, isFlagEnabled } from "../../model/flags";
+import { splitFlag, isFlagEnabled, flagNames } from "../../model/flags";
 import type { Role } from "../../model/inputs";
 
 /**
@@ -28,16 +28,11 @@ const K0S_PROVIDER_FLAGS = [
 
 /** The `k0s install` flags that give a joining node the cluster's cloud provider. Omits flags that the user has set. */
 export function cloudProviderFlags({ isEnabledInMke, helperArgs, role, installFlags }: CloudProviderFacts): string[] {
-    const isSetByUser = (name: string): boolean => installFlags.some((flag) => flagNameOf(flag) === name);
     const runsKubelet = role !== "controller";
     const runsControlPlane = role !== "worker";
     const flags: string[] = [];
     if (runsKubelet && (isEnabledInMke || isFlagEnabled(helperArgs, KUBELET_FLAG))) flags.push(KUBELET_FLAG);
     if (runsControlPlane && isFlagEnabled(helperArgs, "--enable-k0s-cloud-provider"))
-        flags.push(...helperArgs.filter((arg) => K0S_PROVIDER_FLAGS.includes(flagNameOf(arg))));
-    return flags.filter((flag) => !isSetByUser(flagNameOf(flag)));
-}
-
-function flagNameOf(flag: string): string {
-    return splitFlag(flag).name;
+        flags.push(...helperArgs.filter((arg) => K0S_PROVIDER_FLAGS.includes(splitFlag(arg).name)));
+    return flags.filter((flag) => !flagNames(installFlags).includes(splitFlag(flag).name));
 }

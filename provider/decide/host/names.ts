@@ -89,7 +89,7 @@ export function selectPeerAddress(
         const input = inputs.privateAddress === undefined ? "--node-ip" : "privateAddress";
         return {
             ok: false,
-            reason: `${input} ${missing} is not an address of the machine, which has ${formatAddresses(hostAddresses)}`,
+            reason: `${input} ${missing} is not an address of the machine, which has ${hostAddresses.join(", ") || "none"}`,
         };
     }
     if (hostAddresses.includes(normalizeAddress(host.address)))
@@ -103,7 +103,7 @@ export function selectPeerAddress(
     return {
         ok: false,
         reason:
-            `${host.address} is not one of the machine's addresses (${formatAddresses(candidates)}): set privateAddress ` +
+            `${host.address} is not one of the machine's addresses (${candidates.join(", ")}): set privateAddress ` +
             "to the one to use",
     };
 }
@@ -112,8 +112,4 @@ function usableAddresses(addresses: readonly string[]): string[] {
     const usable = addresses.filter((address) => !address.startsWith("fe80:") && !address.startsWith("169.254."));
     const ipv4 = usable.filter((address) => !address.includes(":"));
     return ipv4.length > 0 ? ipv4 : usable;
-}
-
-function formatAddresses(addresses: readonly string[]): string {
-    return addresses.length === 0 ? "none" : addresses.join(", ");
 }

@@ -34,11 +34,9 @@ export function inheritedSharedFlags({
     if (role === "worker") return [];
     const userFlags = parseSharedFlags(installFlags);
     const inheritedFlags = [...parseSharedFlags(helperArgs)].filter(([name]) => !userFlags.has(name));
-    return inheritedFlags.flatMap(([name, values]) => values.map((value) => formatFlag(name, value)));
-}
-
-function formatFlag(name: string, value: string): string {
-    return value === "true" ? name : `${name}=${value}`;
+    return inheritedFlags.flatMap(([name, values]) =>
+        values.map((value) => (value === "true" ? name : `${name}=${value}`)),
+    );
 }
 
 /**

@@ -1,4 +1,4 @@
-import type { NodeObject, NodeTaint } from "../../model/cluster";
+import { type NodeObject, type NodeTaint, isSameTaint } from "../../model/cluster";
 import { isFlagEnabled } from "../../model/flags";
 import type { NodeSettings } from "../../model/host";
 import { minorsBehind } from "../../model/k0s-version";
@@ -104,13 +104,8 @@ function includesTaint(taints: readonly NodeTaint[], taint: NodeTaint): boolean 
     return taints.some((other) => isSameTaint(other, taint));
 }
 
-function isSameTaint(a: NodeTaint, b: NodeTaint): boolean {
-    return taintId(a) === taintId(b) && (a.value ?? "") === (b.value ?? "");
-}
-
-const DEPARTING_TAINT_KEY = "pulumi-mke/departing";
 /** Keeps evicted pods off the other Nodes that the same run drains, if the remaining Nodes have room. */
-export const DEPARTING_TAINT: NodeTaint = { key: DEPARTING_TAINT_KEY, effect: "PreferNoSchedule" };
+export const DEPARTING_TAINT: NodeTaint = { key: "pulumi-mke/departing", effect: "PreferNoSchedule" };
 
 export function hasDepartingTaint({ taints }: Pick<NodeObject, "taints">): boolean {
     return taints.some(({ key }) => key === DEPARTING_TAINT.key);

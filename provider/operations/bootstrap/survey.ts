@@ -1,6 +1,6 @@
 import type { HostView } from "../../adapters/host";
 import { servesTls } from "../../adapters/host/serves-tls";
-import { apiServerOf, externalHostOf } from "../../adapters/k0s/api-address";
+import { externalServerOf } from "../../adapters/k0s/api-address";
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
 import { ConnectionError, reasonOf, TimeoutError } from "../../basics/errors";
@@ -44,12 +44,9 @@ export async function tryProbeHost(host: HostView, inputs: NodeInputs, seconds?:
     }
 }
 
-async function probeExternalAddress(
-    sourceHost: HostView,
-    { k0sConfig, host }: NodeInputs,
-): Promise<string | undefined> {
-    if (externalHostOf(k0sConfig) === undefined) return undefined;
-    const server = apiServerOf(k0sConfig, host);
+async function probeExternalAddress(sourceHost: HostView, { k0sConfig }: NodeInputs): Promise<string | undefined> {
+    const server = externalServerOf(k0sConfig);
+    if (server === undefined) return undefined;
     const isLive = await servesTls(sourceHost, server, Deadline.afterSeconds(HANDSHAKE_SECONDS));
     return isLive ? formatHostPort(server) : undefined;
 }

@@ -1,6 +1,7 @@
 import type { PathPermissions } from "../../adapters/host/host-assets";
 import type { Deadline } from "../../basics/deadline";
 import type { HostFile } from "../../model/inputs";
+import { objectAt } from "../../model/raw-object";
 import type { InstallContext } from "../operation";
 import { getCreatedItems } from "../record-operation";
 import { hostRefusal } from "../refusal";
@@ -70,9 +71,7 @@ function isOwnedByK0sUser(operation: InstallContext, { user, group }: PathPermis
 /** The users that `k0s install` creates, including those in `spec.installConfig.users`. It creates none on a worker. */
 function listK0sUsers({ kind, cluster }: InstallContext): ReadonlySet<string> {
     if (kind === "worker") return new Set();
-    const { spec } = (cluster.config ?? {}) as {
-        spec?: { installConfig?: { users?: Readonly<Record<string, unknown>> } };
-    };
-    const configuredUsers = Object.values(spec?.installConfig?.users ?? {}).filter((name) => typeof name === "string");
+    const users = objectAt(cluster.config, "spec", "installConfig", "users");
+    const configuredUsers = Object.values(users).filter((name) => typeof name === "string");
     return new Set([...K0S_USERS, ...configuredUsers]);
 }

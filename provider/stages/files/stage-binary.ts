@@ -111,7 +111,12 @@ export async function transferBinary(
     fallback: () => Promise<string>,
 ): Promise<string> {
     const { localPath, downloadUrl, ociArtifact, sha256 } = operation.inputs.k0s;
-    if (localPath !== undefined) return uploadLocalBinary(operation, localPath, path, deadline);
+    if (localPath !== undefined) {
+        await withSharedFile(localPath, STAGE, ({ size, content }) =>
+            operation.target.putExecutable(path, content, { size, ...omitUndefined({ sha256 }) }, deadline),
+        );
+        return "from a local file";
+    }
     if (downloadUrl !== undefined) {
         await operation.target.downloadExecutable(
             downloadUrl,
@@ -124,19 +129,6 @@ export async function transferBinary(
     }
     if (ociArtifact !== undefined) return uploadOciBinary(operation, ociArtifact, path, deadline);
     return fallback();
-}
-
-async function uploadLocalBinary(
-    { target, inputs }: BinaryTarget,
-    localPath: string,
-    path: string,
-    deadline: Deadline,
-): Promise<string> {
-    const { sha256 } = inputs.k0s;
-    await withSharedFile(localPath, STAGE, ({ size, content }) =>
-        target.putExecutable(path, content, { size, ...omitUndefined({ sha256 }) }, deadline),
-    );
-    return "from a local file";
 }
 
 /** Streams the binary through this process, so that the registry credentials never reach the host. */

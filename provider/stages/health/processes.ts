@@ -30,7 +30,7 @@ export const waitForProcesses = onlyIf(
         async (controller: Controller, stageDeadline: Deadline) => {
             const deadline = stageDeadline.within(START_TIMEOUT);
             const poll = async (): Promise<PollResult<Outcome>> => {
-                const failing = await probeFailingProcesses(controller);
+                const failing = findFailingProcesses(await reprobe(controller));
                 if (failing.length === 0) return { done: undefined };
                 if (deadline.expired && isHealthWaived(controller))
                     return { done: withWarning(failing.map(describeFailingProcess).join("; ")) };
@@ -47,10 +47,6 @@ export const waitForProcesses = onlyIf(
         },
     ),
 );
-
-async function probeFailingProcesses(controller: Controller): Promise<SupervisedProcess[]> {
-    return findFailingProcesses(await reprobe(controller));
-}
 
 async function failingProcessError(
     { target, inputs, nodeName }: Controller,

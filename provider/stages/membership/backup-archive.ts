@@ -150,10 +150,7 @@ class ChecksumVerifier extends Transform {
 
     override _flush(done: (error: Error | null) => void): void {
         const isIntact = this.hash.digest("hex") === this.archive.sha256;
-        done(isIntact ? null : this.checksumError());
-    }
-
-    private checksumError(): ConnectionError {
-        return new ConnectionError({ stage: STAGE, host: this.host, what: "the archive was damaged in transfer" });
+        const what = "the archive was damaged in transfer";
+        done(isIntact ? null : new ConnectionError({ stage: STAGE, host: this.host, what }));
     }
 }

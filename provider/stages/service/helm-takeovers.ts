@@ -5,7 +5,8 @@ import { readStartupConfig } from "../../cluster/startup-config";
 import { type ChartEdit, type TakeoverPlan, decideTakeoverEnd, planTakeover } from "../../decide/settings/takeovers";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { usesDynamicConfig } from "../../model/flags";
-import { type ChartObject, type ReleaseId, formatRelease, listConfiguredReleases, listsChart } from "../../model/helm";
+import { type ChartObject, type ReleaseId, listConfiguredReleases, listsChart } from "../../model/helm";
+import { qualifiedName } from "../../model/workloads";
 import type { HostOperation } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { commandDeadline } from "../timing";
@@ -32,7 +33,7 @@ async function planTakeovers(operation: HostOperation, edits: readonly ChartEdit
         const history = await helm.history(chart?.isEmpty === false ? chart.release : release);
         const plan = planTakeover(edit, history, chart);
         if (plan.action === "refuse") {
-            const what = `the Helm release ${formatRelease(release)} has the status ${history.at(-1)?.status ?? ""}, so k0s would UNINSTALL it instead of taking it over`;
+            const what = `the Helm release ${qualifiedName(release)} has the status ${history.at(-1)?.status ?? ""}, so k0s would UNINSTALL it instead of taking it over`;
             const advice = `Repair it with \`helm upgrade\` or \`${helmCommand("rollback", release)}\`, or uninstall it if its data may go.`;
             throw settingsRefusal(operation, what, { advice });
         }
@@ -63,14 +64,14 @@ export async function checkTakeovers(operation: HostOperation, edits: readonly C
         if (action !== "protect" || (kind === "spread" && chart !== undefined)) continue;
         operation.log.warn(
             kind === "added" || kind === "spread"
-                ? `chart ${release.name} takes over the existing Helm release ${formatRelease(release)}, and replaces its values. If that fails, the release stays; after it has succeeded, dropping the chart UNINSTALLS the release`
+                ? `chart ${release.name} takes over the existing Helm release ${qualifiedName(release)}, and replaces its values. If that fails, the release stays; after it has succeeded, dropping the chart UNINSTALLS the release`
                 : describeKeptRelease(release),
         );
     }
 }
 
 export function describeKeptRelease(release: ReleaseId): string {
-    return `the Helm release ${formatRelease(release)} stays installed, without k0s managing it; \`${helmCommand("history", release)}\` shows whether k0s has upgraded it`;
+    return `the Helm release ${qualifiedName(release)} stays installed, without k0s managing it; \`${helmCommand("history", release)}\` shows whether k0s has upgraded it`;
 }
 
 /** Runs before any controller gets the edit, so that no rollback, kill or change of leader can come first. */
@@ -128,7 +129,7 @@ export async function settleTakeovers(operation: HostOperation): Promise<void> {
         if (end === "complete" && !isCancelled()) {
             await cluster.kube.helm.unprotect(chart);
             log.warn(
-                `k0s now manages the Helm release ${formatRelease(chart.release)}: dropping its chart, also in a revert, uninstalls it`,
+                `k0s now manages the Helm release ${qualifiedName(chart.release)}: dropping its chart, also in a revert, uninstalls it`,
             );
         }
         if (end === "abandon") await cluster.kube.helm.deleteKeepingRelease(chart);

@@ -2,7 +2,6 @@ import { findMemberByAddress } from "../../model/addresses";
 import { countVoters, describeMemberHealth } from "../../decide/plans/plan-common";
 import { majority } from "../../decide/plans/quorum";
 import type { Deadline, WaitOptions } from "../../basics/deadline";
-import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import { recordStateBeforeKubelet } from "../node/wait-for-kubelet";
 import type { HostOperation } from "../operation";
@@ -57,7 +56,8 @@ async function waitUntilResponding(
                 return { pendingReason: `k0s is not responding: ${status.reason}` };
             }
             if (kind === "worker") return { done: true };
-            const member = await readNodeMember(operation, deadline);
+            const { members } = await readCluster(operation.cluster, {}, deadline);
+            const member = findMemberByAddress(members, operation.peerAddress);
             return member?.health === "healthy" ? { done: true } : { pendingReason: "its etcd member is not healthy" };
         },
     });
@@ -88,8 +88,4 @@ async function requireQuorumDuringRestart(operation: HostOperation, deadline: De
         advice: "Repair the other controllers first.",
         topic: "quorum",
     });
-}
-
-async function readNodeMember(operation: HostOperation, deadline: Deadline): Promise<Member | undefined> {
-    return findMemberByAddress((await readCluster(operation.cluster, {}, deadline)).members, operation.peerAddress);
 }

@@ -37,7 +37,6 @@ describe("the host probe's parser", () => {
         assert.deepEqual(facts.os, {
             id: "ubuntu",
             idLike: ["debian", "other"],
-            versionId: "24.04",
             name: "Ubuntu 24.04 LTS",
         });
         assert.equal(facts.arch, "amd64");

@@ -9,7 +9,7 @@ const WANTED: Preflight = {
     ...{ os: true, minCpus: 2, minMemoryMiB: 1000, minDiskMiB: 5000, cgroupV2: true },
     maxClockSkew: 30,
 };
-const OTHER_OS = { id: "plan9", idLike: [], versionId: "4", name: "Plan 9" };
+const OTHER_OS = { id: "plan9", idLike: [], name: "Plan 9" };
 
 const problems = (host: Partial<HostFacts>, wanted: Partial<Preflight> = {}, role: Role = "worker"): string[] =>
     preflightProblems(blankHost("w1", host), { ...WANTED, ...wanted }, role);

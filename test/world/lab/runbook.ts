@@ -4,15 +4,10 @@
  * affected node), the "helper" (a different, healthy controller) or the "workstation" (which runs Pulumi).
  */
 import assert from "node:assert/strict";
-import {
-    readEtcdFunctions,
-    readResetFunction,
-    readSection,
-    replaceExamples,
-    replacementsForNode,
-} from "../../../cli/runbook";
+import { readSection, replaceExamples, replacementsForNode } from "../../../cli/runbook";
 import { omitUndefined } from "../../../provider/basics/omit-undefined";
 import { shellQuote } from "../../../provider/basics/shell";
+import { readEtcdFunctions, readResetFunction } from "../support/runbook-functions";
 import { c1, c2, c3, type Machine, runOn } from "./machines";
 
 /** A block of commands that takes longer counts as hanging. */
