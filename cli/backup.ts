@@ -28,7 +28,12 @@ export const backup: Command = (program, terminal, recordExit) =>
         recordExit(async ({ file, to: directory, unencrypted, ...flags }) => {
             const passphrase = process.env[PASSPHRASE_ENV_VAR] || undefined;
             const hasExactlyOneChoice = (passphrase === undefined) === unencrypted;
-            if (!hasExactlyOneChoice) throw encryptionChoiceError();
+            if (!hasExactlyOneChoice)
+                throw new InputError({
+                    stage: "backup",
+                    what: `requires either a passphrase in ${PASSPHRASE_ENV_VAR} or --unencrypted, but not both`,
+                    advice: "A backup contains all private keys of the cluster. No host was contacted.",
+                });
             const inputs = parseClusterQueryInputs({
                 ...clusterQueryOf(await loadNodes(file, terminal, flags)),
                 timeout: TIMEOUT_SECONDS,
@@ -38,11 +43,3 @@ export const backup: Command = (program, terminal, recordExit) =>
             return EXIT.success;
         }),
     );
-
-function encryptionChoiceError(): InputError {
-    return new InputError({
-        stage: "backup",
-        what: `requires either a passphrase in ${PASSPHRASE_ENV_VAR} or --unencrypted, but not both`,
-        advice: "A backup contains all private keys of the cluster. No host was contacted.",
-    });
-}

@@ -44,20 +44,17 @@ export const kubeconfig: Command = (program, terminal, recordExit) =>
                 name: "kubeconfig",
                 skipWrites: true,
             });
-            if (text === undefined) throw missingCertificateError(user ?? "");
+            if (text === undefined)
+                throw new InputError({
+                    stage: "kubeconfig",
+                    what: `the cluster has no certificate for ${user ?? ""} with these groups`,
+                    advice: "Issue the certificate with `getKubeconfig` in a Pulumi program. This command is read-only.",
+                });
             if (to === undefined) terminal.stdout.write(text);
             else writeSecretFile(to, text);
             return EXIT.success;
         }),
     );
-
-function missingCertificateError(user: string): InputError {
-    return new InputError({
-        stage: "kubeconfig",
-        what: `the cluster has no certificate for ${user} with these groups`,
-        advice: "Issue the certificate with `getKubeconfig` in a Pulumi program. This command is read-only.",
-    });
-}
 
 /** Replaces the file atomically, so that a concurrent reader never sees partial content. */
 function writeSecretFile(path: string, text: string): void {

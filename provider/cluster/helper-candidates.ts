@@ -89,8 +89,8 @@ export async function findHelperAmong(
     );
     // Only the candidates listed before the helper count as skipped. If such a candidate was usable,
     // `requireSameCluster` passed over it because it is the target under another address.
-    const earlierResults =
-        connection === undefined ? results : results.slice(0, indexOfConnection(results, connection));
+    const helperIndex = results.findIndex((result) => "connection" in result && result.connection === connection);
+    const earlierResults = connection === undefined ? results : results.slice(0, helperIndex);
     for (const result of earlierResults)
         recordSkipped(request, "connection" in result ? toSkippedTargetAlias(result.connection) : result, skipped);
     return connection;
@@ -154,10 +154,6 @@ async function skipOnTimeout(
         void inspection.then((result) => "connection" in result && result.connection.close());
         return { host, reason: timeoutError.message, retryable: true, hasNoCluster: false };
     }
-}
-
-function indexOfConnection(results: readonly CandidateResult[], connection: ClusterConnection): number {
-    return results.findIndex((result) => "connection" in result && result.connection === connection);
 }
 
 /** `skipTargetError` explains why the target counts as `hasNoCluster`. */

@@ -185,3 +185,5 @@ export function memberIdToHex(id: bigint): string {
 export function isSameTaint(a: NodeTaint, b: NodeTaint): boolean {
     return a.key === b.key && a.effect === b.effect && (a.value ?? "") === (b.value ?? "");
 }
+
+export const CORDON_TAINT = { key: "node.kubernetes.io/unschedulable", value: "", effect: "NoSchedule" } as const;

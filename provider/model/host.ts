@@ -364,3 +364,17 @@ export interface Directories {
  * node were removed.
  */
 export type Origin = "adopted" | "joined" | "rebuilt";
+
+/** A host path that k0s.yaml, a flag or a component's configuration file refers to. */
+export interface FileReference {
+    readonly path: string;
+    /** The k0s.yaml field (such as `spec.api.extraArgs.audit-policy-file`), flag or file with the reference. */
+    readonly from: string;
+    /**
+     * `input`: read at startup. `output`: written by the component. `unknown`: not evident from the argument's name.
+     * `kubelet`: read by the kubelets that use `profile`, so a controller need not have the file.
+     */
+    readonly use: "input" | "output" | "unknown" | "kubelet";
+    /** The name of the worker profile that contains the reference. */
+    readonly profile?: string;
+}

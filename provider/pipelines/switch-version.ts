@@ -5,7 +5,7 @@
  */
 import type { Rollback } from "../decide/plans/plan-rollback";
 import type { VersionChange } from "../decide/plans/plan-upgrade";
-import type { NodeInputs } from "../model/inputs";
+import type { Changes } from "../decide/tasks/changes";
 import { isContainerdDropIn } from "../model/upgrade";
 import { relabelSelinux } from "../stages/files/label-selinux";
 import { removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
@@ -20,12 +20,7 @@ import { rollBackBinary, verifyAndStopForRollback } from "../stages/upgrade/roll
 import { runOn, pipeline, step, type Steps } from "./pipeline";
 import { verifyAfterRestart, waitForK0sAfterRestart, waitForNodeAndProcesses } from "./restart";
 
-interface FileChanges {
-    /** True if the `files` input must be written to the host. */
-    readonly files: boolean;
-    /** The inputs of the last successful run. */
-    readonly previous: Pick<NodeInputs, "files">;
-}
+type FileChanges = Pick<Changes, "files" | "previous">;
 
 interface VersionSwitch {
     readonly changes: FileChanges;

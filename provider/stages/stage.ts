@@ -199,7 +199,7 @@ async function runWithLogging<Result extends StageResult>(
     };
     try {
         const result = await withProgressLog(progressLog, name, limit, body);
-        const outcome = result instanceof StageValue ? result.outcome : result;
+        const outcome = outcomeOf(result);
         const { text, logLevel } = typeof outcome === "object" ? outcome : { text: outcome ?? "done", logLevel: level };
         if (logLevel === "warning") {
             log.warn(`${text} after ${elapsed()}`, name);
@@ -213,6 +213,10 @@ async function runWithLogging<Result extends StageResult>(
         log.line(`${name} … failed after ${elapsed()}`, "quiet");
         throw error;
     }
+}
+
+function outcomeOf(result: StageResult): Outcome {
+    return result instanceof StageValue ? result.outcome : result;
 }
 
 /** Runs the stage only if the condition holds. Otherwise it is skipped without a log line. */

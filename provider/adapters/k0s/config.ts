@@ -69,7 +69,10 @@ export function configForJoiner(
 function moveToAddress(helperConfig: RawObject, address: string): RawObject {
     const config = structuredClone(helperConfig);
     stripHostSettings(config, address);
-    return withAddresses(config, address);
+    return deepMerge(
+        { apiVersion: "k0s.k0sproject.io/v1beta1", kind: "ClusterConfig", ...config },
+        { spec: { api: { address }, storage: { type: "etcd", etcd: { peerAddress: address } } } },
+    );
 }
 
 /** Sets aside the names that pulumi-mke has added, so that a `sans` list in `k0sConfig` cannot overwrite them. */
@@ -182,13 +185,6 @@ export function inheritableConfig(fileConfig: unknown, effectiveConfig: unknown)
             },
         },
         fileConfig,
-    );
-}
-
-function withAddresses(config: RawObject, address: string): RawObject {
-    return deepMerge(
-        { apiVersion: "k0s.k0sproject.io/v1beta1", kind: "ClusterConfig", ...config },
-        { spec: { api: { address }, storage: { type: "etcd", etcd: { peerAddress: address } } } },
     );
 }
 

@@ -27,9 +27,20 @@ export interface RegistrySettings {
 /** `content` is the TOML of `file`. */
 export async function parseRegistrySettings(file: string, content: string): Promise<RegistrySettings> {
     const settings = await parseToml(content);
-    return typeof settings === "number"
-        ? { syntaxErrorLine: settings, hasRegistries: false, hostsDirectories: [], files: [] }
-        : extractRegistrySettings(file, settings);
+    if (typeof settings === "number")
+        return { syntaxErrorLine: settings, hasRegistries: false, hostsDirectories: [], files: [] };
+    const allEntries = flattenEntries(settings);
+    const stringsForKeys = (matchesKey: (key: string) => boolean): string[] =>
+        allEntries.flatMap(([key, value]) => (matchesKey(key) ? flattenStrings(value) : []));
+    const hostsDirectories = stringsForKeys((key) => key === "config_path")
+        .flatMap((list) => list.split(":"))
+        .filter((directory) => directory.startsWith("/"));
+    const hasRegistryTable = allEntries.some(([key, value]) => key === "registry" && isObject(value));
+    return {
+        hasRegistries: hasRegistryTable || hostsDirectories.length > 0,
+        hostsDirectories,
+        files: stringsForKeys((key) => FILE_KEYS.has(key)).map((path) => posix.resolve(posix.dirname(file), path)),
+    };
 }
 
 export async function summarizeDropIn(content: string): Promise<DropInSummary> {
@@ -89,21 +100,6 @@ function findLenientSyntax(structure: string): string | undefined {
 
 function lineAt(text: string, index: number): number {
     return text.slice(0, index).split("\n").length;
-}
-
-function extractRegistrySettings(file: string, settings: RawObject): RegistrySettings {
-    const allEntries = flattenEntries(settings);
-    const stringsForKeys = (matchesKey: (key: string) => boolean): string[] =>
-        allEntries.flatMap(([key, value]) => (matchesKey(key) ? flattenStrings(value) : []));
-    const hostsDirectories = stringsForKeys((key) => key === "config_path")
-        .flatMap((list) => list.split(":"))
-        .filter((directory) => directory.startsWith("/"));
-    const hasRegistryTable = allEntries.some(([key, value]) => key === "registry" && isObject(value));
-    return {
-        hasRegistries: hasRegistryTable || hostsDirectories.length > 0,
-        hostsDirectories,
-        files: stringsForKeys((key) => FILE_KEYS.has(key)).map((path) => posix.resolve(posix.dirname(file), path)),
-    };
 }
 
 export function isManagedByK0s(content: string): boolean {

@@ -1,21 +1,8 @@
 import { posix } from "node:path";
+import type { FileReference } from "../../model/host";
 import { asArray, asNonEmptyString, isObject, objectOrEmpty } from "../../model/raw-object";
 import { parseYamlDocuments } from "../yaml-documents";
 import { parseRawArgs } from "../../model/raw-args";
-
-/** A host path that k0s.yaml or a component's configuration file refers to. */
-export interface FileReference {
-    readonly path: string;
-    /** The k0s.yaml field (such as `spec.api.extraArgs.audit-policy-file`) or the file that contains the reference. */
-    readonly from: string;
-    /**
-     * `input`: read at startup. `output`: written by the component. `unknown`: not evident from the argument's name.
-     * `kubelet`: read by the kubelets that use `profile`, so a controller need not have the file.
-     */
-    readonly use: "input" | "output" | "unknown" | "kubelet";
-    /** The name of the worker profile that contains the reference. */
-    readonly profile?: string;
-}
 
 /** Arguments that name a path which the component writes. */
 const OUTPUT_ARG_PATTERN = /(^|-)(log-path|log-file|log-dir|cert-dir|data-dir|wal-dir)$/;

@@ -5,6 +5,7 @@ import {
     tryParseMemberId,
     type NodeObject,
     type NodeTaint,
+    CORDON_TAINT,
 } from "../../model/cluster";
 import { tolerates, type Toleration } from "../../model/system-pods";
 import type { GracePeriod } from "../../model/workloads";
@@ -17,7 +18,6 @@ import type { Parse } from "./requester";
 const JOINED_STATUSES = ["True", "False", "Unknown"] as const;
 
 const LEASE_LABEL = "k0s.k0sproject.io/controller-lease";
-const CORDON_TAINT: NodeTaint = { key: "node.kubernetes.io/unschedulable", effect: "NoSchedule" };
 const MIRROR_ANNOTATION = "kubernetes.io/config.mirror";
 
 export const parseNode: Parse<NodeObject> = (json) => {

@@ -6,6 +6,7 @@ import type { Directories } from "../../model/host";
 import { posix } from "node:path";
 import type { DataFacts, HostFacts, UnitFacts } from "../../model/host";
 import type { Role } from "../../model/inputs";
+import type { ReachableSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
 import { ownershipMarkerOf } from "../state/identity";
 import { k0sUnitOf } from "../state/scenario";
@@ -26,10 +27,7 @@ export function runningDirectories(host: HostFacts): Directories | undefined {
 export function refuseDirectoryMismatch({
     role,
     host,
-}: {
-    readonly role: Role;
-    readonly host: HostFacts;
-}): Refusal | undefined {
+}: Pick<ReachableSituation, "role" | "host">): Refusal | undefined {
     const [mismatch] = reportedDirectories(host)
         .map(({ source, directories }) => ({ source, mismatches: diffDirectories(host.data, role, directories) }))
         .filter(({ mismatches }) => mismatches.length > 0);

@@ -4,21 +4,13 @@
  * file computes the exceptions to that rule.
  */
 import { posix } from "node:path";
-
-/** A path that a node's configuration refers to. */
-export interface PathReference {
-    readonly path: string;
-    /** The name of the setting or flag that contains the path. */
-    readonly from: string;
-    /** Whether the node reads the file ("input") or writes it ("output"). */
-    readonly use: "input" | "output" | "unknown" | "kubelet";
-}
+import type { FileReference } from "../../model/host";
 
 export interface NodeFiles {
     /** The command line of the k0s service. */
     readonly args: readonly string[];
     /** The paths in k0s.yaml. Undefined if that file cannot be read. */
-    readonly references: readonly PathReference[] | undefined;
+    readonly references: readonly FileReference[] | undefined;
     /** Files and directories that pulumi-mke created. */
     readonly created: readonly string[];
     readonly isLastController: boolean;
@@ -38,7 +30,7 @@ export function classifyFiles({ args, references, created, isLastController }: N
     const allReferences = [...(references ?? []), ...referencesInFlags(args)].filter(
         ({ path }) => !/[\n\r]/.test(path),
     );
-    const pathsMatching = (matches: (reference: PathReference) => boolean): string[] =>
+    const pathsMatching = (matches: (reference: FileReference) => boolean): string[] =>
         allReferences.filter(matches).map(({ path }) => path);
     const logs = pathsMatching(({ from }) => /log-(path|file)$/.test(from));
     const inputPaths = pathsMatching(({ use }) => use !== "output");
@@ -58,7 +50,7 @@ export function classifyFiles({ args, references, created, isLastController }: N
 const FLAG_WITH_PATH = /(-[\w-]+)[=\n]["']?(\/[^\n"']*)/g;
 
 /** Finds the flags whose value is an absolute path, including nested flags: `--kubelet-extra-args=--config=/a`. */
-export function referencesInFlags(args: readonly string[]): PathReference[] {
+export function referencesInFlags(args: readonly string[]): FileReference[] {
     const tokenLines = args.flatMap(splitArgument).join("\n");
     return [...tokenLines.matchAll(FLAG_WITH_PATH)].map(([, from = "", path = ""]) => ({
         path: posix.normalize(path),

@@ -1,4 +1,5 @@
 import type { MkeConfigObject, MkeReleaseObject, WorkloadObject } from "../../model/mke";
+import { qualifiedName } from "../../model/workloads";
 
 /** The namespaces of MKE's own workloads. */
 export const MKE_NAMESPACES = ["mke", "k0rdent"] as const;
@@ -66,24 +67,13 @@ function describePendingConfig({ generation, observedGeneration, conditions }: M
 
 /** Uses the same criteria as `kubectl rollout status`. */
 function describePendingWorkload(workload: WorkloadObject): string[] {
-    const {
-        namespace,
-        name,
-        generation,
-        observedGeneration,
-        desiredReplicas,
-        replicas,
-        updatedReplicas,
-        readyReplicas,
-        paused,
-        hasRollingUpdates,
-    } = workload;
-    if (paused || !hasRollingUpdates) return [];
-    if (observedGeneration < generation) return [`${namespace}/${name} has not been reconciled yet`];
+    const { generation, observedGeneration, desiredReplicas, replicas, updatedReplicas, readyReplicas } = workload;
+    if (workload.paused || !workload.hasRollingUpdates) return [];
+    if (observedGeneration < generation) return [`${qualifiedName(workload)} has not been reconciled yet`];
     if (updatedReplicas === desiredReplicas && replicas === desiredReplicas && readyReplicas === desiredReplicas)
         return [];
     return [
-        `${namespace}/${name} has ${updatedReplicas} of ${desiredReplicas} replicas updated, ${readyReplicas} ready, ${replicas} in total`,
+        `${qualifiedName(workload)} has ${updatedReplicas} of ${desiredReplicas} replicas updated, ${readyReplicas} ready, ${replicas} in total`,
     ];
 }
 

@@ -234,10 +234,7 @@ export function ownershipAnnotationsOf(node: NodeObject | undefined): RecordedOw
 }
 
 /** Voters, and those of them proven healthy. */
-export function countVoters({ members }: Pick<ClusterFacts, "members">): {
-    readonly voters: number;
-    readonly healthy: number;
-} {
+export function countVoters({ members }: Pick<ClusterFacts, "members">): Pick<MemberRemoval, "voters" | "healthy"> {
     const voters = members.filter((member) => !member.learner);
     return { voters: voters.length, healthy: voters.filter((member) => member.health === "healthy").length };
 }

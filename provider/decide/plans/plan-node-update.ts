@@ -92,7 +92,9 @@ export function planTurn(situation: TurnSituation): TurnPlan | Refusal {
             ...(isVoluntary ? failureBlockers(situation) : []),
             ...(goesOutOfService ? healthBlockers(situation) : []),
         ],
-        warnings: causesDisruption(sequence, "reboot") ? rebootWarnings(situation) : [],
+        warnings: causesDisruption(sequence, "reboot")
+            ? [...undrainedRebootWarnings(situation), ...controllerRebootWarnings(situation)]
+            : [],
     };
 }
 
@@ -165,10 +167,6 @@ function canMovePods({ cluster: { nodes }, nodeName }: TurnSituation): boolean {
         (!unschedulable || CORDON_ANNOTATION in annotations) &&
         taints.every((taint) => isTolerated(taint) || taintId(taint) === annotations[EVICT_TAINT_ANNOTATION]);
     return nodes.some((node) => node !== currentNode && acceptsPods(node));
-}
-
-function rebootWarnings(situation: TurnSituation): string[] {
-    return [...undrainedRebootWarnings(situation), ...controllerRebootWarnings(situation)];
 }
 
 function undrainedRebootWarnings(situation: TurnSituation): string[] {

@@ -19,7 +19,7 @@ import {
     type ListedHost,
     removeUnreachableCommand,
 } from "../../model/intent";
-import { parseOwner } from "../../model/owner";
+import { areInSameStack } from "../../model/owner";
 import { hostsToNodes, DeclaredNodeIndex } from "../../model/declared-node-index";
 import { hasHeartbeat } from "../state/liveness";
 import { findNodeAndMember } from "../state/dead-nodes";
@@ -116,7 +116,7 @@ function asPredecessor(
         owner: recordedNode.owner || owner,
         lifecycle: recordedNode.lifecycle ?? lifecycle,
     };
-    if (parseOwner(node.owner).stack !== parseOwner(owner).stack) return undefined;
+    if (!areInSameStack(node.owner, owner)) return undefined;
     if (haveCommonAddress(addressesOf(node), removeUnreachableHosts)) return { node, mayRemoveUnreachable: true };
     // The old node belongs to the same Pulumi resource as the joining node.
     if (recordedNode.owner === owner) return { node, mayRemoveUnreachable: context.mayRemoveUnreachable };
@@ -201,15 +201,9 @@ export function selectRemovableNodes(
 export function withPredecessorAdvice(
     refusal: Refusal,
     context: ReplacementContext,
-    {
-        cluster,
-        blocking,
-        attemptedHosts,
-    }: {
-        readonly cluster: ClusterFacts;
-        readonly blocking: readonly Predecessor[];
-        readonly attemptedHosts: readonly string[];
-    },
+    cluster: ClusterFacts,
+    blocking: readonly Predecessor[],
+    attemptedHosts: readonly string[],
 ): Refusal {
     const withAdvice = (extraAdvice: string | undefined): Refusal =>
         extraAdvice === undefined ? refusal : { ...refusal, advice: `${refusal.advice ?? ""} ${extraAdvice}`.trim() };

@@ -17,9 +17,7 @@ export interface MemberRemoval {
     readonly minControllers: number;
 }
 
-export interface MemberAddition {
-    readonly voters: number;
-    readonly healthy: number;
+export interface MemberAddition extends Pick<MemberRemoval, "voters" | "healthy"> {
     readonly learners: number;
     /** Members that were added and never started (they have no name); they may count as voters or learners as well. */
     readonly unstarted: number;
@@ -54,8 +52,6 @@ export const LAST_CONTROLLER_ADVICE =
 export const UNFINISHED_JOIN_ADVICE =
     "Wait until the member becomes a voter. If it never will, remove it from etcd first: remove its " +
     "resource, or see the runbook.";
-
-export { majority };
 
 /** The quorum rule for removing a member (safety.md 8). */
 export function mayRemove(removal: MemberRemoval): QuorumDecision {

@@ -17,10 +17,7 @@ export interface RebuildRemoval {
 }
 
 /** The node's name and address after it has rejoined. */
-export interface RejoinIdentity {
-    readonly nodeName: string;
-    readonly peerAddress: string;
-}
+type RejoinIdentity = Pick<RemovalSituation, "nodeName" | "peerAddress">;
 
 /**
  * Plans the removal of a node that then rejoins under the same lock, possibly on a new machine (safety.md 12). Refuses

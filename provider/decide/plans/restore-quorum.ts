@@ -12,7 +12,7 @@ import { haveCommonAddress } from "../../model/addresses";
 import { describeCustomEtcdDir } from "../host/directories";
 import { isController } from "../state/identity";
 import { isActiveOrActivating, k0sUnitOf } from "../state/scenario";
-import { majority } from "./quorum";
+import { majority } from "../../model/majority";
 import { type Refusal, refuse } from "./refusal";
 import { probedHosts, belongsToBackupCluster, lostControllers, survivingControllers } from "./restore-hosts";
 import type { ReachableNode, RestoreSituation } from "./restore-types";

@@ -22,7 +22,7 @@ import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type Role } from "../../model/inputs";
 import type { DepartingNode } from "../../model/intent";
 import type { DeclaredNode, FailedOperation } from "../../model/manifest";
-import { parseOwner, buildNodeUrn } from "../../model/owner";
+import { parseOwner, buildNodeUrn, areInSameStack } from "../../model/owner";
 import { DESTROY_CLUSTER_ADVICE } from "../../model/refusals";
 import { listUnfinishedUpdates } from "../../model/rollout-turn";
 import { CORDON_ANNOTATION } from "../host/names";
@@ -149,7 +149,8 @@ function isOnMachineOf({ host, machineId, progress }: DeclaredNode, node: Depart
  * node could be what prevents its replacement from joining.
  */
 function refuseErasingHealthyNode(context: NodeDeleteContext, cluster: ClusterFacts): Refusal | undefined {
-    const clusterContext = clusterContextOf(context, cluster);
+    const { node, controllers, declaredNodes } = context;
+    const clusterContext = { cluster, clusterId: node.clusterId, controllers, declared: declaredNodes };
     // With `deleteBeforeReplace`, the successor cannot have joined yet. A queue limits how many such replacements run
     // at once instead (safety.md 32).
     if (context.isDeletedFirst) return refuseAfterFailure(context.failures, clusterContext);
@@ -159,13 +160,6 @@ function refuseErasingHealthyNode(context: NodeDeleteContext, cluster: ClusterFa
         refuseWhileOtherDrained(context, cluster) ??
         refuseIncompleteDestroy(context, cluster)
     );
-}
-
-function clusterContextOf(
-    { node, controllers, declaredNodes }: NodeDeleteContext,
-    cluster: ClusterFacts,
-): ClusterContext {
-    return { cluster, clusterId: node.clusterId, controllers, declared: declaredNodes };
 }
 
 function refuseAfterFailure(failures: readonly FailedOperation[], clusterContext: ClusterContext): Refusal | undefined {
@@ -280,8 +274,8 @@ function refuseDestroyBesideForeignNodes(context: NodeDeleteContext, cluster: Cl
     const deletedMemberIds = new Set(deletedNodes.flatMap(({ memberId }) => memberId ?? []));
     const otherMemberIds = cluster.members.map(({ id }) => memberIdToHex(id)).filter((id) => !deletedMemberIds.has(id));
     if (deletedMemberIds.size < 2 || otherMemberIds.length > 1) return undefined;
-    const stackNodes = [...recordedControllers(cluster, []), ...recordedWorkers(cluster)].filter(
-        ({ owner }) => parseOwner(owner).stack === parseOwner(node.owner).stack,
+    const stackNodes = [...recordedControllers(cluster, []), ...recordedWorkers(cluster)].filter(({ owner }) =>
+        areInSameStack(owner, node.owner),
     );
     if (!otherMemberIds.every((id) => stackNodes.some(({ memberId }) => memberId === id))) return undefined;
     const ownNames = new Set([...stackNodes, ...deletedNodes].map(({ nodeName }) => nodeName));

@@ -43,21 +43,16 @@ export function describeStrandedWorkers(
     );
     return nodesThatCount(cluster, "cut-off")
         .filter((node) => isWorker(node, cluster))
-        .flatMap((node) =>
-            describeApiDependency(node, cluster, { leavingAddresses: nonVirtualAddresses, fixedAddresses }, access),
-        );
+        .flatMap((node) => describeApiDependency(node, cluster, nonVirtualAddresses, fixedAddresses, access));
 }
 
 /** True if the removal of some controller would strand a worker that has joined through this external address. */
 export function isAddressOfOneController(cluster: ClusterFacts, externalAddress: string): boolean {
     const futureWorker = { name: "", annotations: {} };
-    return cluster.members.some(({ peerHosts }) => {
-        const addresses = { leavingAddresses: peerHosts, fixedAddresses: peerHosts };
-        return (
-            describeApiDependency(futureWorker, cluster, addresses, { apiAccess: "external", externalAddress }).length >
-            0
-        );
-    });
+    const access: ApiAccess = { apiAccess: "external", externalAddress };
+    return cluster.members.some(
+        ({ peerHosts }) => describeApiDependency(futureWorker, cluster, peerHosts, peerHosts, access).length > 0,
+    );
 }
 
 /**
@@ -140,10 +135,8 @@ function describeStaleBalancer(name: string, cluster: ClusterFacts, leavingAddre
 function describeApiDependency(
     { name, annotations }: Pick<NodeObject, "name" | "annotations">,
     cluster: ClusterFacts,
-    {
-        leavingAddresses,
-        fixedAddresses,
-    }: { readonly leavingAddresses: readonly string[]; readonly fixedAddresses: readonly string[] },
+    leavingAddresses: readonly string[],
+    fixedAddresses: readonly string[],
     { apiAccess = "controllers", externalAddress }: ApiAccess,
 ): string[] {
     const { helperController, resolvedApiHosts = {}, workerServers = {} } = cluster;

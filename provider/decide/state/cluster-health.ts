@@ -6,7 +6,7 @@
  * each controller.
  */
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../../model/cluster";
-import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
+import { haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/intent";
 import { isNodeOfMember } from "../../model/node-identity";
@@ -148,8 +148,7 @@ function hasKnownController(member: Member, { etcdMembers, controlNodes, nodes }
     if (haveCommonAddress(member.peerHosts, addresses)) return true;
     return etcdMembers.some(({ memberId, peerAddress }) => {
         if (memberId !== undefined) return memberId === member.id;
-        if (peerAddress === undefined) return false;
-        return member.peerHosts.map(normalizeAddress).includes(normalizeAddress(peerAddress));
+        return peerAddress !== undefined && haveCommonAddress(member.peerHosts, [peerAddress]);
     });
 }
 

@@ -15,10 +15,19 @@ export interface DepartedController {
  */
 export function findLeftoverLeases(
     { memberId, etcdMember, names }: DepartedController,
-    cluster: ClusterFacts,
+    { members, etcdMembers, nodes }: ClusterFacts,
 ): string[] {
     const controllerLeases = etcdMember?.lease === undefined ? names.map(controllerLeaseName) : [etcdMember.lease];
-    const leasesInUse = leasesOfOtherMembers(memberId, cluster);
+    const otherMembers = members.filter(({ id }) => id !== memberId);
+    const otherEtcdMembers = etcdMembers.filter((object) => otherMembers.some(({ id }) => id === object.memberId));
+    const otherNodes = nodes.filter(({ addresses }) =>
+        otherMembers.some(({ peerHosts }) => haveCommonAddress(addresses, peerHosts)),
+    );
+    const referencedLeases = otherEtcdMembers.flatMap(({ lease }) => lease ?? []);
+    const leasesInUse = [
+        ...referencedLeases,
+        ...[...otherMembers, ...otherEtcdMembers, ...otherNodes].map(({ name }) => controllerLeaseName(name)),
+    ];
     return [...new Set(controllerLeases)].filter((lease) => !leasesInUse.includes(lease));
 }
 
@@ -34,22 +43,6 @@ export function findHeldElectionLeases<Lease extends { readonly name: string; re
         .filter(({ name, holder }) => controllerLeases.includes(name) && holder !== "")
         .map(({ holder }) => holder);
     return leases.filter(({ name, holder }) => holders.includes(holder) && !controllerLeases.includes(name));
-}
-
-function leasesOfOtherMembers(
-    memberId: bigint | undefined,
-    { members, etcdMembers, nodes }: Pick<ClusterFacts, "members" | "etcdMembers" | "nodes">,
-): string[] {
-    const otherMembers = members.filter(({ id }) => id !== memberId);
-    const otherEtcdMembers = etcdMembers.filter((object) => otherMembers.some(({ id }) => id === object.memberId));
-    const otherNodes = nodes.filter(({ addresses }) =>
-        otherMembers.some(({ peerHosts }) => haveCommonAddress(addresses, peerHosts)),
-    );
-    const referencedLeases = otherEtcdMembers.flatMap(({ lease }) => lease ?? []);
-    return [
-        ...referencedLeases,
-        ...[...otherMembers, ...otherEtcdMembers, ...otherNodes].map(({ name }) => controllerLeaseName(name)),
-    ];
 }
 
 function controllerLeaseName(name: string): string {

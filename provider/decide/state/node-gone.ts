@@ -39,11 +39,8 @@ function isInCluster({ cluster, nodeName, peerAddress, state }: NodePresenceFact
             (memberId !== undefined && memberId === tryParseMemberId(state.memberId)) ||
             (address !== undefined && haveCommonAddress([address], addresses)),
     );
-    const hasNode = cluster.nodes.some(
-        ({ name, addresses: objectAddresses }) => name === nodeName || haveCommonAddress(objectAddresses, addresses),
+    const hasAddress = [...cluster.nodes, ...cluster.controlNodes].some((object) =>
+        haveCommonAddress(object.addresses, addresses),
     );
-    const hasControlNode = cluster.controlNodes.some(({ addresses: objectAddresses }) =>
-        haveCommonAddress(objectAddresses, addresses),
-    );
-    return isMember || hasEtcdMemberObject || hasNode || hasControlNode;
+    return isMember || hasEtcdMemberObject || hasAddress || cluster.nodes.some(({ name }) => name === nodeName);
 }

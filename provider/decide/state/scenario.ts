@@ -45,7 +45,8 @@ export function classifyHostScenario(
     if (k0sUnitOf(host) === undefined && (host.isDaemonLockHeld || host.status.state === "responding")) {
         return refuse("k0s runs, but not as a service", facts.evidence, "unknown-state");
     }
-    return isInstalled(host) ? classifyInstalled(facts) : classifyNotInstalled(facts);
+    if (!isInstalled(host)) return classifyNotInstalled(facts);
+    return isHealthy(host) ? classifyHealthy(facts) : classifyUnhealthy(facts);
 }
 
 /** The host belongs to this cluster, but k0s does not respond, or its Node is NotReady or missing. */
@@ -131,10 +132,6 @@ function classifyNotInstalled({ host, cluster, evidence }: ScenarioFacts): Scena
         case "none":
             return createReport(hasK0sData(host) ? 9 : 1, evidence);
     }
-}
-
-function classifyInstalled(facts: ScenarioFacts): ScenarioReport | Refusal {
-    return isHealthy(facts.host) ? classifyHealthy(facts) : classifyUnhealthy(facts);
 }
 
 function classifyHealthy({ host, cluster, node, evidence }: ScenarioFacts): ScenarioReport | Refusal {

@@ -8,7 +8,7 @@
  * - `start`: enables and starts the stopped service, then does the same as `adopt`.
  * - `restart`: restarts the service so that the Node registers, then does the same as `adopt`.
  */
-export type RepairKind = "adopt" | "wait-ready" | "start" | "restart";
+export type RepairKind = (typeof REPAIR_KINDS)[number];
 
 /**
  * What `update` does about drift (safety.md 12, 13). Besides the repairs above:
@@ -20,13 +20,8 @@ export type RepairKind = "adopt" | "wait-ready" | "start" | "restart";
  */
 export type RepairAction = "nothing" | RepairKind | "finish" | "rebuild" | "fail";
 
-const REPAIR_KINDS: readonly RepairAction[] = [
-    "adopt",
-    "wait-ready",
-    "start",
-    "restart",
-] satisfies readonly RepairKind[];
+const REPAIR_KINDS = ["adopt", "wait-ready", "start", "restart"] as const;
 
 export function isRepairKind(action: RepairAction): action is RepairKind {
-    return REPAIR_KINDS.includes(action);
+    return REPAIR_KINDS.some((kind) => kind === action);
 }

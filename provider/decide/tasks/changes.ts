@@ -96,10 +96,6 @@ function isRestartOnlyOperation(record: OperationRecord | undefined): boolean {
     return record?.kind === RECONFIGURE && record.settings?.length === 0;
 }
 
-function isSettingsChange(record: OperationRecord | undefined): boolean {
-    return record?.kind === RECONFIGURE && !isRestartOnlyOperation(record);
-}
-
 /** True if the changed settings require a restart of k0s. Changed taints, for example, do not. */
 function requiresRestart(inputs: NodeInputs, host: HostFacts, oldSettings: StoredNodeSettings): boolean {
     const args = host.units[nodeKindOf(inputs.role)]?.args.slice(1) ?? [];
@@ -132,7 +128,8 @@ function settingsToReplace(
 ): StoredNodeSettings | undefined {
     const marker = ownershipMarkerOf(host);
     const args = host.units[nodeKindOf(inputs.role)]?.args;
-    const interrupted = isSettingsChange(marker?.operation) ? marker?.operation : undefined;
+    const isSettingsChange = marker?.operation?.kind === RECONFIGURE && !isRestartOnlyOperation(marker.operation);
+    const interrupted = isSettingsChange ? marker.operation : undefined;
     // Both functions name the flags that the service has lost, but `findDriftedFlags` returns nothing while an
     // operation is unfinished. An interrupted change of settings must still restore such flags, so it uses
     // `missingFlags`.

@@ -178,7 +178,7 @@ export function decideWithoutDeadNodes<P extends Plan>(
         const mayBeCausedByDeadNode =
             plan.failsWithoutWaiting !== true && (plan.topic === "quorum" || plan.topic === "name-taken");
         return mayBeCausedByDeadNode
-            ? withPredecessorAdvice(plan, replacement, { cluster, blocking, attemptedHosts })
+            ? withPredecessorAdvice(plan, replacement, cluster, blocking, attemptedHosts)
             : plan;
     }
     if (blockingDeadNodes.length === 0) return plan;

@@ -1,12 +1,10 @@
 /** Predicts the scheduler's PodTopologySpread filter for a pod that leaves its Node. */
-import type { NodeObject } from "../../model/cluster";
+import { type NodeObject, CORDON_TAINT } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
 import { matchesSelector } from "../../model/selector";
 import { tolerates } from "../../model/system-pods";
 import type { SpreadConstraint, WorkloadPod } from "../../model/workloads";
 import { matchesNodeAffinity } from "./volumes";
-
-const CORDON_TAINT = { key: "node.kubernetes.io/unschedulable", value: "", effect: "NoSchedule" } as const;
 
 interface Topology {
     /** The Node that is cordoned, and deleted after the drain. */

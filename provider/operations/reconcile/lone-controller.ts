@@ -1,4 +1,4 @@
-import { type Deadline, waitFor } from "../../basics/deadline";
+import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { reasonOf, RefusedError } from "../../basics/errors";
 import { LoneControllerError } from "../../cluster/no-helper";
@@ -56,7 +56,7 @@ const waitUntilUsable = stage(
     "waiting for k0s",
     ({ timeouts }) => timeouts.api,
     async (_: HostContext, node: ManagedNode, deadline: Deadline) => {
-        const poll = (): Promise<{ done: true } | { pendingReason: string }> =>
+        const poll = (): Promise<PollResult<true>> =>
             withSession(node, () => ({ done: true }) as const).catch((error: unknown) => {
                 if (error instanceof LoneControllerError) return { pendingReason: reasonOf(error) };
                 throw error;

@@ -15,7 +15,7 @@ import {
 } from "../../decide/state/cluster-health";
 import { refuseUnhealthyCluster } from "../../decide/plans/initial-checks";
 import { toRefusedError } from "../../decide/plans/refusal";
-import { type Deadline, waitFor } from "../../basics/deadline";
+import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import { type ClusterFacts, memberIdToHex } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
@@ -23,7 +23,6 @@ import { LOCK_NAMESPACE, LOCK_SELECTOR, ConcurrentChangeWatcher } from "../../lo
 import { NO_LOCK } from "../../lock/no-lock";
 import { formatCount } from "../../basics/text";
 import { findNodeByName } from "../../model/node-lookup";
-import type { Topic } from "../../basics/topics";
 import type { Operation } from "../operation";
 import { stage, withWarning } from "../stage";
 import { exemptDeparting } from "../../decide/state/departing-nodes";
@@ -47,7 +46,7 @@ export const requireStableCluster = stage(
             requireHealthySnapshot(operation, baseExemptions);
             return;
         }
-        const watcher = watchOtherOperations(operation);
+        const watcher = new ConcurrentChangeWatcher(operation.heldLock.lease.holder);
         let isFirstPoll = true;
         await waitFor<true>({
             stage: "checking the cluster",
@@ -69,7 +68,12 @@ export const requireStableCluster = stage(
                     );
                     if (clusterProblems(facts, exemptions).length === 0) return { done: true };
                 }
-                const problems = await findProblems(operation, baseExemptions, watcher, deadline);
+                const { facts, exemptions } = await readWithExemptions(operation, baseExemptions, watcher, deadline);
+                await recordSilencedGroup(operation, facts);
+                // A repair removes or replaces a dead node. Other broken nodes must not block the repair.
+                const allExemptions =
+                    operation.isForDeadNode === true ? exemptForRepair(exemptions, facts) : exemptions;
+                const problems = clusterProblems(facts, allExemptions);
                 const persistentProblems = problems.filter((problem) => !problem.transient);
                 if (persistentProblems.length > 0) throw unhealthyClusterError(operation, persistentProblems);
                 return problems.length === 0 ? { done: true } : toPendingResult(problems);
@@ -110,7 +114,7 @@ export const verifyMembership = stage(
     async (operation: Operation, change: MembershipChange, deadline: Deadline) => {
         const expected = expectedIds(operation.clusterFacts, change);
         const baseExemptions: HealthExemptions = { purpose: "update", nodeNames: [operation.nodeName], memberIds: [] };
-        const watcher = watchOtherOperations(operation);
+        const watcher = new ConcurrentChangeWatcher(operation.heldLock.lease.holder);
         // Problems that already existed when the operation was planned were accepted then, so they are ignored here.
         const existingProblems = new Set(
             clusterProblems(operation.clusterFacts, baseExemptions).map(({ what }) => what),
@@ -171,22 +175,6 @@ function mayReusePlanningFacts({ kind, nodeName, cluster, clusterFacts }: Operat
     return isJoiningWorker && cluster.kube.now() - clusterFacts.now < MAX_FACTS_AGE;
 }
 
-function watchOtherOperations({ heldLock }: Operation): ConcurrentChangeWatcher {
-    return new ConcurrentChangeWatcher(heldLock.lease.holder);
-}
-
-async function findProblems(
-    operation: Operation,
-    baseExemptions: HealthExemptions,
-    watcher: ConcurrentChangeWatcher,
-    deadline: Deadline,
-): Promise<readonly Problem[]> {
-    const { facts, exemptions } = await readWithExemptions(operation, baseExemptions, watcher, deadline);
-    await recordSilencedGroup(operation, facts);
-    // A repair removes or replaces a dead node. Other broken nodes must not block the repair.
-    return clusterProblems(facts, operation.isForDeadNode === true ? exemptForRepair(exemptions, facts) : exemptions);
-}
-
 /** Keeps a retry from accepting the loss of the group. A cloud controller may delete these Nodes at any time. */
 async function recordSilencedGroup({ cluster }: Operation, facts: ClusterFacts): Promise<void> {
     for (const { name } of findNewlySilenced(facts))
@@ -244,10 +232,7 @@ function unhealthyClusterError({ cluster, wasAlreadyChanged }: Operation, proble
     });
 }
 
-function toPendingResult(problems: readonly Problem[]): {
-    readonly pendingReason: string;
-    readonly topic: Topic | undefined;
-} {
+function toPendingResult(problems: readonly Problem[]): PollResult<never> {
     return { pendingReason: describeProblems(problems), topic: firstRunbookTopic(problems) };
 }
 

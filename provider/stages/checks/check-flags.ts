@@ -1,10 +1,12 @@
 import type { Host } from "../../adapters/host";
 import { redactUserValues } from "../../adapters/k0s/redact-values";
 import type { Deadline } from "../../basics/deadline";
+import { helperBinary } from "../files/stage-binary";
 import type { HostOperation } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
 import { hostRefusal } from "../refusal";
+import { joinVersionOf } from "./preflight";
 
 const STAGE = "checking the flags";
 
@@ -35,17 +37,11 @@ export const checkFlags = onlyIf(
  * Finds a k0s binary of the version that the joining node will run, on that node's host or on the helper (the existing
  * controller through which the cluster is accessed).
  */
-export function findJoinBinary({
-    inputs,
-    target,
-    hostFacts,
-    cluster,
-    prefetchedBinaryPath,
-}: HostOperation): InstalledBinary | undefined {
-    const { helperController, helperControllerFacts } = cluster;
-    const { version = helperControllerFacts.k0sVersion } = inputs.k0s;
+export function findJoinBinary(operation: HostOperation): InstalledBinary | undefined {
+    const { target, hostFacts, prefetchedBinaryPath } = operation;
+    const version = joinVersionOf(operation);
     if (hostFacts.binary?.version === version) return { host: target, path: hostFacts.binary.path };
-    if (helperControllerFacts.k0sVersion === version)
-        return { host: helperController, path: helperControllerFacts.k0sPath };
+    const onHelper = helperBinary(operation);
+    if (onHelper.version === version) return onHelper;
     return prefetchedBinaryPath === undefined ? undefined : { host: target, path: prefetchedBinaryPath };
 }

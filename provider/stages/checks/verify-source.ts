@@ -39,7 +39,8 @@ function lacksBinary(operation: HostOperation): boolean {
  * existing controller.
  */
 export function usesUntestedSource(operation: HostOperation): boolean {
-    return operation.prefetchedBinaryPath === undefined && lacksBinary(operation) && !canCopyFromHelper(operation);
+    const canCopyFromHelper = !hasExplicitSource(operation.inputs) && isHelperCompatible(operation);
+    return operation.prefetchedBinaryPath === undefined && lacksBinary(operation) && !canCopyFromHelper;
 }
 
 /**
@@ -64,10 +65,6 @@ export const testBinaryTransfer = stage(
         return desiredVersion;
     },
 );
-
-function canCopyFromHelper(operation: HostOperation): boolean {
-    return !hasExplicitSource(operation.inputs) && isHelperCompatible(operation);
-}
 
 /**
  * Verifies that `k0s.ociArtifact` exists and has a binary for the host (MKE 4 "Add nodes", "Registry verification").

@@ -2,7 +2,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { apiAccessOf } from "../../adapters/k0s/api-address";
 import type { Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
-import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import {
     cgroupV1Problems,
     exceedsSupportedSkew,
@@ -17,16 +16,15 @@ import { minorsBehind } from "../../model/k0s-version";
 import { DEFAULT_WORKER_PROFILE, type WorkerConfig, workerConfigName } from "../../model/worker-config";
 import { readMkeDefaults } from "../mke/node-defaults";
 import { type HostOperation, runsWorkloads } from "../operation";
+import { hostRefusal } from "../refusal";
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
+import { joinVersionOf } from "./preflight";
 
 const STAGE = "checking the worker profile";
 
 /** k0s publishes a new profile shortly after the controllers have restarted with it. */
 const PUBLISH_TIMEOUT_MS = 10_000;
-
-const joinVersionOf = ({ inputs, clusterFacts }: HostOperation): string =>
-    inputs.k0s.version ?? clusterFacts.helperController.k0sVersion;
 
 const isOlderThanControllers = (operation: HostOperation): boolean =>
     minorsBehind(joinVersionOf(operation), operation.clusterFacts.helperController.k0sVersion) > 0;
@@ -45,12 +43,9 @@ function needsProfileCheck(operation: HostOperation): boolean {
 export const checkWorkerProfile = onlyIf(
     needsProfileCheck,
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
-        const { inputs, log, clusterFacts } = operation;
+        const { log, clusterFacts } = operation;
         const problems = await findProfileProblems(operation, deadline);
-        if (problems.length > 0) {
-            const advice = nothingChangedNote(operation.wasAlreadyChanged);
-            throw new RefusedError({ stage: STAGE, host: inputs.host, what: problems.join("; "), advice });
-        }
+        if (problems.length > 0) throw hostRefusal(operation, { stage: STAGE, what: problems.join("; ") });
         const version = joinVersionOf(operation);
         const controllerVersion = clusterFacts.helperController.k0sVersion;
         if (!exceedsSupportedSkew(version, controllerVersion)) return;

@@ -4,18 +4,13 @@
  */
 import type { Host } from "../../adapters/host";
 import { configPathOf } from "../../adapters/k0s/paths";
-import {
-    controllerReferencesIn,
-    type FileReference,
-    isCreatedByK0s,
-    referencesIn,
-} from "../../adapters/k0s/file-references";
+import { controllerReferencesIn, isCreatedByK0s, referencesIn } from "../../adapters/k0s/file-references";
 import { tryParseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Deadline } from "../../basics/deadline";
 import { referencesInFlags } from "../../decide/host/reset-files";
 import { workerProfileOf } from "../../decide/host/worker-config";
 import { k0sUnitOf } from "../../decide/state/scenario";
-import type { HostFacts } from "../../model/host";
+import type { HostFacts, FileReference } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { type HostOperation, type InstallContext, runsWorkloads } from "../operation";
 import type { PlannedContent } from "../service/file-content";

@@ -27,17 +27,20 @@ export const checkInheritedDropIns = onlyIf(
     stage(STAGE, CHECK_SECONDS, async (operation: HostOperation, join: Join, deadline: Deadline) => {
         const { target, cluster, inputs } = operation;
         const k0s = { version: join.version, flags: inputs.installFlags };
+        const topic = join.isUpgrade ? "upgrade-refused" : "configuration-files";
+        const refusalError = (what: string, fix: string): RefusedError => {
+            const advice = [nothingChangedNote(operation.wasAlreadyChanged), fix];
+            return new RefusedError({ stage: STAGE, host: target.address, what, advice, topic });
+        };
         const onHost = await findHostDropInProblems(target, listOnHost(operation, join), k0s, deadline);
         const copies = await readCopiedDropIns(operation, listOnHelper(operation), deadline);
         const isOverwritten = (path: string): boolean => copies.has(path) && isManagedFile(operation, path);
         const own = onHost.find(({ path, isCertain }) => isCertain && !isOverwritten(path));
-        if (own !== undefined) throw refusalError(operation, join, own.what, "Convert or remove the file on the host.");
+        if (own !== undefined) throw refusalError(own.what, "Convert or remove the file on the host.");
         const readCopy = (path: string): Promise<string> => Promise.resolve(copies.get(path) ?? "");
         const copied = (await findDropInProblems([...copies.keys()], readCopy, k0s)).find(({ isCertain }) => isCertain);
         if (copied !== undefined) {
             throw refusalError(
-                operation,
-                join,
                 `the join would copy a drop-in from ${cluster.helperController.address}: ${copied.what}`,
                 "Add the converted file to `files` under the same path.",
             );
@@ -81,19 +84,4 @@ function listOnHelper(operation: HostOperation): string[] {
     // Both lists date from the probe, so a managed file that the join has deleted since does not count as the host's.
     const ownPaths = unmanagedDropInsOf(hostFacts);
     return dropIns.filter((path) => !(path in inputs.files) && !ownPaths.includes(path));
-}
-
-function refusalError(
-    { target, wasAlreadyChanged }: HostOperation,
-    { isUpgrade }: Join,
-    what: string,
-    fix: string,
-): RefusedError {
-    return new RefusedError({
-        stage: STAGE,
-        host: target.address,
-        what,
-        advice: [nothingChangedNote(wasAlreadyChanged), fix],
-        topic: isUpgrade ? "upgrade-refused" : "configuration-files",
-    });
 }

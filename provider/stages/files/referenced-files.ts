@@ -1,13 +1,9 @@
 import { text } from "node:stream/consumers";
 import type { Host } from "../../adapters/host";
-import {
-    type FileReference,
-    findNestedFileReferences,
-    isCreatedByK0s,
-    controllerReferencesIn,
-} from "../../adapters/k0s/file-references";
+import { findNestedFileReferences, isCreatedByK0s, controllerReferencesIn } from "../../adapters/k0s/file-references";
 import { withSharedFile } from "../../adapters/local/shared-file";
 import type { Deadline } from "../../basics/deadline";
+import type { FileReference } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 
 /** Like `findFileReferences`, but returns only the sorted paths. */

@@ -10,16 +10,12 @@
  */
 import type { FileFacts, PathPermissions } from "../../adapters/host/host-assets";
 import { configForJoiner } from "../../adapters/k0s/config";
-import {
-    type FileReference,
-    findNestedFileReferences,
-    isCreatedByK0s,
-    controllerReferencesIn,
-} from "../../adapters/k0s/file-references";
+import { findNestedFileReferences, isCreatedByK0s, controllerReferencesIn } from "../../adapters/k0s/file-references";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Topic } from "../../basics/topics";
 import type { Deadline } from "../../basics/deadline";
 import { formatCount } from "../../basics/text";
+import type { FileReference } from "../../model/host";
 import { refuseEtcdLeftovers, refuseLostConfiguration, logConfigurationNotes } from "./configuration-notes";
 import { type HostOperation, type InstallContext, declarerOf } from "../operation";
 import {

@@ -112,7 +112,7 @@ async function planFiles(
  * files.
  */
 export const removeEtcdMaintenance = onlyIf(
-    hasInstalledUnits,
+    (machine: HostContext) => (getCreatedItems(machine)?.units ?? []).length > 0,
     stage(
         "removing etcd maintenance",
         ({ timeouts }) => timeouts.stop,
@@ -141,10 +141,6 @@ export const removeEtcdMaintenance = onlyIf(
         },
     ),
 );
-
-function hasInstalledUnits(machine: HostContext): boolean {
-    return (getCreatedItems(machine)?.units ?? []).length > 0;
-}
 
 /** The helper's files that the units load with `LoadCredential=ID:PATH`. A directory stands for the files in it. */
 async function listCredentialFiles(

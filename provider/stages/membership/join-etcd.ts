@@ -42,34 +42,22 @@ async function checkVoter(
     existingMemberIds: readonly bigint[],
     deadline: Deadline,
 ): Promise<PollResult<bigint>> {
-    const members = await readMembers(operation.cluster);
-    const member = members.find((candidate) => isNewMember(operation, existingMemberIds, candidate));
+    const membersAtAddress = (await readMembers(operation.cluster)).filter(({ peerUrls }) =>
+        peerUrls.some((url) => normalizeAddress(hostOf(url)) === operation.peerAddress),
+    );
+    const member = membersAtAddress.find(({ id }) => !existingMemberIds.includes(id));
     if (member !== undefined) {
         operation.progress.memberId = member.id;
         // etcd lists a member without a name until that member has started.
         const hasStarted = member.name !== "";
         if (hasStarted && !member.learner) return { done: member.id };
     }
-    const isAddressTaken = members.some(
-        ({ id, peerUrls }) => existingMemberIds.includes(id) && hasNodePeerAddress(operation, peerUrls),
-    );
+    const isAddressTaken = membersAtAddress.some(({ id }) => existingMemberIds.includes(id));
     await failIfCrashLooping(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
     // Check the journal only if an older member has the address now, because the logged error may be from an earlier
     // attempt.
     if (isAddressTaken) await failIfAddressTaken(operation, deadline);
     return { pendingReason: describeJoinProgress(member) };
-}
-
-function isNewMember(
-    operation: HostOperation,
-    existingMemberIds: readonly bigint[],
-    { id, peerUrls }: ListedEtcdMember,
-): boolean {
-    return !existingMemberIds.includes(id) && hasNodePeerAddress(operation, peerUrls);
-}
-
-function hasNodePeerAddress({ peerAddress }: HostOperation, peerUrls: readonly string[]): boolean {
-    return peerUrls.some((url) => normalizeAddress(hostOf(url)) === peerAddress);
 }
 
 function describeJoinProgress(member: ListedEtcdMember | undefined): string {

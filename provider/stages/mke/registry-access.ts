@@ -25,14 +25,15 @@ export async function openRegistry(
 ): Promise<ArtifactSource> {
     const { registry: registryInputs, host } = operation.inputs;
     const reference = parseReference(artifact);
-    const inputCredentials = toCredentials(registryInputs.username, registryInputs.password);
+    const { username, password } = registryInputs;
+    const inputCredentials = username === undefined || password === undefined ? undefined : { username, password };
     const needsCredentials = inputCredentials === undefined;
     const needsCa = registryInputs.caCertificate === undefined;
     const mkeAccess =
         needsCredentials || needsCa
             ? await readMkeRegistryAccess(operation, reference.registry, needsCredentials)
             : undefined;
-    if (registryInputs.username !== undefined && registryInputs.password === undefined) {
+    if (username !== undefined && password === undefined) {
         throw new InputError({ stage, host, what: "registry.username is given without registry.password" });
     }
     const access = {
@@ -40,10 +41,6 @@ export async function openRegistry(
         ca: registryInputs.caCertificate ?? mkeAccess?.ca,
     };
     return { registry: new Registry(reference.registry, access, stage), reference };
-}
-
-function toCredentials(username: string | undefined, password: string | undefined): RegistryCredentials | undefined {
-    return username === undefined || password === undefined ? undefined : { username, password };
 }
 
 async function readMkeRegistryAccess(

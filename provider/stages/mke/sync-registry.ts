@@ -7,6 +7,7 @@ import {
 } from "../../adapters/k0s/containerd-config";
 import type { Deadline } from "../../basics/deadline";
 import { formatCount } from "../../basics/text";
+import { isContainerdDropIn } from "../../model/upgrade";
 import type { HostOperation } from "../operation";
 import {
     type FileOnBothHosts,
@@ -63,8 +64,8 @@ export const syncRegistry = stage(STAGE, COMMAND_SECONDS, async (operation: Host
 
 async function findRegistryFiles(operation: HostOperation, deadline: Deadline): Promise<RegistryFiles> {
     const { helperController } = operation.cluster;
-    const dropInPaths = (await helperController.assets.listFiles(CONTAINERD_DROP_IN_DIR, deadline)).filter((path) =>
-        isDropIn(path),
+    const dropInPaths = (await helperController.assets.listFiles(CONTAINERD_DROP_IN_DIR, deadline)).filter(
+        isContainerdDropIn,
     );
     const configFiles = await Promise.all(
         [...dropInPaths, CONTAINERD_CONFIG].map(async (path) => ({
@@ -103,10 +104,6 @@ function logInvalidToml(
         `  ${path} of ${cluster.helperController.address} is not TOML (line ${syntaxErrorLine}): ${consequence}`,
         "quiet",
     );
-}
-
-function isDropIn(path: string): boolean {
-    return path.endsWith(".toml") && !path.slice(CONTAINERD_DROP_IN_DIR.length + 1).includes("/");
 }
 
 /**

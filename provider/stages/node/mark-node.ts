@@ -67,8 +67,9 @@ export const markAdopted = stage(
  */
 async function applyNodeMetadata(operation: HostOperation, deadline: Deadline, knownServer?: string): Promise<void> {
     if (!runsWorkloads(operation)) return;
+    // The API server this node's kubelet uses, from the host itself: `https://10.0.0.1:6443`.
     const apiServer =
-        operation.kind === "worker" ? (knownServer ?? (await readApiServer(operation, deadline))) : undefined;
+        operation.kind === "worker" ? (knownServer ?? (await reprobe(operation, deadline)).apiServer) : undefined;
     await applyLabels(operation, joinRecordOf(operation.hostFacts)?.labels ?? {});
     await applyTaints(operation, { previous: [], shouldSetAll: false });
     await operation.cluster.kube.annotateNode(operation.nodeName, {
@@ -79,11 +80,6 @@ async function applyNodeMetadata(operation: HostOperation, deadline: Deadline, k
         [MACHINE_ANNOTATION]: operation.hostFacts.machineId,
         ...omitUndefined({ [API_SERVER_ANNOTATION]: apiServer }),
     });
-}
-
-/** The API server this node's kubelet uses, from the host itself: `https://10.0.0.1:6443`. */
-async function readApiServer({ target, inputs }: HostOperation, deadline: Deadline): Promise<string | undefined> {
-    return (await reprobe({ target, inputs }, deadline)).apiServer;
 }
 
 export const reconcileLabels = loggedStage("reconciling labels", COMMAND_SECONDS, applyLabels, { retriesApi: true });

@@ -7,7 +7,7 @@ import { PENDING_SETTINGS_ANNOTATION, cutsOffWorkers, listPendingSettings } from
 import { isWorker } from "../../decide/state/other-nodes";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
-import { parseOwner } from "../../model/owner";
+import { areInSameStack } from "../../model/owner";
 import type { HostOperation } from "../operation";
 import { stage } from "../stage";
 import { optionsOf } from "../../model/defaults";
@@ -23,8 +23,7 @@ export const markPendingSettings = stage(
         for (const node of managed) await addPendingSettings(operation, node, names);
         const unmanaged = nodes.filter((node) => !managed.includes(node));
         const ofOtherStacks = managed.filter(
-            ({ annotations }) =>
-                parseOwner(annotations[OWNER_ANNOTATION] ?? "").stack !== parseOwner(inputs.owner).stack,
+            ({ annotations }) => !areInSameStack(annotations[OWNER_ANNOTATION] ?? "", inputs.owner),
         );
         const warn = (affected: readonly NodeObject[], advice: string): void => {
             if (affected.length > 0)

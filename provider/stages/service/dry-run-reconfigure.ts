@@ -20,7 +20,8 @@ export const compareSettings = stage(
     async (operation: HostOperation, previousSettings: StoredNodeSettings, deadline: Deadline) => {
         const plan = await planReconfigure(operation, previousSettings, deadline);
         if (plan === undefined) return stageValue(plan, nothingToDo("nothing to change"));
-        if (plan.restart) requireSameNodeName(operation);
+        const refusal = plan.restart ? refuseRestartIfRenamed(operation.hostFacts, operation.nodeName) : undefined;
+        if (refusal !== undefined) throw hostRefusal(operation, { ...refusal, stage: STAGE });
         return stageValue(plan, plan.restart ? "k0s will be restarted" : "no restart is needed");
     },
 );
@@ -32,10 +33,3 @@ export const dryRunReconfigure = action(async (operation: HostOperation, previou
     if (plan !== undefined) await validateReconfigure(operation, plan, commandDeadline());
     return plan;
 }, compareSettings.titles);
-
-function requireSameNodeName(operation: HostOperation): void {
-    const refusal = refuseRestartIfRenamed(operation.hostFacts, operation.nodeName);
-    if (refusal === undefined) return;
-    const { what, topic, advice = "" } = refusal;
-    throw hostRefusal(operation, { stage: STAGE, what, topic, advice });
-}

@@ -32,7 +32,10 @@ const BLANK_TOKEN = "# used by pulumi-mke; the token was invalidated\n";
  * and the invalidation fail, the join's error is thrown.
  */
 export async function withJoinToken(operation: HostOperation, join: () => Promise<unknown>): Promise<void> {
-    const { token, id: tokenId } = await createJoinToken(operation, commandDeadline());
+    const { k0sPath, dataDir } = operation.cluster.helperControllerFacts;
+    const request = { k0sPath, dataDir, role: operation.kind, expirySeconds: TOKEN_LIFETIME_SECONDS };
+    // An existing controller creates the token. It is only ever written to a file, never to a command line or a log.
+    const { token, id: tokenId } = await operation.cluster.helperController.createJoinToken(request, commandDeadline());
     try {
         await operation.target.writeFile(TOKEN_PATH, token, TOKEN_MODE, commandDeadline());
         await join();
@@ -71,19 +74,6 @@ async function revokeTokenWithRetries(operation: HostOperation, tokenId: string,
 }
 
 /**
- * Creates the token on an existing controller. The token is only ever written to a file, never to a command line or a
- * log.
- */
-function createJoinToken(
-    { cluster, kind }: HostOperation,
-    deadline: Deadline,
-): Promise<{ readonly token: string; readonly id: string }> {
-    const { k0sPath, dataDir } = cluster.helperControllerFacts;
-    const request = { k0sPath, dataDir, role: kind, expirySeconds: TOKEN_LIFETIME_SECONDS };
-    return cluster.helperController.createJoinToken(request, deadline);
-}
-
-/**
  * Runs `k0s install` with the node's flags, the flags that all controllers share, and the flags that etcd needs on this
  * architecture. Also sets the cloud provider's flags, because adding them later would require a reconfiguration.
  */
@@ -93,6 +83,7 @@ export const installService = stage(
     async (operation: HostOperation, deadline: Deadline) => {
         const { peerAddress, hostFacts } = operation;
         const inputs = withMkeDefaults(await pinCheckedNodeName(operation), await readMkeDefaults(operation));
+        const mkeConfig = operation.clusterFacts.mke ? await operation.cluster.kube.mke.config() : undefined;
         const facts = {
             helperArgs: operation.cluster.helperControllerFacts.args ?? [],
             role: inputs.role,
@@ -100,7 +91,7 @@ export const installService = stage(
         };
         const flags = [
             ...inheritedSharedFlags(facts),
-            ...cloudProviderFlags({ ...facts, isEnabledInMke: await hasCloudProvider(operation) }),
+            ...cloudProviderFlags({ ...facts, isEnabledInMke: mkeConfig?.cloudProvider === true }),
             ...etcdArchitectureFlags(inputs.role, hostFacts.arch, inputs.installFlags),
         ];
         // The join guard is a systemd drop-in that keeps a controller from starting a second cluster. Write it first,
@@ -137,10 +128,6 @@ export async function writeJoinGuard(
 
 export function writeBlankToken({ target }: HostContext, deadline: Deadline): Promise<void> {
     return target.writeFile(TOKEN_PATH, BLANK_TOKEN, TOKEN_MODE, deadline);
-}
-
-async function hasCloudProvider({ clusterFacts, cluster }: HostOperation): Promise<boolean> {
-    return clusterFacts.mke && (await cluster.kube.mke.config())?.cloudProvider === true;
 }
 
 type LockedHost = HostContext & Pick<InstallContext, "heldLock">;

@@ -284,15 +284,8 @@ async function planUnitChange(
         throw settingsRefusal(operation, `${path} does not contain the command that k0s${kind} is started with`);
     }
     const { args: newArgs, needsRestart, retainedFlags } = mergeUnitArgs(args, settingsHistory, desiredSettings);
-    if (newArgs === args)
-        return {
-            change: undefined,
-            rollbackFiles: [],
-            needsRestart: false,
-            currentArgs: args,
-            args,
-            kept: retainedFlags,
-        };
+    const plan = { currentArgs: args, args: newArgs, kept: retainedFlags };
+    if (newArgs === args) return { ...plan, change: undefined, rollbackFiles: [], needsRestart: false };
     // systemd would expand `$` as a variable, so k0s would run with a value that was never validated.
     if (init === "systemd" && newArgs.some((arg) => arg.includes("$") && !args.includes(arg))) {
         throw settingsRefusal(operation, "a flag with `$` cannot be written into a unit");
@@ -302,14 +295,7 @@ async function planUnitChange(
     if (normalizeFlags(reparsedArgs).join("\n") !== normalizeFlags(newArgs).join("\n")) {
         throw settingsRefusal(operation, `a flag cannot be written into ${path}`);
     }
-    return {
-        change: { path, content: newContent },
-        rollbackFiles: [{ path, content }],
-        needsRestart,
-        currentArgs: args,
-        args: newArgs,
-        kept: retainedFlags,
-    };
+    return { ...plan, change: { path, content: newContent }, rollbackFiles: [{ path, content }], needsRestart };
 }
 
 /** True if all flags have the form `--name=value`, as `k0s install` writes them. Other forms could be misparsed. */

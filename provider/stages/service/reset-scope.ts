@@ -6,7 +6,7 @@
 import type { DirsToEmpty } from "../../adapters/host";
 import type { ResetReport } from "../../adapters/host/reset-report";
 import { configPathOf } from "../../adapters/k0s/paths";
-import { type FileReference, controllerReferencesIn } from "../../adapters/k0s/file-references";
+import { controllerReferencesIn } from "../../adapters/k0s/file-references";
 import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
@@ -18,6 +18,7 @@ import { ownershipMarkerOf } from "../../decide/state/identity";
 import { k0sUnitOf } from "../../decide/state/scenario";
 import { lastFlagValue } from "../../model/flags";
 import { PRESERVE_DIRECTORY } from "../../model/directory-entries";
+import type { FileReference } from "../../model/host";
 import { findFileReferences } from "../files/referenced-files";
 import type { HostContext } from "../operation";
 import { getCreatedItems } from "../record-operation";

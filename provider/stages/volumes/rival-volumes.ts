@@ -4,14 +4,13 @@
  */
 import { RefusedError } from "../../basics/errors";
 import { describeRival, findRivals, isSpareOffer } from "../../decide/workloads/move-targets";
-import type { MoveSide, PlannedMove } from "../../model/volume-moves";
+import type { MoveSide } from "../../model/volume-moves";
 import type { PersistentVolume } from "../../model/workloads";
 import type { Operation } from "../operation";
+import type { Move } from "./move-records";
 
 export const RIVAL_ADVICE =
     "If a static provisioner offers the target's disk, keep the provisioner off that Node until the move is done, and delete that PersistentVolume if it is Available.";
-
-type Move = Omit<PlannedMove, "claims">;
 
 export async function readRivals(
     { cluster: { kube } }: Operation,

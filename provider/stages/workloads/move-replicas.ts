@@ -55,7 +55,11 @@ async function evictAndAwaitReplicas(
         (pod) => selects(pod) && treatmentOf(inputs.drain, pod).pods !== "wait",
     );
     const reader = new WorkloadReader(cluster.kube.workloads);
-    const move = planMove(operation, drainRecord, drainSlot, evictablePods);
+    const evictableUids = new Set(evictablePods.map(({ uid }) => uid));
+    const mayFailOperation = stops(policyOf(operation), { kind: "starting" });
+    const waitsForUnschedulable = mayFailOperation && handover !== undefined && handover.kind !== "delete-first";
+    const drainContext = { ...drainRecord, nodes: operation.clusterFacts.nodes, waitsForUnschedulable };
+    const move: ReplicaMove = { operation, drainSlot, evictablePods, evictableUids, mayFailOperation, drainContext };
     let workloadsAtRisk = drainRecord.workloads;
     const poll = async (): Promise<PodPollResult<Outcome>> => {
         const movingWorkloads: ObservedWorkload[] = [];
@@ -69,20 +73,6 @@ async function evictAndAwaitReplicas(
     // Ctrl-C normally cannot abort a wait once the node has been changed. `isReversible` allows that during the
     // removal of a healthy node (`isServing`), because the caller then undoes the removal.
     return waitForDrainedPods(operation, { stage: STAGE, deadline, isReversible: handover?.isServing === true }, poll);
-}
-
-function planMove(
-    operation: Operation,
-    drainRecord: DrainRecord,
-    drainSlot: DrainConditions["drainSlot"],
-    evictablePods: readonly PodObject[],
-): ReplicaMove {
-    const { handover, clusterFacts } = operation;
-    const evictableUids = new Set(evictablePods.map(({ uid }) => uid));
-    const mayFailOperation = stops(policyOf(operation), { kind: "starting" });
-    const waitsForUnschedulable = mayFailOperation && handover !== undefined && handover.kind !== "delete-first";
-    const drainContext = { ...drainRecord, nodes: clusterFacts.nodes, waitsForUnschedulable };
-    return { operation, drainSlot, evictablePods, evictableUids, mayFailOperation, drainContext };
 }
 
 /**

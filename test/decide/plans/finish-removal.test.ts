@@ -20,6 +20,12 @@ describe("the member that an interrupted removal has already removed", () => {
         );
     });
 
+    it("is identified if the record spells the address differently", () => {
+        const respelled = { ...left, target: "FD00:0::3" };
+        const found = findAlreadyRemovedMember(respelled, { owner, host: "fd00::3" }, { member: undefined });
+        assert.equal(found, memberId("c3"));
+    });
+
     it("is undefined if it is still a member, or if the record has another machine, owner or kind", () => {
         assert.equal(finished(left, { member: member("c3") }), undefined);
         assert.equal(finished({ ...left, target: address("c2") }), undefined);

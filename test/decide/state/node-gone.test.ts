@@ -33,6 +33,7 @@ describe("a node", () => {
     const traces: Readonly<Record<string, Partial<HostFacts>>> = {
         "a controller's unit": { units: { controller: unit([]), worker: undefined } },
         "a worker's unit": { units: { controller: undefined, worker: unit([]) } },
+        "a running k0s": { isDaemonLockHeld: true },
         certificates: { data: { ...NO_DATA, pki: true } },
         "an etcd member's data": { data: { ...NO_DATA, etcdMember: true } },
         "a kubelet's configuration": { data: { ...NO_DATA, kubeletConf: true } },

@@ -8,7 +8,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "mocha";
-import { readEtcdFunctions } from "../../../cli/runbook";
+import { readEtcdFunctions } from "../support/runbook-functions";
 import { messageOf } from "../../../provider/basics/errors";
 import { shellQuote } from "../../../provider/basics/shell";
 import { type Topic, TOPICS } from "../../../provider/basics/topics";
