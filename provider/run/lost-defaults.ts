@@ -1,8 +1,7 @@
 import type { Log } from "../basics/log";
-import { listedHostsOf } from "../inputs/controllers";
 import { haveCommonAddress } from "../model/addresses";
 import { parseLifecycle } from "../model/intent";
-import { type RawObject, asKnownString } from "../model/raw-object";
+import { containsUnknown, objectOrEmpty, type RawObject } from "../model/raw-object";
 import type { Run } from "./run";
 
 const WARNING =
@@ -32,5 +31,8 @@ export function warnOfLostDefaults(
 }
 
 function controllersOf({ cluster }: RawObject): string[] {
-    return listedHostsOf(cluster).flatMap((host) => asKnownString(host) ?? []);
+    return [objectOrEmpty(cluster)["controllers"]]
+        .flat()
+        .map((entry) => objectOrEmpty(entry)["host"] ?? entry)
+        .filter((host): host is string => typeof host === "string" && !containsUnknown(host));
 }

@@ -6,9 +6,10 @@ import type { PlannedMove } from "../../model/volume-moves";
 import { qualifiedName } from "../../model/workloads";
 import type { Operation } from "../operation";
 import { loggedStage } from "../stage";
-import { persevere, reachVolumes, VOLUME_SECONDS, COPY_STAGE } from "./hosts";
+import { persevere, reachVolumes, VOLUME_SECONDS } from "./hosts";
 import { describeClaims } from "./move-records";
 
+const COPY_STAGE = "copying volumes";
 /** After a copy that took longer, a second one catches up before the pod stops. */
 const CATCH_UP_AFTER_MS = 60_000;
 
@@ -20,6 +21,7 @@ export const copyVolumes = loggedStage(
         const onTarget = (action: "reserve" | "checksum"): Promise<void> =>
             persevere(
                 operation,
+                COPY_STAGE,
                 () => reachVolumes(operation, move.target),
                 async (target) => {
                     for (const volume of move.volumes) await target.apply(action, volume, deadline);
@@ -67,6 +69,7 @@ export async function runPass(
         };
         await persevere(
             operation,
+            COPY_STAGE,
             () => Promise.all([reachVolumes(operation, move.source), reachVolumes(operation, move.target)]),
             ([source, target], signal) =>
                 source.copyTo(target, { from: volume, to: volume, pass }, { onBytes, signal }, deadline),

@@ -16,7 +16,6 @@ import { requireNoRivals } from "./rival-volumes";
 export const VOLUME_SECONDS = 48 * 3600;
 /** How long a running Node's host may take to respond. */
 const RESPONSE_SECONDS = 60;
-export const COPY_STAGE = "copying volumes";
 const MAX_ATTEMPTS = 10;
 const RETRY_PAUSE_MS = 2000;
 const WATCH_INTERVAL_MS = 2000;
@@ -54,19 +53,20 @@ export async function findUnreachable(operation: Operation, volumes: readonly Mo
  */
 export async function persevere<Hosts>(
     operation: Operation,
+    stage: string,
     connect: () => Promise<Hosts>,
     work: (hosts: Hosts, signal: AbortSignal) => Promise<void>,
 ): Promise<void> {
     for (let attempt = 1; ; attempt += 1) {
-        await requireMayContinue(operation);
+        await requireMayContinue(operation, stage);
         const hosts = await connect();
         const controller = new AbortController();
         try {
-            await Promise.race([work(hosts, controller.signal), watch(operation, controller.signal)]);
+            await Promise.race([work(hosts, controller.signal), watch(operation, stage, controller.signal)]);
             return;
         } catch (error) {
             if (!(error instanceof ConnectionError) || !error.retryable || attempt === MAX_ATTEMPTS) throw error;
-            operation.log.line(`${COPY_STAGE} … resuming: ${reasonOf(error)}`);
+            operation.log.line(`${stage} … resuming: ${reasonOf(error)}`);
         } finally {
             controller.abort();
         }
@@ -74,20 +74,20 @@ export async function persevere<Hosts>(
     }
 }
 
-async function watch(operation: Operation, signal: AbortSignal): Promise<void> {
+async function watch(operation: Operation, stage: string, signal: AbortSignal): Promise<void> {
     for (;;) {
         await sleep(WATCH_INTERVAL_MS);
         if (signal.aborted) return;
         // A short outage of the API must not undo hours of copying. A long one expires the lock.
-        await requireMayContinue(operation).catch((error: unknown) => {
+        await requireMayContinue(operation, stage).catch((error: unknown) => {
             if (!(error instanceof MkeError) || !error.retryable || error instanceof LockError) throw error;
         });
     }
 }
 
-async function requireMayContinue(operation: Operation): Promise<void> {
-    throwIfCancelled(COPY_STAGE, { isReversible: true });
-    await requireEngine(COPY_STAGE);
+async function requireMayContinue(operation: Operation, stage: string): Promise<void> {
+    throwIfCancelled(stage, { isReversible: true });
+    await requireEngine(stage);
     await operation.heldLock.assertHeld();
-    await requireNoRivals(operation, plannedMovesOf(operation), COPY_STAGE);
+    await requireNoRivals(operation, plannedMovesOf(operation), stage);
 }
