@@ -83,9 +83,7 @@ export class Dependents {
         if (kind === "worker" && !this.needsAllWorkers && args.onUnreachable === undefined) return;
         // With `ignoreChanges`, Pulumi uses the stored values, so the program's values could be wrong.
         if (opts.ignoreChanges?.some((path) => /^(\*|k0s|upgrade|host)(\W|$)/.test(path)) === true) return;
-        const hasFiles = kind === "controller" && opts.ignoreChanges?.some((path) => path.includes("files")) !== true;
-        const files = hasFiles && args.defaults !== undefined && { literalFiles: findLiteralFiles(args.files) };
-        this.entries.push({ kind, owner: buildOwnerId(name, opts.parent), args, ...files });
+        this.entries.push({ kind, owner: buildOwnerId(name, opts.parent), args });
     }
 
     /**
@@ -110,8 +108,7 @@ export class Dependents {
             const inputs = resolvedInputs.get(entry);
             const files = inputs?.["files"];
             const checksums = isObject(files) && { files: await resolveChecksums(files) };
-            const { args: _, ...declared } = entry;
-            return { ...declared, inputs: inputs && { ...inputs, ...checksums } };
+            return { kind: entry.kind, owner: entry.owner, inputs: inputs && { ...inputs, ...checksums } };
         });
         return Promise.all(dependents);
     }
@@ -125,19 +122,12 @@ function resolveForwardedInputs(args: DependentArgs): Promise<DeclaredDependent[
     return new Promise((resolve) => sdk.output(omitUndefined({ ...selectedInputs, files })).apply(resolve));
 }
 
-const isPlain = (value: unknown): value is RawObject => isObject(value) && !sdk.Output.isInstance(value);
-
-function findLiteralFiles(files: unknown): RawObject {
-    const isLiteral = (file: unknown): boolean =>
-        isPlain(file) && "content" in file && Object.values(file).every((value) => typeof value === "string");
-    return Object.fromEntries(Object.entries(isPlain(files) ? files : {}).filter(([, file]) => isLiteral(file)));
-}
-
 /**
  * Returns the entries of `files` that may be container image bundles, because their destination is an `images`
  * directory. Entries that are Pulumi Outputs are skipped, because they may depend on the control plane.
  */
 function findPlainImageBundles(files: unknown): Record<string, FileArgs> | undefined {
+    const isPlain = (value: unknown): value is RawObject => isObject(value) && !sdk.Output.isInstance(value);
     if (!isPlain(files)) return undefined;
     const bundles: [path: string, file: FileArgs][] = [];
     for (const [path, file] of Object.entries(files)) {

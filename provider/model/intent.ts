@@ -97,8 +97,6 @@ export interface DeclaredDependent {
     readonly owner: string;
     /** Some of the node's inputs, not yet validated. Absent if their Pulumi Outputs did not resolve in time. */
     readonly inputs?: RawObject | undefined;
-    /** A controller's `files` whose content is no Output, and so no secret. They may repair its interrupted restart. */
-    readonly literalFiles?: RawObject;
 }
 
 /** A node that the program no longer has, identified by its state or by what the cluster records about it. */

@@ -1,13 +1,10 @@
 /** The steps that one node's update runs on another node, whose interrupted restart blocks that update. */
-import { findDriftedFiles } from "../decide/host/file-drift";
 import { findFailingProcesses } from "../decide/host/processes";
 import { inputsToRestore } from "../decide/settings/revert";
 import { ownershipMarkerOf } from "../decide/state/identity";
 import { settingsWithVariables } from "../decide/tasks/changes";
 import { RECONFIGURE } from "../model/host";
-import { isContainerdDropIn } from "../model/upgrade";
 import { waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";
-import { writeManagedFiles } from "../stages/files/managed-files";
 import { takeBaseline } from "../stages/health/baseline";
 import { extendLockLease } from "../stages/hold-lock";
 import { runAfterStart } from "../stages/hooks";
@@ -27,8 +24,8 @@ export const verifyInterruptedRestart = pipeline((_: HostOperation) => [
 ]);
 
 /**
- * Performs the rollback that a killed run did not reach, for a controller that is down and so blocks the others. The
- * host keeps no old `files`, so it gets the program's. Its own update then applies any new settings, with all checks.
+ * Performs the rollback that a killed run did not reach, for a controller that is down and so blocks the others. Its
+ * own update applies any new settings, and `files`: those are secret, and only its state has the host key.
  */
 async function rollBackInterruptedRestart(failed: HostOperation): Promise<void> {
     const { hostFacts, kind, log } = failed;
@@ -37,13 +34,10 @@ async function rollBackInterruptedRestart(failed: HostOperation): Promise<void> 
     if (hostFacts.status.state === "responding" && findFailingProcesses(hostFacts).length === 0) return;
     const inputs = inputsToRestore(failed.inputs, marker.applied);
     if (inputs === undefined || marker.owner !== inputs.owner) return;
-    const paths = findDriftedFiles(marker, hostFacts.files, inputs.files).filter((path) => !isContainerdDropIn(path));
-    const files = Object.entries(inputs.files).filter(([path]) => paths.includes(path));
-    const operation = { ...failed, token: marker.token, inputs: { ...inputs, files: Object.fromEntries(files) } };
+    const operation = { ...failed, token: marker.token, inputs };
     const plan = await compareSettings(operation, settingsWithVariables(operation.inputs));
-    if (plan === undefined || plan.rollbackFiles.length + files.length === 0) return;
+    if (plan === undefined || plan.rollbackFiles.length === 0) return;
     await requireRestartable(operation);
-    await writeManagedFiles(operation);
     await extendLockLease(operation);
     log.warn(
         `${operation.nodeName} has failed since an interrupted restart. ${await restoreSettings(operation, plan, "starting")}`,

@@ -21,11 +21,9 @@ export function inputsOfDependent(
     return expandControllers(checkResult.inputs as unknown as StoredInputs);
 }
 
-/** One dependent's inputs, with only those `files` that are known to hold no secret. */
 export function findDependentInputs(run: Run, controller: NodeInputs, owner?: string): NodeInputs | undefined {
-    const found = run.dependents.listWaitingFor(controller.owner).find((dependent) => dependent.owner === owner);
-    if (found?.inputs === undefined) return undefined;
-    return validDependentInputs([{ ...found, inputs: { ...found.inputs, files: found.literalFiles } }], controller)[0];
+    const found = run.dependents.listWaitingFor(controller.owner).filter((dependent) => dependent.owner === owner);
+    return validDependentInputs(found, controller)[0];
 }
 
 /** Omits the dependents whose inputs are unavailable or invalid. */

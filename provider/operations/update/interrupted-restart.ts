@@ -55,8 +55,7 @@ function findAccess(
     const { owner, host, nodeName, machineId = "" } = other;
     const { clusterId = "", caFingerprint } = olds;
     const stored = run.outputs.findNode(clusterId, { name: nodeName, machineId });
-    // The stored `files` may be older than the host's, and lack an encryption key.
-    if (stored !== undefined) return { inputs: { ...inputsFromOutputs(stored), files: {} }, state: stored };
+    if (stored !== undefined) return { inputs: inputsFromOutputs(stored), state: stored };
     const own = expandControllers(newInputs);
     const declared = findDependentInputs(run, own, owner);
     const { component, host: declaredHost = host } = run.program.nodes().find((node) => node.owner === owner) ?? {};

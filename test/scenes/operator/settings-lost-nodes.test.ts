@@ -10,13 +10,11 @@ import { describeScenes } from "./scenes";
 const ONE = { cp: "c1", pools: { pool: "w1 w2" }, plane: { defaults: "v1" } } as const;
 const THREE = { cp: "c1 c2 c3", role: "controller", plane: { defaults: "v1" } } as const;
 const ALL = ["c1", "c2", "c3"];
-const CONFIG = "/etc/k0s/scheduler.yaml";
 
 const isRestart: Matcher = (event) => serviceActionOf(event) === "restart";
 const withArgs = (extraArgs: object) => withSpec({ scheduler: { extraArgs } }, { defaults: "v1" });
 const EDIT = withArgs({ v: "edited" });
 const TYPO_ON_C2 = { ...EDIT, per: { c2: withSpec({ scheduler: { extraArgs: { "no-such-flag": "1" } } }).plane } };
-const withFile = (content: string) => ({ files: { [CONFIG]: { content } } });
 
 async function killAtSecondRestart(scene: Scene, edit: Partial<SceneProgram>): Promise<void> {
     scene.on(atNth(2, isRestart, scene.kill));
@@ -58,21 +56,6 @@ describeScenes("nodes that go down during a change of settings", __filename, [
             await killAtSecondRestart(scene, TYPO_ON_C2);
             await scene.up(withArgs({ v: "corrected" }));
             assertAllHave(scene, "corrected");
-        },
-    },
-    {
-        title: "one up reverts a killed edit whose file has broken a controller",
-        start: THREE,
-        async play(scene) {
-            const good = { ...withArgs({ config: CONFIG, v: "good" }), all: withFile("parallelism") };
-            await scene.up(good);
-            await killAtSecondRestart(scene, {
-                ...good,
-                ...withArgs({ config: CONFIG }),
-                per: { c2: withFile("no-such-field") },
-            });
-            await scene.up(good);
-            assertAllHave(scene, "good");
         },
     },
 ]);

@@ -73,15 +73,6 @@ describe("the first node of a control plane", () => {
         assert.deepEqual(intent.value.dependents?.[0]?.inputs?.["files"], { "/var/lib/k0s/images/a.tar": bundle });
     });
 
-    it('carries the literal files of a controller with "v1", but no secret and no local file', async () => {
-        const registered = startMocks();
-        const literal = { "/etc/a": { content: "a", mode: "0644" } };
-        const files = { ...literal, "/etc/b": { content: pulumi.secret("b") }, "/etc/c": { source: __filename } };
-        await resolveOutput(new MkeControlPlane("cp", { hosts: HOSTS, files, defaults: "v1" }).cluster);
-        const intent = registered.find(({ name }) => name === "cp-a")?.inputs["intent"] as { value: ComponentIntent };
-        assert.deepEqual(intent.value.dependents?.[0]?.literalFiles, literal);
-    });
-
     it("carries an image bundle that takes longer to hash than it waits for an input @long", async () => {
         const folder = await mkdtemp(join(tmpdir(), "mke-bundle-"));
         try {

@@ -32,8 +32,6 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
     isApiRunning = false;
     /** When the API server and the other supervised processes started, in simulated seconds. */
     apiStartedAt = 0;
-    /** The content of the scheduler's `--config` file at that time. */
-    schedulerConfig = "";
     isEtcdRunning = false;
     private isJoining = false;
     private isLeaving = false;
@@ -285,8 +283,6 @@ export class ControllerDaemon extends K0sDaemon implements EtcdProcess {
         if (!this.isEtcdRunning) return;
         this.isApiRunning = true;
         this.apiStartedAt = this.world.clock.now;
-        const { config: schedulerFile }: { config?: unknown } = this.config.raw.spec?.scheduler?.extraArgs ?? {};
-        this.schedulerConfig = typeof schedulerFile === "string" ? (this.host.files.text(schedulerFile) ?? "") : "";
         logRejectedFlags(this);
         this.cluster?.acquireLease(this);
     }

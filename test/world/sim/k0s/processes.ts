@@ -3,7 +3,7 @@ import type { ControllerDaemon } from "./controller";
 
 /** k0s starts a process again this long after it has exited. */
 const RESPAWN_SECONDS = 5;
-/** The simulated processes reject every flag, and a configuration file, with this prefix. */
+/** The simulated processes reject every flag with this prefix. */
 const UNKNOWN_FLAG = /^no-such/;
 
 /** Each process with its name for `--disable-components`, and its section in k0s.yaml. */
@@ -14,12 +14,11 @@ const PROCESSES: readonly { name: string; component?: string; section?: "control
     { name: "k0s-control-api", component: "control-api" },
 ];
 
-export function supervisedBy({ config, schedulerConfig }: ControllerDaemon) {
+export function supervisedBy({ config }: ControllerDaemon) {
     const disabled = config.args.flatMap((arg) => /^--disable-components=(.*)/.exec(arg)?.[1]?.split(",") ?? []);
     return PROCESSES.map(({ name, component = name, section }) => {
         // k0s passes an argument whose value is null as an empty string.
         const flags = Object.keys((section && config.raw.spec?.[section]?.extraArgs) ?? {});
-        if (section === "scheduler") flags.push(schedulerConfig);
         return {
             name,
             isDisabled: disabled.includes(component),
