@@ -1,3 +1,4 @@
+import { RefusedError } from "../basics/errors";
 import type { PartialJoinCleanup } from "../decide/plans/plan-types";
 import { settleEffects } from "../effects";
 import type { NodeObject } from "../model/cluster";
@@ -11,6 +12,7 @@ import { requireResettable } from "../stages/service/reset-scope";
 import type { HostOperation } from "../stages/operation";
 import { clearUpgradeRecordIfDone } from "../stages/upgrade/progress";
 import { checkLossesOfRebuild } from "../stages/workloads/check-losses";
+import { overrideCommand } from "../stages/workloads/overrides";
 import { pipeline, step } from "./pipeline";
 
 /**
@@ -38,5 +40,12 @@ export const undoJoin = pipeline(({ heldLock, kind, inputs }: HostOperation, und
 /** The removal of a broken controller deals with its volumes only after it has left etcd, so they may still be there. */
 export async function requireVolumesKept(operation: HostOperation, node: NodeObject): Promise<void> {
     await settleEffects(operation, "rescue-failed");
-    await checkLossesOfRebuild(operation, node, "replacement");
+    await checkLossesOfRebuild(operation, node, "replacement").catch((error: unknown) => {
+        if (!(error instanceof RefusedError)) throw error;
+        throw new RefusedError({
+            ...error.details,
+            what: error.details.what.replace("it is not drained", "it cannot join again"),
+            advice: `It has left etcd, so both its rejoin and the rest of its removal reset the host. Back the data up, then run ${overrideCommand(operation)}.`,
+        });
+    });
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type Matcher, serviceActionOf } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
-import { describeScenes } from "../operator/scenes";
+import { advisedOverride, describeScenes } from "../operator/scenes";
 
 const WORKER = { cp: "c1", pools: { pool: "w1" }, plane: { defaults: "v1" } } as const;
 const CONTROLLERS = { cp: "c1 c2", plane: { defaults: "v1", backup: { skip: true } } } as const;
@@ -48,8 +48,11 @@ describeScenes("the revert of a removal that was killed after its drain", __file
                 scene.apps.add({ name: "db", kind: "StatefulSet", volume: "topolvm", on: ["c2"] }),
             );
             await killAt(scene, isService("end"), { cp: "c1 c3" });
-            assert.match(await scene.tryUp(), /checking for losses.*data-db-0/);
+            const error = await scene.tryUp();
+            assert.match(error, /it cannot join again.*data-db-0[^]*Back the data up/);
             assert.deepEqual(scene.erased, []);
+            await scene.up({}, advisedOverride(error));
+            assert.deepEqual(scene.usable, ["c1", "c2"]);
         },
     },
     {
