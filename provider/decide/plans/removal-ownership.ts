@@ -43,7 +43,7 @@ export function checkOwnershipForRemoval(
         ({ token }) => token !== undefined && state?.token !== undefined && token !== state.token,
     );
     if (otherTokenMark === undefined) return undefined;
-    return refuse(
+    const refusal = refuse(
         "the node was claimed by another resource after this one created it",
         [
             `it belongs to ${otherTokenMark.owner ?? inputs.owner}, with an ownership token that differs from the ` +
@@ -51,6 +51,9 @@ export function checkOwnershipForRemoval(
         ],
         "other-owner",
     );
+    const advice =
+        "If a killed run was adding this host again, finish that with the host in the program, then remove it.";
+    return { ...refusal, advice };
 }
 
 /** Undefined if the host is unreachable or unmarked, or if a different machine has its address now. */
