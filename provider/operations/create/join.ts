@@ -29,6 +29,7 @@ import { unappliedInputsWarning } from "../../decide/state/moved-node";
 import { unknownTokenWarning } from "../../decide/state/unknown-token";
 import { type AddPlanWithHost, continuesJoin, decideAdd, decideAddReplacingDead, isJoin } from "../../decide/tasks/add";
 import { type Facts, hasPartialChanges } from "../../decide/tasks/facts";
+import { haveCommonAddress } from "../../model/addresses";
 import type { StoredNodeSettings, Origin } from "../../model/host";
 import type { ObservedOutputs } from "../../model/outputs";
 import { completeYieldedJoin } from "../../pipelines/add-controller";
@@ -36,9 +37,11 @@ import { addNode } from "../../pipelines/add-node";
 import { rehearseJoin } from "../../pipelines/join-checks";
 import { hasUpdatedJoinRecord } from "../../pipelines/join-settings";
 import { undoJoin, requireVolumesKept } from "../../pipelines/undo-join";
+import { waitForOtherOperations } from "../../run/in-flight";
 import type { Run } from "../../run/run";
 import { refuseDuringVersionChange } from "../../stages/checks/check-versions";
 import { waitForCloudInit } from "../../stages/checks/new-host";
+import { hasHook } from "../../stages/hooks";
 import { warnOfMissingDefaults } from "../../stages/mke/node-defaults";
 import type { HostOperation } from "../../stages/operation";
 import { finishOperation, outputsOfPartialJoin } from "../observed-outputs";
@@ -94,10 +97,20 @@ export function joinTask(run: Run, options: JoinOptions): Task<AddPlanWithHost, 
             // Joining the first controller with a newer k0s version starts a cluster upgrade.
             if (isJoin(round.plan)) await prepareUpgradeByJoin(round);
             await options.prefetch?.beforeJoin(round);
+            if (isJoin(round.plan)) await waitForResumedJoins(round);
         },
         beforeRemovingDead: (round) => requireHostCanJoin(options, round),
         apply: (round) => (isJoin(round.plan) ? joinNewNode(options, round) : applyAddPlan(options, round)),
     };
+}
+
+/** A member whose join was interrupted goes first, because its `hooks.afterStart` may have to open the join port. */
+async function waitForResumedJoins({ session: { run, inputs, log }, facts }: ReconcileRound): Promise<void> {
+    if (inputs.role === "worker" || !hasHook({ inputs }, "afterStart")) return;
+    const addresses = facts.cluster.members.flatMap(({ peerHosts }) => peerHosts);
+    // Two members must not wait for each other.
+    if (!haveCommonAddress(addresses, [inputs.host, facts.peerAddress]))
+        await waitForOtherOperations(() => run.inFlight.listJoiningAmong(inputs, addresses), log);
 }
 
 /**

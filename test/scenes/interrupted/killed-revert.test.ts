@@ -33,8 +33,15 @@ describeScenes("one plain up after a killed edit", __filename, [
     },
     {
         title: "rejoins erased controllers on which beforeStop has closed the join port",
-        start: controllers.start,
-        play: (scene) => assertReverted(scene, controllers, (event) => isReset(event) && event.host === "c1"),
+        start: { ...controllers.start, pools: {} },
+        async play(scene) {
+            await scene.up({ cp: "c1" });
+            scene.once((event) => serviceActionOf(event) === "start", scene.kill);
+            await scene.tryUp();
+            await scene.wait(30);
+            await scene.up();
+            assert.deepEqual(scene.usable, ["c1", "c2", "c3"]);
+        },
     },
     {
         title: "deletes the pod of a health check",
