@@ -104,8 +104,9 @@ function includesTaint(taints: readonly NodeTaint[], taint: NodeTaint): boolean 
     return taints.some((other) => isSameTaint(other, taint));
 }
 
+const DEPARTING_TAINT_KEY = "pulumi-mke/departing";
 /** Keeps evicted pods off the other Nodes that the same run drains, if the remaining Nodes have room. */
-export const DEPARTING_TAINT: NodeTaint = { key: "pulumi-mke/departing", effect: "PreferNoSchedule" };
+export const DEPARTING_TAINT: NodeTaint = { key: DEPARTING_TAINT_KEY, effect: "PreferNoSchedule" };
 
 export function hasDepartingTaint({ taints }: Pick<NodeObject, "taints">): boolean {
     return taints.some(({ key }) => key === DEPARTING_TAINT.key);
