@@ -6,6 +6,7 @@ import { throwIfCancelled } from "../../basics/cancel-scope";
 import { Deadline } from "../../basics/deadline";
 import { requireEngine } from "../../basics/engine";
 import { ConnectionError, reasonOf, RefusedError, LockError, MkeError } from "../../basics/errors";
+import { isBrieflyNotReady } from "../../decide/state/cluster-health";
 import type { MovedVolume } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import type { Operation } from "../operation";
@@ -19,6 +20,7 @@ const RESPONSE_SECONDS = 60;
 const MAX_ATTEMPTS = 10;
 const RETRY_PAUSE_MS = 2000;
 const WATCH_INTERVAL_MS = 2000;
+const FLAP_MS = 12_000;
 
 /** Connects first, so that an unreachable host does not use up the time of a long step. */
 export async function reachVolumes({ cluster, inputs, volumesOf }: Operation, nodeName: string): Promise<HostVolumes> {
@@ -34,11 +36,25 @@ export async function reachVolumes({ cluster, inputs, volumesOf }: Operation, no
     return volumes;
 }
 
+/** Lists the Nodes that may be targets, after waiting out the few seconds for which every new Node is NotReady. */
+export async function readSteadyNodes({ cluster: { kube }, nodeName }: Operation): Promise<readonly NodeObject[]> {
+    const deadline = Deadline.after(FLAP_MS);
+    const mayFlap = (node: NodeObject): boolean =>
+        node.name !== nodeName && !node.ready && isBrieflyNotReady(node, kube.now());
+    for (;;) {
+        const nodes = await kube.nodes();
+        if (deadline.expired || !nodes.some(mayFlap)) return nodes;
+        await sleep(WATCH_INTERVAL_MS);
+    }
+}
+
 /** A dead host's Node stays Ready for almost a minute, so a host that this run has access to must also answer. */
 export async function findUnreachable(operation: Operation, volumes: readonly MovedVolume[]): Promise<MovedVolume[]> {
     const responding = new Set<NodeObject | undefined>();
     for (const node of new Set(volumes.map(({ holder }) => holder))) {
-        if (node?.ready !== true) continue;
+        if (node === undefined) continue;
+        if (!node.ready && !(await readSteadyNodes(operation)).some(({ uid, ready }) => uid === node.uid && ready))
+            continue;
         const host = await operation.volumesOf?.(node);
         const deadline = Deadline.afterSeconds(Math.min(RESPONSE_SECONDS, operation.inputs.timeouts.api / 2));
         if (host === undefined || (await bestEffort(host.fileSystemOf("/", deadline))) !== undefined)

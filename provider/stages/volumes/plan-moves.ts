@@ -28,7 +28,7 @@ import { hasFinished, parseQualifiedName, type PersistentVolume, type WorkloadPo
 import { remainingOf, takersAmong } from "../workloads/leaving-nodes";
 import type { Subject } from "../workloads/refuse-losses";
 import { toReplicaClaim } from "../workloads/volume-evidence";
-import { reachVolumes } from "./hosts";
+import { reachVolumes, readSteadyNodes } from "./hosts";
 import { readMoveRecords } from "./move-records";
 import { readMisfit } from "./pod-fit";
 import { RIVAL_ADVICE } from "./rival-volumes";
@@ -49,9 +49,10 @@ export async function planMoves(operation: Subject, volumes: readonly VolumeEvid
     const plan: MovePlan = { moves: [], obstacles: new Map(), sizes: new Map(), warnings: [] };
     if (volumes.length === 0) return plan;
     const { kube } = operation.cluster;
+    const nodes = await readSteadyNodes(operation);
     const namespaces = [...new Set(volumes.map(({ subject }) => subject.namespace))];
     const pods = (await Promise.all(namespaces.map((name) => kube.workloads.podsInNamespace(name, [])))).flat();
-    const planner = new MovePlanner(operation, await kube.nodes(), await kube.storage.volumes(), withoutReplaced(pods));
+    const planner = new MovePlanner(operation, nodes, await kube.storage.volumes(), withoutReplaced(pods));
     for (const group of groupByPods(volumes, pods)) {
         const result = await planner.plan(group);
         if (result !== undefined && "what" in result) {

@@ -13,7 +13,7 @@ import { loggedStage, stage, stageValue } from "../stage";
 import { timeoutAdvice, BLOCKED_MOVE_ADVICE } from "../workloads/overrides";
 import { plannedMovesOf } from "../workloads/record-workloads";
 import { runPass } from "./copy-volumes";
-import { VOLUME_SECONDS } from "./hosts";
+import { VOLUME_SECONDS, readSteadyNodes } from "./hosts";
 import { describeClaims, writeMoveRecord } from "./move-records";
 import { readMisfit } from "./pod-fit";
 import { requireNoRivals } from "./rival-volumes";
@@ -33,7 +33,7 @@ export const recordMove = stage(
     ({ timeouts }) => timeouts.api,
     async (operation: Operation, move: PlannedMove, phase: MoveRecord["phase"]) => {
         const { kube } = operation.cluster;
-        const nodes = await kube.nodes();
+        const nodes = await readSteadyNodes(operation);
         const [source, target] = [move.source, move.target].map((name) => findNodeByName(nodes, name));
         if (source === undefined || target?.ready !== true || target.unschedulable)
             throw refusal(operation, `Node ${move.target} can no longer take ${describeClaims(move)}`);

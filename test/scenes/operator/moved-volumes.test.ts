@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { Matcher } from "../../world/engine/events";
 import { MOVE_STEPS } from "../../world/engine/move-steps";
 import { isEviction, type Scene } from "../../world/engine/scene";
 import { type App, type AppOptions, CLOUDNATIVE_PG, RESOURCES } from "../../world/sim";
@@ -49,6 +50,20 @@ describeScenes('drain.rules with volumes: "move"', __filename, [
             assert.deepEqual([pg.minServing, shards.minServing, scene.warnings], [1, 1, ""]);
         },
     },
+    ...(["the plan", "the first copy", "the copy's release"] as const).map((step) =>
+        scenario(`waits for a target that is NotReady for a few seconds at ${step}`, async (scene, db) => {
+            const isPlan: Matcher = ({ values }) => values?.["body"]?.includes("pulumi-mke-drain-0") === true;
+            db.scale(0);
+            await scene.up({ pools: { pool: "w1 w4" } });
+            await scene.wait(120);
+            scene.once(step === "the plan" ? isPlan : MOVE_STEPS[step], () =>
+                scene.sim.getHost("w4").units.daemon?.kubelet?.flap(),
+            );
+            await scene.up({ pools: { pool: "- w4" } });
+            db.scale(1);
+            await assertServesFrom(scene, db, "w4");
+        }),
+    ),
     {
         title: "moves a volume between controllers that run workloads",
         start: { cp: "c1 c2 c3", all: { drain } },

@@ -26,7 +26,7 @@ export abstract class K0sDaemon {
     readonly config: NodeConfig;
     /** Whether k0s's status socket, which `k0s status` queries, responds. */
     isStatusAvailable = false;
-    protected kubelet: Kubelet | undefined;
+    kubelet: Kubelet | undefined;
     private readonly timers: TimerGroup;
 
     constructor(readonly unit: Unit) {

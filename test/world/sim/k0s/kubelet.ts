@@ -94,7 +94,7 @@ export class Kubelet {
     }
 
     /** Every new Node of a real cluster briefly becomes NotReady about a minute after it registers. */
-    private flap(): void {
+    flap(): void {
         this.setReady("unknown");
         this.timers.after(this.world.random.within(TIMING.flapDuration), () => this.setReady(true));
     }
