@@ -10,8 +10,7 @@ import { DEPARTING_TAINT, hasDepartingTaint } from "../decide/host/taints";
 import { nodeNamesAwaitingDrain } from "../decide/workloads/awaited-drains";
 import type { NodeObject } from "../model/cluster";
 import { otherDrift } from "../model/drift";
-import { OWNER_ANNOTATION } from "../model/node-identity";
-import { areInSameStack } from "../model/owner";
+import { isNodeOfStack } from "../model/node-identity";
 import { changeTaints } from "../stages/node/evict-taint";
 import type { Operation } from "../stages/operation";
 import { nothingToDo, retryTransientApiErrors, stage } from "../stages/stage";
@@ -29,7 +28,7 @@ export const softTaintEffect: Effect<NodeObject> = {
                 foundOnNode(node, node, otherDrift(`Node ${node.name} still has the taint of an interrupted drain`)),
             ),
     assess: (operation, node) => ({
-        isInScope: isInStack(operation, node),
+        isInScope: isNodeOfStack(node, operation.inputs.owner),
         isOfThisRun: operation.drainMemory?.softTaints.has(node.name) === true,
     }),
     settle: (operation, nodes) =>
@@ -48,7 +47,7 @@ export const taintDepartingNodes = stage(
         const nodes = await operation.cluster.kube.nodes();
         await setTaints(
             operation,
-            nodes.filter((node) => names.has(node.name) && isInStack(operation, node)),
+            nodes.filter((node) => names.has(node.name) && isNodeOfStack(node, operation.inputs.owner)),
             true,
         );
     },
@@ -60,11 +59,6 @@ function listAwaitingDrain({ clusterFacts, departures, drainMemory, handover }: 
     return nodeNamesAwaitingDrain(clusterFacts.nodes, departures().declaredNodes).filter(
         (name) => drainMemory?.cordonedNames.has(name) !== true,
     );
-}
-
-/** The Nodes of other stacks are left alone. */
-function isInStack({ inputs }: Operation, { annotations }: NodeObject): boolean {
-    return areInSameStack(annotations[OWNER_ANNOTATION] ?? "", inputs.owner);
 }
 
 async function setTaints(operation: Operation, nodes: readonly NodeObject[], isTainted: boolean): Promise<void> {

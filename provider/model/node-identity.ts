@@ -5,6 +5,7 @@
  */
 import { haveCommonAddress } from "./addresses";
 import type { ClusterFacts, Member, NodeObject } from "./cluster";
+import { areInSameStack } from "./owner";
 
 /** The resource that owns a Node (safety.md 6): organisation/project/stack/name. */
 export const OWNER_ANNOTATION = "pulumi-mke/owner";
@@ -71,4 +72,9 @@ export function isOnOtherMachine(node: NodeObject, { machineId, memberId }: Reco
     if (node.machineId === "") return false;
     if (machineId !== undefined) return node.machineId !== machineId;
     return memberId !== undefined && !hasControllerKubelet(node);
+}
+
+/** Whether the Node's owner is in the same stack as `owner`. */
+export function isNodeOfStack({ annotations }: Pick<NodeObject, "annotations">, owner: string): boolean {
+    return areInSameStack(annotations[OWNER_ANNOTATION] ?? "", owner);
 }

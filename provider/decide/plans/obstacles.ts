@@ -1,10 +1,9 @@
 /** Selects the problems that, with `defaults: "v1"`, fail a run and its preview unless one of its steps lifts them. */
 import { haveCommonAddress } from "../../model/addresses";
+import { isNodeOfStack } from "../../model/node-identity";
 import { findNodeByName } from "../../model/node-lookup";
 import type { Obstacle } from "../../model/obstacle";
-import { stackOfOwner } from "../../model/owner";
 import { listUnfinishedUpdates } from "../../model/rollout-turn";
-import { OWNER_ANNOTATION } from "../host/names";
 import type { Problem } from "../state/cluster-health";
 import { isWorker } from "../state/other-nodes";
 import type { Facts } from "../tasks/facts";
@@ -43,6 +42,6 @@ function isOutOfReach(name: string, { cluster, inputs, run }: Facts): boolean {
     const node = findNodeByName(cluster.nodes, name);
     if (node === undefined || !isWorker(node, cluster) || listUnfinishedUpdates(node).length > 0) return false;
     const declaredHosts = run.departures.declaredNodes.flatMap(({ host }) => host ?? []);
-    const isOwn = stackOfOwner(node.annotations[OWNER_ANNOTATION] ?? "") === stackOfOwner(inputs.owner);
+    const isOwn = isNodeOfStack(node, inputs.owner);
     return !isOwn && !haveCommonAddress(node.addresses, declaredHosts);
 }

@@ -7,8 +7,8 @@ import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, tryParseMemberId, type NodeObject } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
 import type { RemovalContext } from "../../model/manifest";
-import { OWNER_ANNOTATION, isControllerNode, isNodeOfMember } from "../../model/node-identity";
-import { stackOfOwner, areInSameStack } from "../../model/owner";
+import { isControllerNode, isNodeOfMember, isNodeOfStack } from "../../model/node-identity";
+import { stackOfOwner } from "../../model/owner";
 import { DeclaredNodeIndex } from "../../model/declared-node-index";
 import { CORDON_ANNOTATION } from "../host/names";
 import type { HealthExemptions } from "./cluster-health";
@@ -85,7 +85,7 @@ export function exemptDeparting(
 function isHalfRemoved(node: NodeObject, owner: string, cluster: ClusterFacts): boolean {
     return (
         CORDON_ANNOTATION in node.annotations &&
-        areInSameStack(node.annotations[OWNER_ANNOTATION] ?? "", owner) &&
+        isNodeOfStack(node, owner) &&
         isControllerNode(node, cluster) &&
         !cluster.members.some((member) => isNodeOfMember(node, member))
     );

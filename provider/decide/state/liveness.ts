@@ -24,6 +24,10 @@ export interface NodeAndMember {
     readonly member: Member | undefined;
 }
 
+/**
+ * Enough if another machine or host key has appeared at the node's address (safety.md 4). If the host is merely silent,
+ * only `livenessOf` proves a controller dead.
+ */
 export function assessLiveness({ node, member }: NodeAndMember, cluster: HeartbeatFacts): NodeLiveness {
     if (node !== undefined && hasHeartbeat(node, cluster)) {
         return { livenessState: "alive", why: `the kubelet of Node ${node.name} renews its Lease` };

@@ -7,6 +7,7 @@ import { completeInputs } from "../../inputs/check";
 import { type NodeInputs, nodeKindOf } from "../../model/inputs";
 import type { RawObject } from "../../model/raw-object";
 import type { Run } from "../../run/run";
+import { hasHook } from "../../stages/hooks";
 import type { HostContext } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
 import { openOtherHost } from "./other-hosts";
@@ -43,7 +44,7 @@ function inferInputs({ run, inputs, cluster }: Session, controller: RecordedNode
     const isOwnHost = host === inputs.host;
     const hooks = isOwnHost ? inputs.hooks : run.program.findComponent(lifecycle?.component)?.settings["hooks"];
     const inferred = siblingInputs(run, inputs, cluster.helperControllerFacts.clusterId, { host, owner, hooks });
-    if ((inferred.hooks.afterStart ?? []).length === 0 && !isOwnHost)
+    if (!hasHook({ inputs: inferred }, "afterStart") && !isOwnHost)
         throw refusal(controller, "its hooks are not known");
     if (!isOwnHost && needsHostKey(run, inferred))
         throw refusal(controller, "a password or a secret hook requires its host key, which is not known yet");
@@ -60,7 +61,7 @@ export function siblingInputs(run: Run, own: NodeInputs, clusterId: string | und
 
 /** Whether a password or a secret hook would go to a host whose key cannot be verified (safety.md 28). */
 export function needsHostKey({ program }: Run, inputs: NodeInputs): boolean {
-    const mayHaveSecretHook = (inputs.hooks.afterStart ?? []).length > 0 && program.mayHaveSecretRules();
+    const mayHaveSecretHook = hasHook({ inputs }, "afterStart") && program.mayHaveSecretRules();
     return (mayHaveSecretHook && inputs.connection.hostKey === undefined) || risksLeakingCredentials(inputs);
 }
 

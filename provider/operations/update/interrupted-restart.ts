@@ -19,6 +19,7 @@ import { needsHostKey, siblingInputs } from "../reconcile/recorded-controller";
 import { type ManagedNode, newNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
 import type { UpdateRequest } from "./update-attempt";
+import { hasHook } from "../../stages/hooks";
 
 /** The wait delays the node's own update, which may be what repairs it. */
 const MAX_READY_SECONDS = 90;
@@ -60,8 +61,8 @@ function findAccess(
     const declared = findDependentInputs(run, own, owner);
     const { component, host: declaredHost = host } = run.program.nodes().find((node) => node.owner === owner) ?? {};
     const inputs = declared ?? siblingInputs(run, own, clusterId, { owner, nodeName, host: declaredHost });
-    const hasHook = (inputs.hooks.afterStart ?? []).length > 0;
+    const isSibling = component === run.program.lifecycleOf(own).component;
     // Only a sibling without hooks can do with this node's inputs.
-    if (declared === undefined && (hasHook || component !== run.program.lifecycleOf(own).component)) return undefined;
+    if (declared === undefined && (hasHook({ inputs }, "afterStart") || !isSibling)) return undefined;
     return needsHostKey(run, inputs) ? undefined : { inputs, state: { ...other, clusterId, caFingerprint } };
 }

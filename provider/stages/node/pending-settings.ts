@@ -2,12 +2,12 @@
 import { apiAccessOf } from "../../adapters/k0s/api-address";
 import { shortList } from "../../basics/text";
 import { OWNER_ANNOTATION } from "../../decide/host/names";
+import { isNodeOfStack } from "../../model/node-identity";
 import { EXTERNAL_ADDRESS, LOCAL_BALANCER_ENABLED } from "../../model/settings/table";
 import { PENDING_SETTINGS_ANNOTATION, cutsOffWorkers, listPendingSettings } from "../../decide/settings/workers";
 import { isWorker } from "../../decide/state/other-nodes";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
-import { areInSameStack } from "../../model/owner";
 import type { HostOperation } from "../operation";
 import { stage } from "../stage";
 import { optionsOf } from "../../model/defaults";
@@ -22,9 +22,7 @@ export const markPendingSettings = stage(
         const managed = nodes.filter(({ annotations }) => OWNER_ANNOTATION in annotations);
         for (const node of managed) await addPendingSettings(operation, node, names);
         const unmanaged = nodes.filter((node) => !managed.includes(node));
-        const ofOtherStacks = managed.filter(
-            ({ annotations }) => !areInSameStack(annotations[OWNER_ANNOTATION] ?? "", inputs.owner),
-        );
+        const ofOtherStacks = managed.filter((node) => !isNodeOfStack(node, inputs.owner));
         const warn = (affected: readonly NodeObject[], advice: string): void => {
             if (affected.length > 0)
                 log.warn(`${shortList(affected.map(({ name }) => name))} must load ${shortList(names)}: ${advice}`);

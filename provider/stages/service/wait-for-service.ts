@@ -5,6 +5,7 @@ import type { Deadline, WaitOptions } from "../../basics/deadline";
 import { readCluster } from "../../cluster/cluster-view";
 import { recordStateBeforeKubelet } from "../node/wait-for-kubelet";
 import type { HostOperation } from "../operation";
+import { reprobe } from "../reprobe";
 import { waitWithDiagnosis } from "./wait-with-diagnosis";
 import { restartK0s } from "./install-service";
 import { failIfCrashLooping } from "./crash-loop";
@@ -42,20 +43,18 @@ async function waitUntilResponding(
     options: Pick<WaitOptions<true>, "isUninterruptible">,
     deadline: Deadline,
 ): Promise<void> {
-    const { target, inputs, kind } = operation;
-    const paths = { dataDir: inputs.dataDir, k0sPath: inputs.k0s.installPath, skipsVersion: true } as const;
     await recordStateBeforeKubelet(operation, deadline);
     await waitWithDiagnosis<true>(operation, {
         stage: STAGE,
         deadline,
         ...options,
         poll: async () => {
-            const { status } = await target.probe(paths, deadline);
+            const { status } = await reprobe(operation, deadline, { skipsVersion: true });
             if (status.state !== "responding") {
                 await failIfCrashLooping(operation, { stage: STAGE, restarts: MAX_RESTARTS }, deadline);
                 return { pendingReason: `k0s is not responding: ${status.reason}` };
             }
-            if (kind === "worker") return { done: true };
+            if (operation.kind === "worker") return { done: true };
             const { members } = await readCluster(operation.cluster, {}, deadline);
             const member = findMemberByAddress(members, operation.peerAddress);
             return member?.health === "healthy" ? { done: true } : { pendingReason: "its etcd member is not healthy" };
