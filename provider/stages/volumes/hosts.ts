@@ -36,11 +36,14 @@ export async function reachVolumes({ cluster, inputs, volumesOf }: Operation, no
     return volumes;
 }
 
-/** Lists the Nodes that may be targets, after waiting out the few seconds for which every new Node is NotReady. */
-export async function readSteadyNodes({ cluster: { kube }, nodeName }: Operation): Promise<readonly NodeObject[]> {
+/** Lists the Nodes. Every new Node is NotReady for a few seconds, so it waits for `target`, or else for any candidate. */
+export async function readSteadyNodes(operation: Operation, target?: string): Promise<readonly NodeObject[]> {
+    const { kube } = operation.cluster;
     const deadline = Deadline.after(FLAP_MS);
+    const isAwaited = (name: string): boolean => (target === undefined ? name !== operation.nodeName : name === target);
     const mayFlap = (node: NodeObject): boolean =>
-        node.name !== nodeName && !node.ready && isBrieflyNotReady(node, kube.now());
+        isAwaited(node.name) && !node.ready && isBrieflyNotReady(node, kube.now());
+    // `waitFor` would turn an API error, which the callers retry for much longer, into a timeout.
     for (;;) {
         const nodes = await kube.nodes();
         if (deadline.expired || !nodes.some(mayFlap)) return nodes;
@@ -53,8 +56,8 @@ export async function findUnreachable(operation: Operation, volumes: readonly Mo
     const responding = new Set<NodeObject | undefined>();
     for (const node of new Set(volumes.map(({ holder }) => holder))) {
         if (node === undefined) continue;
-        if (!node.ready && !(await readSteadyNodes(operation)).some(({ uid, ready }) => uid === node.uid && ready))
-            continue;
+        const nodes = node.ready ? [node] : await readSteadyNodes(operation, node.name);
+        if (!nodes.some(({ uid, ready }) => uid === node.uid && ready)) continue;
         const host = await operation.volumesOf?.(node);
         const deadline = Deadline.afterSeconds(Math.min(RESPONSE_SECONDS, operation.inputs.timeouts.api / 2));
         if (host === undefined || (await bestEffort(host.fileSystemOf("/", deadline))) !== undefined)

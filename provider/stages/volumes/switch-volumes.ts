@@ -33,7 +33,7 @@ export const recordMove = stage(
     ({ timeouts }) => timeouts.api,
     async (operation: Operation, move: PlannedMove, phase: MoveRecord["phase"]) => {
         const { kube } = operation.cluster;
-        const nodes = await readSteadyNodes(operation);
+        const nodes = await readSteadyNodes(operation, move.target);
         const [source, target] = [move.source, move.target].map((name) => findNodeByName(nodes, name));
         if (source === undefined || target?.ready !== true || target.unschedulable)
             throw refusal(operation, `Node ${move.target} can no longer take ${describeClaims(move)}`);
