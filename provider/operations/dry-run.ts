@@ -15,8 +15,8 @@
 import { Deadline } from "../basics/deadline";
 import { omitUndefined } from "../basics/omit-undefined";
 import { type Findings, NO_FINDINGS } from "../decide/plans/findings";
-import type { RemovePlan } from "../decide/plans/plan";
 import { hasUpgradeOrMaintenance } from "../decide/plans/plan-node-update";
+import type { RemovePlan } from "../decide/plans/plan-types";
 import { type ReplacementContext, withoutNodes } from "../decide/plans/predecessors";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { type AddPlanWithHost, decideAdd, isJoin } from "../decide/tasks/add";
@@ -40,12 +40,12 @@ import { runOn, pipeline, step, type Steps } from "../pipelines/pipeline";
 import { NO_OTHER_HOSTS, prepareUpgrade } from "../pipelines/prepare-upgrade";
 import { removeController } from "../pipelines/remove-controller";
 import { removeWorker } from "../pipelines/remove-worker";
-import { undoJoin } from "../pipelines/undo-join";
+import { undoJoin, dryRunUndo } from "../pipelines/undo-join";
 import { updateNode } from "../pipelines/update-node";
 import type { Run } from "../run/run";
 import type { Operation } from "../stages/operation";
 import type { NodeOutputs } from "../state/outputs";
-import { dryRunFutureJoin, predictRebuildJoin, predictPlannedJoin } from "./create/simulate-join";
+import { dryRunFutureJoin, predictRebuildJoin, predictPlannedJoin, type FutureJoin } from "./create/simulate-join";
 import { recordJoiningMachine } from "./create/join";
 import { withResolvedServers } from "./reconcile/api-servers";
 import { probeClusterWarnings } from "./reconcile/cluster-warnings";
@@ -222,9 +222,17 @@ async function runPlanChecks(
     unknownInputs?: readonly string[],
 ): Promise<Findings> {
     const { host, cluster, inputs, requested } = round.facts;
+    const withJoinFindings = async (earlier: Findings, predictJoin: () => FutureJoin): Promise<Findings> => {
+        if (earlier.failed.length > 0) return earlier;
+        const findings = await dryRunFutureJoin(predictJoin(), unknownInputs);
+        return { ...findings, warnings: [...earlier.warnings, ...findings.warnings] };
+    };
     switch (plan.kind) {
-        case "add":
-            return isJoin(plan) ? dryRunFutureJoin(predictPlannedJoin({ ...round, plan }), unknownInputs) : NO_FINDINGS;
+        case "add": {
+            if (!isJoin(plan)) return NO_FINDINGS;
+            const undoFindings = await dryRunUndo(hostOperationOf({ ...round, plan }), plan.undo);
+            return withJoinFindings(undoFindings, () => predictPlannedJoin({ ...round, plan }));
+        }
         case "finish": {
             const remainingJoin = decideAdd(round.facts);
             if (!isRefusal(remainingJoin)) return runPlanChecks(round, remainingJoin, unknownInputs);
@@ -236,8 +244,8 @@ async function runPlanChecks(
             const removalFindings = await dryRunRemoval(
                 ...buildRemovalArgs({ ...round, facts, plan: plan.removal }, { recordAs: "rebuild" }),
             );
-            if (host === undefined || removalFindings.failed.length > 0) return removalFindings;
-            return dryRunFutureJoin(predictRebuildJoin({ ...round, plan }, host), unknownInputs);
+            if (host === undefined) return removalFindings;
+            return withJoinFindings(removalFindings, () => predictRebuildJoin({ ...round, plan }, host));
         }
         case "update-in-place": {
             const clusterFacts = withoutNodes(cluster, plan.blockingDeadNodes ?? []);

@@ -1,4 +1,4 @@
-import { RefusedError } from "../basics/errors";
+import type { Findings } from "../decide/plans/findings";
 import type { PartialJoinCleanup } from "../decide/plans/plan-types";
 import { settleEffects } from "../effects";
 import type { NodeObject } from "../model/cluster";
@@ -11,9 +11,9 @@ import { cleanFolders, resetHost, stopService } from "../stages/service/reset-ho
 import { requireResettable } from "../stages/service/reset-scope";
 import type { HostOperation } from "../stages/operation";
 import { clearUpgradeRecordIfDone } from "../stages/upgrade/progress";
-import { checkLossesOfRebuild } from "../stages/workloads/check-losses";
-import { overrideCommand } from "../stages/workloads/overrides";
-import { pipeline, step } from "./pipeline";
+import { checkLossesOfRejoin } from "../stages/workloads/check-losses";
+import { dryRunChecks } from "./checks";
+import { pipeline, step, type Steps } from "./pipeline";
 
 /**
  * Rolls back an interrupted join of this resource, so that the join can start over (safety.md 11). For example, a
@@ -40,12 +40,10 @@ export const undoJoin = pipeline(({ heldLock, kind, inputs }: HostOperation, und
 /** The removal of a broken controller deals with its volumes only after it has left etcd, so they may still be there. */
 export async function requireVolumesKept(operation: HostOperation, node: NodeObject): Promise<void> {
     await settleEffects(operation, "rescue-failed");
-    await checkLossesOfRebuild(operation, node, "replacement").catch((error: unknown) => {
-        if (!(error instanceof RefusedError)) throw error;
-        throw new RefusedError({
-            ...error.details,
-            what: error.details.what.replace("it is not drained", "it cannot join again"),
-            advice: `It has left etcd, so both its rejoin and the rest of its removal reset the host. Back the data up, then run ${overrideCommand(operation)}.`,
-        });
-    });
+    await checkLossesOfRejoin(operation, node);
+}
+
+export function dryRunUndo(operation: HostOperation, undo: PartialJoinCleanup | undefined): Promise<Findings> {
+    const steps = (): Steps<HostOperation> => undo?.node && step(checkLossesOfRejoin, undo.node);
+    return dryRunChecks([{ name: "what would be lost", requiredAccess: "cluster", steps }], operation, undefined);
 }

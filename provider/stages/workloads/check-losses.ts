@@ -37,11 +37,18 @@ import {
     readDeletedClaims,
 } from "./evidence";
 import { leavingNamesOf, remainingOf } from "./leaving-nodes";
-import { erasurePolicyOf, policyOf, rescuePolicyOf } from "./overrides";
+import { erasurePolicyOf, policyOf, rescuePolicyOf, overrideCommand } from "./overrides";
 import { type DeletionPlan, planDeletions } from "./plan-deletions";
 import { WorkloadReader } from "./reader";
 import { mergeClaims } from "./record-workloads";
-import { describeWarning, isUndecided, lossCheck, requireNoStoppingLoss, type Subject } from "./refuse-losses";
+import {
+    describeWarning,
+    isUndecided,
+    lossCheck,
+    requireNoStoppingLoss,
+    type Subject,
+    type RefusalWording,
+} from "./refuse-losses";
 import { describeUnmatchedRules } from "./unmatched-rules";
 import { findStrandedVolumes, readPeers } from "./volume-evidence";
 import { moveAdvice } from "./loss-advice";
@@ -146,15 +153,32 @@ export async function planVolumes(operation: Subject, node: NodeObject): Promise
     return { handled, accepted, moving, deletions };
 }
 
-/** A rebuild joins the same address again, so it loses only the volumes that go with the reset, the Node or the old machine. */
-export const checkLossesOfRebuild = lossCheck(async (operation: Subject, node: NodeObject, as?: "replacement") => {
+export const checkLossesOfRebuild = lossCheck((operation: Subject, node: NodeObject) =>
+    checkLossesOfReset(operation, node, "shrink"),
+);
+
+/** For a controller whose removal was reverted after it had left etcd. */
+export const checkLossesOfRejoin = lossCheck((operation: Subject, node: NodeObject) =>
+    checkLossesOfReset(operation, node, "replacement", {
+        verdict: "it cannot join again",
+        advice: `It has left etcd, so both its rejoin and the rest of its removal reset the host. Back the data up, then run ${overrideCommand(operation)}.`,
+    }),
+);
+
+/** The same address joins again, so it loses only the volumes that go with the reset, the Node or the old machine. */
+async function checkLossesOfReset(
+    operation: Subject,
+    node: NodeObject,
+    kind: Policy["kind"],
+    wording?: RefusalWording,
+): Promise<void> {
     const { inputs, machineFacts, nodeName, log } = operation;
     const isSameMachine = machineFacts !== undefined;
     const policy: Policy = {
         protection: isSameMachine && inputs.drain.protection !== "none" ? policyOf(operation).protection : "none",
-        kind: as ?? "shrink",
+        kind,
     };
-    const { losses: found } = await requireNoStoppingLoss(operation, policy, async () => {
+    const read = async (): Promise<{ losses: Loss[] }> => {
         const { volumes } = await readVolumes(operation, node, { keepsVolumes: isSameMachine });
         const obstacle = {
             what: "a rebuild has no drain",
@@ -163,9 +187,10 @@ export const checkLossesOfRebuild = lossCheck(async (operation: Subject, node: N
         const isMoved = ({ subject }: VolumeEvidence): boolean => treatmentOf(inputs.drain, subject).volumes === "move";
         const lost = volumes.map((volume) => ({ ...volume, isMovable: false, ...(isMoved(volume) && { obstacle }) }));
         return { losses: losses({ nodeName, drain: inputs.drain, volumes: lost }) };
-    });
+    };
+    const { losses: found } = await requireNoStoppingLoss(operation, policy, read, wording);
     for (const loss of found) log.warn(`the rebuild loses data: ${loss.what}`);
-});
+}
 
 /** Asks again after the drain and `hooks.beforeStop`, which may have taken long. */
 export const checkLossesBeforeErasure = lossCheck(

@@ -21,6 +21,11 @@ interface Findings {
     readonly otherAffectedNodes?: readonly string[];
 }
 
+export interface RefusalWording {
+    readonly verdict: string;
+    readonly advice: string;
+}
+
 /** Gives a check the title of its stage, for the dry run. */
 export function lossCheck<Args extends readonly unknown[]>(
     run: (operation: Subject, ...args: Args) => Promise<void>,
@@ -63,6 +68,7 @@ export async function requireNoStoppingLoss<Found extends Findings>(
     operation: Subject,
     policy: Policy,
     read: () => Promise<Found>,
+    wording?: RefusalWording,
 ): Promise<Found> {
     const { inputs, isDryRun = false, progress, wasAlreadyChanged } = operation;
     const stoppingLosses = (findings: Findings): Loss[] =>
@@ -80,10 +86,10 @@ export async function requireNoStoppingLoss<Found extends Findings>(
         stage: STAGE,
         host: inputs.host,
         topic: "workloads",
-        what: `${verdict}, because ${describeLosses(operation, stopping)}`,
+        what: `${wording?.verdict ?? verdict}, because ${describeLosses(operation, stopping)}`,
         advice: [
             nothingChangedNote(wasAlreadyChanged || progress.hostChanged),
-            adviceFor(operation, stopping, findings.otherAffectedNodes),
+            wording?.advice ?? adviceFor(operation, stopping, findings.otherAffectedNodes),
         ],
     });
 }
