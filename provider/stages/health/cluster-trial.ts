@@ -32,8 +32,7 @@ import type { HostOperation, Operation } from "../operation";
 import { stopDroppedTakeovers } from "../service/helm-takeovers";
 import type { ReconfigurePlan } from "../service/plan-reconfigure";
 import { loggedStage, nothingToDo, stage, stageValue, withWarning } from "../stage";
-import type { ObservationScope } from "./observe-cluster";
-import { observeTrial } from "./observe-trial";
+import { observeTrial, type TrialScope } from "./observe-trial";
 import { MAX_SOURCE_HOSTS, findSourceHost } from "./traffic";
 import { settingsOf } from "../../decide/host/applied-inputs";
 
@@ -49,7 +48,7 @@ const UNSTEADY_WATCH_TIME = 60_000;
 const CHART_MARGIN = 60_000;
 const POLL_INTERVAL = 2000;
 
-export interface ClusterTrial extends ObservationScope, ClusterBaseline {
+export interface ClusterTrial extends TrialScope, ClusterBaseline {
     /** The checks that another edit has broken, such as the one that this update reverts. */
     readonly inherited: readonly string[];
     /** An earlier run applied the same settings to this controller, and did not finish their trial. */
@@ -148,9 +147,7 @@ function hasSuccessor({ peers, heldLock, inputs }: HostOperation): boolean {
     );
 }
 
-async function selectScope(
-    operation: Operation & { readonly target?: HostView | undefined },
-): Promise<ObservationScope> {
+async function selectScope(operation: Operation & { readonly target?: HostView | undefined }): Promise<TrialScope> {
     const { clusterFacts, peers, departures, nodeName, target } = operation;
     const { inFlightNodeNames } = departures();
     const nodes = clusterFacts.nodes.filter(({ name }) => !inFlightNodeNames.includes(name));
@@ -163,13 +160,13 @@ async function selectScope(
         const host = node.name === nodeName ? target : (worker?.target ?? findSourceHost(operation, node));
         if (host !== undefined) sources.set(node.name, host);
     }
-    return { nodeNames: nodes.map(({ name }) => name), sources };
+    return { nodeNames: nodes.map(({ name }) => name), sources, lostNames: new Set() };
 }
 
 /** Watches the cluster before the change, and for longer if the outcome of a check changes meanwhile. */
 async function findLastingProblems(
     operation: HostOperation,
-    scope: ObservationScope,
+    scope: TrialScope,
     recorded: ClusterBaseline | undefined,
 ): Promise<Pick<ClusterBaseline, "dnsConfigVersion"> & { readonly problems: NodeHealth }> {
     const first = await observeTrial(operation, scope);
@@ -221,10 +218,7 @@ export const waitForWorkingCluster = loggedStage(
     { retriesApi: true },
 );
 
-export async function observeHarm(
-    operation: Operation,
-    trial: ObservationScope & ClusterBaseline,
-): Promise<NodeHealth> {
+export async function observeHarm(operation: Operation, trial: TrialScope & ClusterBaseline): Promise<NodeHealth> {
     return findHarm(clusterHealthOf(await observeTrial(operation, trial)), trial.tolerated);
 }
 

@@ -12,13 +12,16 @@ import { PROBE_TIMEOUT } from "../checks/check-reachability";
 import type { Operation } from "../operation";
 import { type ObservationScope, observeCluster } from "./observe-cluster";
 
+/** `lostNames` collects the Nodes whose loss has been warned of. */
+export type TrialScope = ObservationScope & { readonly lostNames: Set<string> };
+
 /**
  * Observes the cluster without the Nodes that do not count. Before the change, `tolerated` is not known yet. All Leases
  * are then kept, so that the baseline records which Nodes were silent already.
  */
 export async function observeTrial(
     operation: Operation,
-    { tolerated, ...scope }: ObservationScope & { readonly tolerated?: readonly string[] },
+    { tolerated, lostNames, ...scope }: TrialScope & { readonly tolerated?: readonly string[] },
 ): Promise<ClusterObservation> {
     const { cluster, clusterFacts } = operation;
     const { kube } = cluster;
@@ -34,7 +37,8 @@ export async function observeTrial(
     const counted = new Set(nodesThatCount(current, "update", aliveBefore));
     const lost = tolerated && findLostWorkers({ ...current, nodes: [...counted] }, aliveBefore, observed.rollouts);
     for (const node of lost?.filter(({ name }) => health[`Node/${name}`]?.status === "failing") ?? [])
-        if (tolerated?.includes(`Node/${node.name}`) || (await confirmLoss(operation, node))) counted.delete(node);
+        if (tolerated?.includes(`Node/${node.name}`) || (await confirmLoss(operation, node, lostNames)))
+            counted.delete(node);
     const lookups = filterHealth(observed.lookups, (check) => [...counted].some(({ name }) => check === `DNS/${name}`));
     const ignored = nodes.filter((node) => !counted.has(node));
     const ignoredChecks = new Set(tolerated && ignored.map(({ name }) => `Node/${name}`));
@@ -48,11 +52,17 @@ export async function observeTrial(
 }
 
 /** A host whose kubelet is cut off still responds. A firewall may hide it from the controllers, but not from SSH. */
-async function confirmLoss({ cluster, peers, log }: Operation, node: NodeObject): Promise<boolean> {
+async function confirmLoss(
+    { cluster, peers, log }: Operation,
+    node: NodeObject,
+    warned: Set<string>,
+): Promise<boolean> {
     const [address = node.name] = node.addresses;
     const probe = cluster.helperController.probePort(address, PORTS.kubelet, Deadline.after(PROBE_TIMEOUT));
     if ((await bestEffort(probe)) !== "blocked") return false;
     if ((await peers?.isWorkerUnreachable(node.annotations[OWNER_ANNOTATION])) !== true) return false;
-    log.warn(`${node.name} has gone silent and its machine does not respond, so the checks continue without it`);
+    if (!warned.has(node.name))
+        log.warn(`${node.name} has gone silent and its machine does not respond, so the checks continue without it`);
+    warned.add(node.name);
     return true;
 }

@@ -35,7 +35,7 @@ describeScenes("nodes that go down during a change of settings", __filename, [
             scene.once(isRestart, () => scene.sim.getHost("w2").powerOff());
             await scene.up(EDIT);
             assert.deepEqual(holdersOf(scene, "edited"), ALL);
-            assert.match(scene.warnings, /w2 has gone silent/);
+            assert.equal(scene.warnings.match(/w2 has gone silent/g)?.length, 1);
         },
     },
     {
