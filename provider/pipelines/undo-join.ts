@@ -11,7 +11,8 @@ import { cleanFolders, resetHost, stopService } from "../stages/service/reset-ho
 import { requireResettable } from "../stages/service/reset-scope";
 import type { HostOperation } from "../stages/operation";
 import { clearUpgradeRecordIfDone } from "../stages/upgrade/progress";
-import { checkLossesOfRejoin } from "../stages/workloads/check-losses";
+import { checkLossesOfRebuild } from "../stages/workloads/check-losses";
+import { overrideCommand } from "../stages/workloads/overrides";
 import { dryRunChecks } from "./checks";
 import { pipeline, step, type Steps } from "./pipeline";
 
@@ -38,6 +39,14 @@ export const undoJoin = pipeline(({ heldLock, kind, inputs }: HostOperation, und
 ]);
 
 /** The removal of a broken controller deals with its volumes only after it has left etcd, so they may still be there. */
+const checkLossesOfRejoin = pipeline((operation: HostOperation, node: NodeObject) =>
+    step(checkLossesOfRebuild, node, {
+        kind: "replacement",
+        verdict: "it cannot join again",
+        advice: `It has left etcd, so both its rejoin and the rest of its removal reset the host. Back the data up, then run ${overrideCommand(operation)}.`,
+    }),
+);
+
 export async function requireVolumesKept(operation: HostOperation, node: NodeObject): Promise<void> {
     await settleEffects(operation, "rescue-failed");
     await checkLossesOfRejoin(operation, node);

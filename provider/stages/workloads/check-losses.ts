@@ -37,7 +37,7 @@ import {
     readDeletedClaims,
 } from "./evidence";
 import { leavingNamesOf, remainingOf } from "./leaving-nodes";
-import { erasurePolicyOf, policyOf, rescuePolicyOf, overrideCommand } from "./overrides";
+import { erasurePolicyOf, policyOf, rescuePolicyOf } from "./overrides";
 import { type DeletionPlan, planDeletions } from "./plan-deletions";
 import { WorkloadReader } from "./reader";
 import { mergeClaims } from "./record-workloads";
@@ -47,7 +47,7 @@ import {
     lossCheck,
     requireNoStoppingLoss,
     type Subject,
-    type RefusalWording,
+    type WordedPolicy,
 } from "./refuse-losses";
 import { describeUnmatchedRules } from "./unmatched-rules";
 import { findStrandedVolumes, readPeers } from "./volume-evidence";
@@ -153,32 +153,18 @@ export async function planVolumes(operation: Subject, node: NodeObject): Promise
     return { handled, accepted, moving, deletions };
 }
 
-export const checkLossesOfRebuild = lossCheck((operation: Subject, node: NodeObject) =>
-    checkLossesOfReset(operation, node, "shrink"),
-);
+type PolicyChange = Omit<WordedPolicy, "protection">;
 
-/** For a controller whose removal was reverted after it had left etcd. */
-export const checkLossesOfRejoin = lossCheck((operation: Subject, node: NodeObject) =>
-    checkLossesOfReset(operation, node, "replacement", {
-        verdict: "it cannot join again",
-        advice: `It has left etcd, so both its rejoin and the rest of its removal reset the host. Back the data up, then run ${overrideCommand(operation)}.`,
-    }),
-);
-
-/** The same address joins again, so it loses only the volumes that go with the reset, the Node or the old machine. */
-async function checkLossesOfReset(
-    operation: Subject,
-    node: NodeObject,
-    kind: Policy["kind"],
-    wording?: RefusalWording,
-): Promise<void> {
+/** A rebuild joins the same address again, so it loses only the volumes that go with the reset, the Node or the old machine. */
+export const checkLossesOfRebuild = lossCheck(async (operation: Subject, node: NodeObject, own?: PolicyChange) => {
     const { inputs, machineFacts, nodeName, log } = operation;
     const isSameMachine = machineFacts !== undefined;
     const policy: Policy = {
         protection: isSameMachine && inputs.drain.protection !== "none" ? policyOf(operation).protection : "none",
-        kind,
+        kind: "shrink",
+        ...own,
     };
-    const read = async (): Promise<{ losses: Loss[] }> => {
+    const { losses: found } = await requireNoStoppingLoss(operation, policy, async () => {
         const { volumes } = await readVolumes(operation, node, { keepsVolumes: isSameMachine });
         const obstacle = {
             what: "a rebuild has no drain",
@@ -187,10 +173,9 @@ async function checkLossesOfReset(
         const isMoved = ({ subject }: VolumeEvidence): boolean => treatmentOf(inputs.drain, subject).volumes === "move";
         const lost = volumes.map((volume) => ({ ...volume, isMovable: false, ...(isMoved(volume) && { obstacle }) }));
         return { losses: losses({ nodeName, drain: inputs.drain, volumes: lost }) };
-    };
-    const { losses: found } = await requireNoStoppingLoss(operation, policy, read, wording);
+    });
     for (const loss of found) log.warn(`the rebuild loses data: ${loss.what}`);
-}
+});
 
 /** Asks again after the drain and `hooks.beforeStop`, which may have taken long. */
 export const checkLossesBeforeErasure = lossCheck(

@@ -21,10 +21,8 @@ interface Findings {
     readonly otherAffectedNodes?: readonly string[];
 }
 
-export interface RefusalWording {
-    readonly verdict: string;
-    readonly advice: string;
-}
+/** `verdict` and `advice` replace those of a refused drain. */
+export type WordedPolicy = Policy & { readonly verdict?: string; readonly advice?: string };
 
 /** Gives a check the title of its stage, for the dry run. */
 export function lossCheck<Args extends readonly unknown[]>(
@@ -66,9 +64,8 @@ const awaitTransientLosses = stage(
 /** Returns the findings if none of their losses stops the operation. Waits if all those that do may go away by themselves. */
 export async function requireNoStoppingLoss<Found extends Findings>(
     operation: Subject,
-    policy: Policy,
+    policy: WordedPolicy,
     read: () => Promise<Found>,
-    wording?: RefusalWording,
 ): Promise<Found> {
     const { inputs, isDryRun = false, progress, wasAlreadyChanged } = operation;
     const stoppingLosses = (findings: Findings): Loss[] =>
@@ -86,10 +83,10 @@ export async function requireNoStoppingLoss<Found extends Findings>(
         stage: STAGE,
         host: inputs.host,
         topic: "workloads",
-        what: `${wording?.verdict ?? verdict}, because ${describeLosses(operation, stopping)}`,
+        what: `${policy.verdict ?? verdict}, because ${describeLosses(operation, stopping)}`,
         advice: [
             nothingChangedNote(wasAlreadyChanged || progress.hostChanged),
-            wording?.advice ?? adviceFor(operation, stopping, findings.otherAffectedNodes),
+            policy.advice ?? adviceFor(operation, stopping, findings.otherAffectedNodes),
         ],
     });
 }
