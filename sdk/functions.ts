@@ -97,8 +97,7 @@ export function getClusterOutput(args: GetClusterArgs): pulumi.Output<ClusterRep
  * reachable.
  */
 export function getKubeconfigOutput(args: GetKubeconfigArgs): pulumi.Output<string> {
-    const result = queryAsOutput("getKubeconfig", withInheritedFailover(args), fetchKubeconfig);
-    return sdk.secret<string>(result);
+    return getPinnedKubeconfig(args, undefined);
 }
 
 /**
@@ -111,7 +110,7 @@ export const getKubeconfig: typeof getKubeconfigOutput = getKubeconfigOutput;
  * Like `getKubeconfigOutput`, but keeps the server that was chosen for the resource `owner` even if the order of the
  * controllers changes. Not public.
  */
-export function getPinnedKubeconfig(args: GetKubeconfigArgs, owner: string): pulumi.Output<string> {
+export function getPinnedKubeconfig(args: GetKubeconfigArgs, owner: string | undefined): pulumi.Output<string> {
     return sdk.secret<string>(
         queryAsOutput("getKubeconfig", withInheritedFailover(args), (resolvedArgs) =>
             fetchKubeconfig(resolvedArgs, owner),

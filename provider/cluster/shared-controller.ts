@@ -10,10 +10,10 @@
  * A caller that changes the cluster needs current data, so it shares only an inspection that starts after its request.
  * A read-only caller may also reuse a recent inspection, or an inspection in progress.
  */
-import { createHash } from "node:crypto";
 import type { HostView, ProbePaths } from "../adapters/host";
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
 import { ConnectionError, HostKeyError } from "../basics/errors";
+import { sha256Hex } from "../basics/hash";
 import type { Connection, ControllerAddress } from "../model/inputs";
 import { ReadBatcher } from "../basics/read-batcher";
 import { FIND_HELPER_STAGE } from "./same-cluster";
@@ -323,9 +323,7 @@ function getSharedController(
 
 /** Requests share nothing if their credentials, host key or paths differ. */
 function cacheKey({ host, connection }: ControllerAddress, { dataDir, k0sPath, kubeletRootDir }: ProbePaths): string {
-    return createHash("sha256")
-        .update(JSON.stringify([host, connection, dataDir, k0sPath, kubeletRootDir]))
-        .digest("hex");
+    return sha256Hex(JSON.stringify([host, connection, dataDir, k0sPath, kubeletRootDir]));
 }
 
 function isWithinAge(timestamp: number, milliseconds: number): boolean {

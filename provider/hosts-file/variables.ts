@@ -1,5 +1,5 @@
-import { createHash } from "node:crypto";
 import type { TextPosition } from "../adapters/local/yaml-text";
+import { shortHash } from "../basics/hash";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -46,7 +46,7 @@ export class Variables {
         readonly isDeferred: boolean,
     ) {
         // A file cannot contain its own hash, so placeholders never collide with its text.
-        this.prefix = `x${hash(source)}`;
+        this.prefix = `x${shortHash(source)}`;
         this.placeholderPattern = new RegExp(`(${this.prefix}[0-9a-f]{16})`);
         this.text = source
             .split("\n")
@@ -120,7 +120,7 @@ export class Variables {
     }
 
     private placeholderFor(variable: Variable): string {
-        const placeholder = this.prefix + hash(JSON.stringify(variable));
+        const placeholder = this.prefix + shortHash(JSON.stringify(variable));
         this.variableByPlaceholder.set(placeholder, variable);
         return placeholder;
     }
@@ -137,8 +137,4 @@ export function describeUnsetVariable({ name }: Variable): string {
 /** A substitute is either text or another variable, as in `${SSH_USER:-$USER}`. */
 function parseSubstitute(text: string): string | Variable {
     return /^\$\w+$/.test(text) ? { name: text.slice(1), substituteWhen: "never", substitute: "" } : text;
-}
-
-function hash(text: string): string {
-    return createHash("sha256").update(text).digest("hex").slice(0, 16);
 }

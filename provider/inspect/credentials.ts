@@ -1,8 +1,9 @@
-import { createHash, createPrivateKey, X509Certificate } from "node:crypto";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import type { ClientCertificate } from "../adapters/kube";
 import { type KubeCredentials, readKubeCredentials } from "../adapters/kube/credentials";
 import type { Deadline } from "../basics/deadline";
 import { ApiError } from "../basics/errors";
+import { sha256Hex } from "../basics/hash";
 import type { ClusterConnection } from "../cluster/helper";
 import type { KubeconfigInputs } from "../inputs/query-inputs";
 
@@ -58,7 +59,7 @@ export async function getOrIssueCredentials(
 function storageKeyOf({ user, groups, expiresAfter }: ClientSpec): string {
     if (user === undefined) return "kubeconfigs/admin";
     const client = JSON.stringify([user, [...new Set(groups)].sort(), expiresAfter]);
-    return `kubeconfigs/${createHash("sha256").update(client).digest("hex")}`;
+    return `kubeconfigs/${sha256Hex(client)}`;
 }
 
 /**

@@ -13,33 +13,21 @@ import {
     isHeldByThisProcess,
     lockedNodeName,
 } from "./leases";
-import { findRecordOrLatest, parseAllRecords, type RecordSubject } from "./records";
+import { parseAllRecords } from "./records";
 import { ageInSeconds } from "./acquire-errors";
 import { isSlotLease } from "./slots";
 
 /**
- * A lock's Lease records unfinished operations in its annotations. Without taking the lock, this reads the record for
- * this resource and host, or else the latest record. The result may be out of date, so use it only for the preliminary
- * plan. Once the lock is held, use `HeldLock.unfinishedOperation`.
+ * Reads a lock's Lease, which records unfinished operations, without taking the lock. The result may be out of date,
+ * so use it only for a report or the preliminary plan. Once the lock is held, use `HeldLock.unfinishedOperation`.
  */
-export async function readUnfinishedRecord(
-    kube: Kube,
-    kind: OperationLock,
-    subject: RecordSubject,
-): Promise<OperationRecord | undefined> {
-    const lease = await kube.lease(LOCK_NAMESPACE, leaseNameOf(kind));
-    return lease === undefined ? undefined : findRecordOrLatest(lease, subject);
-}
-
-/** All unfinished operations that the Lease records. */
-export async function readAllUnfinishedRecords(kube: Kube, kind: OperationLock): Promise<OperationRecord[]> {
-    const lease = await kube.lease(LOCK_NAMESPACE, leaseNameOf(kind));
-    return lease === undefined ? [] : parseAllRecords(lease);
+export function readLockLease(kube: Kube, kind: OperationLock): Promise<LeaseObject | undefined> {
+    return kube.lease(LOCK_NAMESPACE, leaseNameOf(kind));
 }
 
 /** True if the Lease has a holder, even one that was killed. */
 export async function isLockHeld(kube: Kube, kind: OperationLock): Promise<boolean> {
-    const lease = await kube.lease(LOCK_NAMESPACE, leaseNameOf(kind));
+    const lease = await readLockLease(kube, kind);
     return lease !== undefined && !isFree(lease);
 }
 

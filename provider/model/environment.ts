@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { sha256Hex } from "../basics/hash";
 import type { NodeInputs } from "./inputs";
 
 type Variables = NodeInputs["environment"];
@@ -14,5 +14,5 @@ export function renderEnvironmentFile(variables: Variables): string | undefined 
 /** The SHA-256 of the service's environment file. Only this hash is recorded, never the content. */
 export function environmentHash(variables: Variables): string | undefined {
     const text = renderEnvironmentFile(variables);
-    return text === undefined ? undefined : createHash("sha256").update(text).digest("hex");
+    return text === undefined ? undefined : sha256Hex(text);
 }

@@ -2,7 +2,7 @@
  * The `maintenance` input drains a node, runs the user's commands on its host, reboots the host if requested, and
  * returns the node to service. This file defines that input and the records of its progress.
  */
-import { createHash } from "node:crypto";
+import { sha256Hex } from "../basics/hash";
 import { objectOrEmpty } from "./raw-object";
 
 /**
@@ -74,7 +74,7 @@ export function requestsMaintenance(oldInputs: InputsWithMaintenance, { maintena
 
 /** IDs are hashed for the annotation, because they may be long or secret. */
 export function hashMaintenanceId(id: string): string {
-    return createHash("sha256").update(id).digest("hex").slice(0, 12);
+    return sha256Hex(id).slice(0, 12);
 }
 
 export function requestedMaintenanceHashes(

@@ -1,11 +1,11 @@
-import { createHash } from "node:crypto";
+import { sha256Hex } from "../basics/hash";
 import type { NodeInputs } from "./inputs";
 import { isObject } from "./raw-object";
 
 /** The SHA-256 that a host records in place of `restartTriggers`, which may be secret. Undefined without triggers. */
 export function restartTriggersHash({ restartTriggers = [] }: Pick<NodeInputs, "restartTriggers">): string | undefined {
     if (restartTriggers.length === 0) return undefined;
-    return createHash("sha256").update(JSON.stringify(restartTriggers, withSortedKeys)).digest("hex");
+    return sha256Hex(JSON.stringify(restartTriggers, withSortedKeys));
 }
 
 /** True if `restartTriggers` has changed to a non-empty value since its hash was recorded. */

@@ -1,3 +1,5 @@
+import { readLockLease } from "../lock/read-locks";
+import { parseAllRecords } from "../lock/records";
 import { otherDrift } from "../model/drift";
 import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { messageOf } from "../basics/errors";
@@ -8,7 +10,6 @@ import { isNodeGone } from "../decide/state/node-gone";
 import { hasUnannotatedMember, orphanedMemberWarnings } from "../decide/state/orphaned-members";
 import { type Facts, ownHostOf } from "../decide/tasks/facts";
 import { decideDrift, refreshedOutputs, refreshWarnings, withDrift } from "../decide/tasks/refresh";
-import { readAllUnfinishedRecords } from "../lock/read-locks";
 import type { ClusterFacts } from "../model/cluster";
 import type { Run } from "../run/run";
 import { invalidDropInsWarning } from "../stages/files/drop-ins";
@@ -81,10 +82,8 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
 /** Warnings about etcd members that a killed run may have added before Pulumi stored a resource for them. */
 async function checkOrphanedMembers(session: Session, outs: NodeOutputs, cluster: ClusterFacts): Promise<string[]> {
     if (outs.role === "worker" || outs.status === "joining") return [];
-    const records = hasUnannotatedMember(cluster)
-        ? await readAllUnfinishedRecords(session.cluster.kube, { controlPlane: true })
-        : [];
-    return orphanedMemberWarnings(outs, cluster, records);
+    const lease = hasUnannotatedMember(cluster) && (await readLockLease(session.cluster.kube, { controlPlane: true }));
+    return orphanedMemberWarnings(outs, cluster, lease ? parseAllRecords(lease) : []);
 }
 
 /** MKE reinstalls any host that its configuration lists, so a removal is incomplete while the host is listed. */

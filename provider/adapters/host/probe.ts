@@ -2,7 +2,8 @@
  * The "probe" is `scripts/probe.sh`, which inspects a host over SSH and prints one key and value per line. This file
  * converts those lines (a `ProbeRecord`) into `HostFacts`. The fields are documented in model/host.ts.
  */
-import { X509Certificate, createHash } from "node:crypto";
+import { X509Certificate } from "node:crypto";
+import { sha256Hex } from "../../basics/hash";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { CommandError, messageOf } from "../../basics/errors";
 import { deepPrintable } from "../../basics/text";
@@ -131,7 +132,7 @@ export function caFingerprint(pem: string | Buffer): string {
     const cached = fingerprintCache.get(text);
     if (cached !== undefined) return cached;
     const key = new X509Certificate(text).publicKey.export({ type: "spki", format: "der" });
-    const fingerprint = `sha256:${createHash("sha256").update(key).digest("hex")}`;
+    const fingerprint = `sha256:${sha256Hex(key)}`;
     if (fingerprintCache.size === CACHE_SIZE) fingerprintCache.clear();
     fingerprintCache.set(text, fingerprint);
     return fingerprint;

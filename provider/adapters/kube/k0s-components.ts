@@ -1,6 +1,6 @@
 /** Reads the state of what k0s's leader deploys from its configuration. */
-import { createHash } from "node:crypto";
 import { parseGoDuration } from "../../basics/go-duration";
+import { sha256Hex } from "../../basics/hash";
 import type { ClusterDns, SystemRollout } from "../../model/system-pods";
 import { JsonReader } from "./json-reader";
 import type { CustomKind, KubeRequester } from "./requester";
@@ -77,9 +77,7 @@ export function parseChartRollout(json: unknown): SystemRollout {
     const chart = JsonReader.of(json);
     const [metadata, spec, status] = [chart.object("metadata"), chart.object("spec"), chart.object("status")];
     const release = spec.string("releaseName") || metadata.requiredString("name");
-    const valuesHash = createHash("sha256")
-        .update(release + (spec.string("values") ?? ""))
-        .digest("hex");
+    const valuesHash = sha256Hex(release + (spec.string("values") ?? ""));
     // A version range, or the version of a chart in a local file, cannot be compared.
     const version =
         spec.string("chartName")?.startsWith("/") === true

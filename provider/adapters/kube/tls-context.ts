@@ -1,5 +1,6 @@
-import { createHash, X509Certificate } from "node:crypto";
+import { X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext } from "node:tls";
+import { sha256Hex } from "../../basics/hash";
 import type { KubeCredentials } from "./credentials";
 
 /** Keyed by a digest of the credentials. A context is garbage-collected once no connection uses it. */
@@ -7,9 +8,7 @@ const contexts = new Map<string, WeakRef<SecureContext>>();
 
 /** Contexts are cached, because creating one is far more expensive than sending a request. */
 export function getSecureContext({ ca, cert, key }: KubeCredentials): SecureContext {
-    const digest = createHash("sha256")
-        .update(JSON.stringify([ca, cert, key]))
-        .digest("hex");
+    const digest = sha256Hex(JSON.stringify([ca, cert, key]));
     const cached = contexts.get(digest)?.deref();
     if (cached !== undefined) return cached;
     const context = createSecureContext({ ca: extractTrustedChain(ca), cert, key });

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { sha256Hex } from "../../basics/hash";
 import { formatSelector, matchesSelector, type SelectorRequirement } from "../../model/selector";
 import { type Crash, hasFinished, type WorkloadPod, type Resources } from "../../model/workloads";
 import { parsePlacement, parseResources } from "./placement";
@@ -156,7 +156,7 @@ function hashContainers(spec: JsonReader, ownNames: readonly string[]): string {
             container.string("image")?.replace(/[:@][^/]*$/, ""),
             [...container.strings("command"), ...container.strings("args")].map(withoutNames),
         ]);
-    return createHash("sha256").update(JSON.stringify(containers)).digest("hex").slice(0, 8);
+    return sha256Hex(JSON.stringify(containers)).slice(0, 8);
 }
 
 function volumesOfType(source: string, spec: JsonReader): JsonReader[] {

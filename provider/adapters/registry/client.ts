@@ -1,10 +1,10 @@
-import { createHash } from "node:crypto";
 import type { IncomingMessage } from "node:http";
 import { request as startRequest } from "node:https";
 import type { Readable } from "node:stream";
 import { createSecureContext, rootCertificates, type SecureContext } from "node:tls";
 import type { Deadline } from "../../basics/deadline";
 import { ApiError, ConnectionError, messageOf, MkeError } from "../../basics/errors";
+import { sha256Hex } from "../../basics/hash";
 import { asArray, asString, objectOrEmpty, parseJsonObject } from "../../model/raw-object";
 import { parseBearerToken, type Challenge, parseChallenge } from "./challenge";
 import type { RegistryCredentials } from "./docker-config";
@@ -56,7 +56,7 @@ export class Registry {
         const url = this.url(repository, "manifests", reference);
         const response = await this.get(url, MANIFEST_TYPES, deadline);
         const body = await this.readAll(response, url);
-        const digest = `sha256:${createHash("sha256").update(body).digest("hex")}`;
+        const digest = `sha256:${sha256Hex(body)}`;
         if (reference.startsWith("sha256:") && reference !== digest) {
             throw this.apiError(url, `the manifest's digest is ${digest}`);
         }

@@ -1,7 +1,7 @@
-import { createHash } from "node:crypto";
 import type { Duplex } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
 import { ConnectionError, type MkeError } from "../../basics/errors";
+import { sha256Hex } from "../../basics/hash";
 import type { Connection, ProxyConnection } from "../../model/inputs";
 import { SSH_DEFAULTS } from "../../model/ssh-settings";
 import type { SshSettings } from "./credentials";
@@ -154,7 +154,5 @@ export class SshPool {
 function poolKey(host: string, sshSettings: SshSettings, proxy: ProxyConnection | undefined): string {
     const sortedEntries = (object: object | undefined): unknown =>
         object === undefined ? null : Object.entries(object).sort(([a], [b]) => (a < b ? -1 : 1));
-    return createHash("sha256")
-        .update(JSON.stringify([host, sortedEntries(sshSettings), sortedEntries(proxy)]))
-        .digest("hex");
+    return sha256Hex(JSON.stringify([host, sortedEntries(sshSettings), sortedEntries(proxy)]));
 }

@@ -55,9 +55,7 @@ const FINISH_REMOVAL_ADVICE =
  * first. Then the steps are chosen, and checked for conflicts of ownership, names and addresses, and for quorum.
  */
 export function planAdd(situation: ReachableSituation): AddPlan | Refusal {
-    const hostRefusal = refuseWrongHost(situation);
-    if (hostRefusal !== undefined) return hostRefusal;
-    const classification = classifyNode(situation);
+    const classification = refuseWrongHost(situation) ?? classifyNode(situation);
     if (!("scenario" in classification)) return classification;
     const planOutline = refuseUnlistedMember(situation, classification) ?? chooseOutline(situation, classification);
     // Only a refusal has `what`. If the controller's address has changed, report that more specific cause instead.

@@ -66,9 +66,7 @@ export function planRemove(situation: RemovalSituation): RemovePlan | SkipDelete
 
 /** Drafts the removal of a node whose host is reachable, so that `situation.host` is defined. */
 function outlineWithHostAccess(situation: RemovalSituation & ReachableSituation): RemovalOutline | Refusal {
-    const hostRefusal = refuseWrongHost(situation);
-    if (hostRefusal !== undefined) return hostRefusal;
-    const classification = classifyNode(situation);
+    const classification = refuseWrongHost(situation) ?? classifyNode(situation);
     if (!("scenario" in classification)) return classification;
     const planOutline = refuseUnlistedMember(situation, classification) ?? chooseOutline(situation, classification);
     if ("what" in planOutline) return planOutline;

@@ -6,7 +6,7 @@ import { LABELS_ANNOTATION } from "../host/names";
 import { ownershipAnnotationsOf } from "./plan-common";
 import { RECONFIGURE } from "../../model/host";
 import { otherDrift } from "../../model/drift";
-import { unrepairableDrift, REPAIR_DEFAULTS, type Repair, type RepairSituation } from "./repair-plan";
+import { unrepairableDrift, type Repair, type RepairSituation, NO_REPAIR } from "./repair-plan";
 import { isInstalledInThisCluster, findNodeOfHost } from "../state/scenario";
 import { apiServerAnnotationDrift } from "./stranded-workers";
 import { taintDrift } from "../host/taints";
@@ -28,8 +28,7 @@ export function planMetadataRepair(situation: RepairSituation, scenario: Scenari
     // An open turn or trial is reported together with the marker's record of it.
     const reported = ownershipMarkerOf(host)?.operation?.kind === RECONFIGURE ? ["turn", "settings"] : ["turn"];
     const effects = (situation.effects ?? []).filter(({ kind }) => !reported.includes(kind));
-    const noRepair: Repair = { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
-    if (!isInstalledInThisCluster(scenario)) return noRepair;
+    if (!isInstalledInThisCluster(scenario)) return NO_REPAIR;
     const marker = ownershipMarkerOf(host);
     const node = findNodeOfHost(host, cluster, nodeName);
     const nodeOwnership = ownershipAnnotationsOf(node);

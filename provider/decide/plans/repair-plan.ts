@@ -88,6 +88,7 @@ export interface RepairSituation extends Omit<ReachableSituation, "inputs" | "is
 
 /** The defaults that most repairs share. */
 export const REPAIR_DEFAULTS = { uncordon: false, shouldRecheck: false } as const;
+export const NO_REPAIR: Repair = { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
 
 /**
  * The drift message for each verdict. A verdict is the result of comparing a controller's entry in etcd's member list

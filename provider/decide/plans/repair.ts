@@ -54,10 +54,10 @@ import {
     etcdDrift,
     repairFromRefusal,
     mergeRepairs,
-    REPAIR_DEFAULTS,
     type Repair,
     type RepairSituation,
     type StaleApiServer,
+    NO_REPAIR,
 } from "./repair-plan";
 import { usesRemovedController } from "./stranded-workers";
 
@@ -117,8 +117,7 @@ function selectRepairFromTable(
  * settings change, upgrade or maintenance. The action is only `adopt`, because other steps of the update do that work.
  */
 function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Repair {
-    const noRepair: Repair = { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
-    if (!isInstalledInThisCluster(scenario)) return noRepair;
+    if (!isInstalledInThisCluster(scenario)) return NO_REPAIR;
     const { host, role, installFlags, environment, files } = situation;
     // The marker is the provider's file on the host. It records the settings that the provider has applied.
     // `marker.operation` is set while an operation is unfinished.
@@ -141,16 +140,17 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
         ...processes,
     ];
     // A process may have only just started.
-    return drift.length === 0 ? noRepair : { ...noRepair, drift, action: "adopt", shouldRecheck: processes.length > 0 };
+    if (drift.length === 0) return NO_REPAIR;
+    return { ...NO_REPAIR, drift, action: "adopt", shouldRecheck: processes.length > 0 };
 }
 
 /** Finds the controllers' settings that this node has yet to load. */
 function planPendingSettings(situation: RepairSituation): Repair {
     const { host, cluster, nodeName } = situation;
     const names = listSettingsToLoad(findNodeOfHost(host, cluster, nodeName), situation, k0sUnitOf(host)?.args ?? []);
-    if (names.length === 0) return { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
+    if (names.length === 0) return NO_REPAIR;
     const drift = [otherDrift(`k0s must restart to load ${shortList(names)}`)];
-    return { ...REPAIR_DEFAULTS, drift, action: "adopt", loadsSettings: true };
+    return { ...NO_REPAIR, drift, action: "adopt", loadsSettings: true };
 }
 
 /** Names the interrupted updates. If there are none, reports a change that has not passed its health checks yet. */

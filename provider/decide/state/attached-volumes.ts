@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { sha256Hex } from "../../basics/hash";
 import type { NodeObject } from "../../model/cluster";
 
 export interface AttachedVolume {
@@ -30,7 +30,7 @@ export function attachedVolumes(
 function attachmentName(volume: string, nodeName: string): string | undefined {
     const [, driver, handle] = /^kubernetes\.io\/csi\/([^^]+)\^(.+)$/.exec(volume) ?? [];
     if (driver === undefined || handle === undefined) return undefined;
-    return `csi-${createHash("sha256").update(`${handle}${driver}${nodeName}`).digest("hex")}`;
+    return `csi-${sha256Hex(`${handle}${driver}${nodeName}`)}`;
 }
 
 /**

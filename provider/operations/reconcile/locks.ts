@@ -11,7 +11,8 @@
 import { clearSnapshotCache } from "../../cluster/snapshot-cache";
 import type { Refusal } from "../../decide/plans/refusal";
 import { type HeldLock, type LockKind, type LockRequest, type OperationLock, withLock } from "../../lock";
-import { isLockHeld, readUnfinishedRecord } from "../../lock/read-locks";
+import { isLockHeld, readLockLease } from "../../lock/read-locks";
+import { findRecordOrLatest } from "../../lock/records";
 import type { OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { helperRemovedError } from "../../run/in-flight";
@@ -95,10 +96,8 @@ export async function readProgressFromLease({
     state: { nodeName },
 }: Session): Promise<OperationRecord | undefined> {
     if (nodeName === undefined && inputs.role === "worker") return undefined;
-    return readUnfinishedRecord(cluster.kube, lockOf(inputs, nodeName ?? ""), {
-        owner: inputs.owner,
-        target: inputs.host,
-    });
+    const lease = await readLockLease(cluster.kube, lockOf(inputs, nodeName ?? ""));
+    return lease && findRecordOrLatest(lease, { owner: inputs.owner, target: inputs.host });
 }
 
 /** True for a controller while another operation holds the control plane's lock. */

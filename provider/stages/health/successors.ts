@@ -8,6 +8,7 @@
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError, TimeoutError, nothingChangedNote } from "../../basics/errors";
 import { bestEffort } from "../../basics/best-effort";
+import { shortHash } from "../../basics/hash";
 import { NamedQueues } from "../../basics/queue";
 import { shortList } from "../../basics/text";
 import { nonPassingChecks, collectReasons, findRegressions } from "../../decide/state/health";
@@ -30,7 +31,6 @@ import { redactToSingleLine } from "../../model/secrets";
 import type { SystemPod } from "../../model/system-pods";
 import type { Operation } from "../operation";
 import { nothingToDo, stage } from "../stage";
-import { shortHash } from "../workloads/drain-records";
 import { overrideCommand } from "../workloads/overrides";
 import { measureNetwork, readSystemFacts, healthFromStatuses } from "./measure";
 import type { NodeUnderTest } from "./traffic";

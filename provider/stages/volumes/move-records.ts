@@ -1,10 +1,10 @@
 /** While a move has deleted a PersistentVolume, its record holds the only copy of that object. */
 import type { Kube } from "../../adapters/kube";
+import { shortHash } from "../../basics/hash";
 import { shortList } from "../../basics/text";
 import { LOCK_NAMESPACE } from "../../lock";
 import type { MoveRecord, PlannedMove } from "../../model/volume-moves";
 import { qualifiedName } from "../../model/workloads";
-import { shortHash } from "../workloads/drain-records";
 import { readLeaseRecords, writeLeaseRecord } from "../workloads/lease-records";
 
 const MOVE_RECORD_ANNOTATION = "pulumi-mke/move";

@@ -2,8 +2,8 @@
  * A drain record lists a Node's workloads and their Ready counts before a drain, so that their recovery can be awaited.
  * Each record is stored in a Lease without a holder, because it must outlive both the Node and its host.
  */
-import { createHash } from "node:crypto";
 import type { Kube } from "../../adapters/kube";
+import { shortHash } from "../../basics/hash";
 import { LOCK_NAMESPACE } from "../../lock";
 import type { DrainRecord } from "../../model/workloads";
 import { readLeaseRecords, writeLeaseRecord } from "./lease-records";
@@ -38,9 +38,4 @@ export async function deleteDrainRecord(kube: Kube, { nodeName }: Pick<DrainReco
 
 function leaseName(nodeName: string): string {
     return `pulumi-mke.workloads.${shortHash(nodeName)}`;
-}
-
-/** Hashes any text to a string that is valid in a Kubernetes name. */
-export function shortHash(text: string): string {
-    return createHash("sha256").update(text).digest("hex").slice(0, 16);
 }
