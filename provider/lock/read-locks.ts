@@ -19,10 +19,16 @@ import { isSlotLease } from "./slots";
 
 /**
  * Reads a lock's Lease, which records unfinished operations, without taking the lock. The result may be out of date,
- * so use it only for a report or the preliminary plan. Once the lock is held, use `HeldLock.unfinishedOperation`.
+ * so never base a final plan on it. Once the lock is held, use `HeldLock.unfinishedOperation`.
  */
 export function readLockLease(kube: Kube, kind: OperationLock): Promise<LeaseObject | undefined> {
     return kube.lease(LOCK_NAMESPACE, leaseNameOf(kind));
+}
+
+/** The unfinished operations on controllers. */
+export async function readUnfinishedRecords(kube: Kube): Promise<OperationRecord[]> {
+    const lease = await readLockLease(kube, { controlPlane: true });
+    return lease === undefined ? [] : parseAllRecords(lease);
 }
 
 /** True if the Lease has a holder, even one that was killed. */

@@ -1,5 +1,4 @@
-import { readLockLease } from "../lock/read-locks";
-import { parseAllRecords } from "../lock/records";
+import { readUnfinishedRecords } from "../lock/read-locks";
 import { otherDrift } from "../model/drift";
 import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { messageOf } from "../basics/errors";
@@ -82,8 +81,8 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
 /** Warnings about etcd members that a killed run may have added before Pulumi stored a resource for them. */
 async function checkOrphanedMembers(session: Session, outs: NodeOutputs, cluster: ClusterFacts): Promise<string[]> {
     if (outs.role === "worker" || outs.status === "joining") return [];
-    const lease = hasUnannotatedMember(cluster) && (await readLockLease(session.cluster.kube, { controlPlane: true }));
-    return orphanedMemberWarnings(outs, cluster, lease ? parseAllRecords(lease) : []);
+    const records = hasUnannotatedMember(cluster) ? await readUnfinishedRecords(session.cluster.kube) : [];
+    return orphanedMemberWarnings(outs, cluster, records);
 }
 
 /** MKE reinstalls any host that its configuration lists, so a removal is incomplete while the host is listed. */

@@ -9,9 +9,8 @@ import { type UpgradeByJoin, upgradeByJoin } from "../decide/plans/upgrade-by-jo
 import { uncordonNode } from "../effects/cordon";
 import type { EtcdMemberObject, Member } from "../model/cluster";
 import { verifyMembership } from "../stages/checks/check-cluster";
-import { acceptsJoins } from "../stages/checks/check-reachability";
 import type { CopyPlan } from "../stages/files/copy-files";
-import { runAfterAdd, runAfterStart, hasHook } from "../stages/hooks";
+import { runAfterAdd, runAfterStart } from "../stages/hooks";
 import { deleteStaleNode } from "../stages/node/delete-node";
 import { writeInitialEnvironment } from "../stages/service/environment";
 import { chartEditsOfJoiner, protectReleases } from "../stages/service/helm-takeovers";
@@ -128,23 +127,16 @@ function findResumedUpgrade({ inputs, clusterFacts, hostFacts }: HostOperation):
  * Verifies that the new voter belongs to this cluster, after which the next controller may join. If this join yields
  * the lock to that controller, `completeYieldedJoin` runs the remaining steps later.
  */
-const verifyVoterAndFinish = pipeline(
-    (operation: HostOperation, memberId: bigint, upgrade: UpgradeByJoin | undefined) => {
-        let mayYield = true;
-        return [
-            shortenLockLease,
-            step(verifyEtcdCluster, memberId),
-            waitForApi,
-            step(waitForEtcdMemberObject, memberId),
-            // A port that a hook closed for this host's earlier removal stays closed until `hooks.afterStart`.
-            hasHook(operation, "afterStart") && (async () => (mayYield = await acceptsJoins(operation))),
-            pipeline<HostOperation>(
-                () =>
-                    operation.shouldReleaseLockEarly?.(mayYield) !== true && step(bringIntoService, memberId, upgrade),
-            ),
-        ];
-    },
-);
+const verifyVoterAndFinish = pipeline((_: HostOperation, memberId: bigint, upgrade: UpgradeByJoin | undefined) => [
+    shortenLockLease,
+    step(verifyEtcdCluster, memberId),
+    waitForApi,
+    step(waitForEtcdMemberObject, memberId),
+    pipeline(
+        ({ shouldReleaseLockEarly }: HostOperation) =>
+            shouldReleaseLockEarly?.() !== true && step(bringIntoService, memberId, upgrade),
+    ),
+]);
 
 const bringIntoService = pipeline((_: HostOperation, memberId: bigint, upgrade: UpgradeByJoin | undefined) => [
     waitForNodeAndProcesses,

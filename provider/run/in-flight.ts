@@ -15,7 +15,6 @@ import type { Log } from "../basics/log";
 import { logThrottle } from "../basics/progress";
 import { shortList } from "../basics/text";
 import { addressesOf, isSameMachine, normalizeAddress, haveCommonAddress, isSameAddress } from "../model/addresses";
-import { nodeIps } from "../model/flags";
 import type { HostFacts } from "../model/host";
 import { type NodeInputs, nodeKindOf } from "../model/inputs";
 import type { KnownNode } from "../model/outputs";
@@ -175,13 +174,6 @@ export class InFlightOperations {
 
     isAddingController(inputs: NodeInputs): boolean {
         return this.otherJoiningControllers(inputs).length > 0;
-    }
-
-    /** The other controllers among `addresses` that are being added. */
-    listJoiningAmong(inputs: NodeInputs, addresses: readonly string[]): string[] {
-        return this.otherJoiningControllers(inputs)
-            .filter((other) => haveCommonAddress([other.inputs.host, ...nodeIps(other.inputs)], addresses))
-            .map(nameOf);
     }
 
     /**

@@ -227,7 +227,7 @@ export interface HostOperation extends Operation {
      * If the result is true, c2 releases the lock so that c3 can start to join. The remaining stages of c2 run once its
      * Node is Ready.
      */
-    readonly shouldReleaseLockEarly?: (mayYield: boolean) => boolean;
+    readonly shouldReleaseLockEarly?: () => boolean;
     /**
      * The data and kubelet directories that k0s uses on the host, if they differ from those in the Pulumi program. This
      * field exists to be saved in the resource's state. Stages can use `inputs`, which already has the actual paths.

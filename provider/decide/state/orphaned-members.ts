@@ -58,20 +58,30 @@ function describeUnfinishedJoins(
     unfinishedOperations: readonly OperationRecord[],
 ): string[] {
     const findings: string[] = [];
-    for (const { name, peerHosts } of findUnannotatedMembers(cluster)) {
+    for (const member of findUnannotatedMembers(cluster)) {
         const join = unfinishedOperations.find(
             (operation) =>
-                operation.kind === "add" &&
-                areInSameStack(operation.owner, owner) &&
-                (operation.nodeName === name || haveCommonAddress([operation.target], peerHosts)),
+                operation.kind === "add" && areInSameStack(operation.owner, owner) && isTargetOf(operation, member),
         );
         if (join === undefined) continue;
         const resource = JSON.stringify(parseOwner(join.owner).name);
         findings.push(
-            `etcd member ${join.nodeName ?? name} (${join.target}) was added by an unfinished join of ${resource}`,
+            `etcd member ${join.nodeName ?? member.name} (${join.target}) was added by an unfinished join of ${resource}`,
         );
     }
     return findings;
+}
+
+function isTargetOf({ nodeName, target }: OperationRecord, { name, peerHosts }: Member): boolean {
+    return nodeName === name || haveCommonAddress([target], peerHosts);
+}
+
+/** The members that an unfinished join may have added. A record's target need not have its member's name or address. */
+export function findJoiningMembers(cluster: ClusterFacts, unfinishedOperations: readonly OperationRecord[]): Member[] {
+    const joins = unfinishedOperations.filter(({ kind }) => kind === "add" || kind === "rebuild");
+    return cluster.members.filter((member) =>
+        joins.some((join) => isTargetOf(join, member) || !join.baseline.includes(memberIdToHex(member.id))),
+    );
 }
 
 function findAnnotatedControllers(cluster: ClusterFacts): RecordedNode[] {

@@ -29,7 +29,6 @@ import { unappliedInputsWarning } from "../../decide/state/moved-node";
 import { unknownTokenWarning } from "../../decide/state/unknown-token";
 import { type AddPlanWithHost, continuesJoin, decideAdd, decideAddReplacingDead, isJoin } from "../../decide/tasks/add";
 import { type Facts, hasPartialChanges } from "../../decide/tasks/facts";
-import { haveCommonAddress } from "../../model/addresses";
 import type { StoredNodeSettings, Origin } from "../../model/host";
 import type { ObservedOutputs } from "../../model/outputs";
 import { completeYieldedJoin } from "../../pipelines/add-controller";
@@ -37,11 +36,9 @@ import { addNode } from "../../pipelines/add-node";
 import { rehearseJoin } from "../../pipelines/join-checks";
 import { hasUpdatedJoinRecord } from "../../pipelines/join-settings";
 import { undoJoin, requireVolumesKept } from "../../pipelines/undo-join";
-import { waitForOtherOperations } from "../../run/in-flight";
 import type { Run } from "../../run/run";
 import { refuseDuringVersionChange } from "../../stages/checks/check-versions";
 import { waitForCloudInit } from "../../stages/checks/new-host";
-import { hasHook } from "../../stages/hooks";
 import { warnOfMissingDefaults } from "../../stages/mke/node-defaults";
 import type { HostOperation } from "../../stages/operation";
 import { finishOperation, outputsOfPartialJoin } from "../observed-outputs";
@@ -70,7 +67,7 @@ export interface JoinOptions {
      * Called once a new controller is an etcd voter. If it returns true, the join pauses and releases the cluster lock,
      * so that the next controller can start joining before this Node is Ready. By default the lock is kept.
      */
-    readonly shouldReleaseLockEarly?: (operation: HostOperation, mayYield: boolean) => boolean;
+    readonly shouldReleaseLockEarly?: (operation: HostOperation) => boolean;
     /** This call completes a join that released the lock early (see `shouldReleaseLockEarly`). */
     readonly hasYieldedLock?: true;
 }
@@ -97,20 +94,10 @@ export function joinTask(run: Run, options: JoinOptions): Task<AddPlanWithHost, 
             // Joining the first controller with a newer k0s version starts a cluster upgrade.
             if (isJoin(round.plan)) await prepareUpgradeByJoin(round);
             await options.prefetch?.beforeJoin(round);
-            if (isJoin(round.plan)) await waitForResumedJoins(round);
         },
         beforeRemovingDead: (round) => requireHostCanJoin(options, round),
         apply: (round) => (isJoin(round.plan) ? joinNewNode(options, round) : applyAddPlan(options, round)),
     };
-}
-
-/** A member whose join was interrupted goes first, because its `hooks.afterStart` may have to open the join port. */
-async function waitForResumedJoins({ session: { run, inputs, log }, facts }: ReconcileRound): Promise<void> {
-    if (inputs.role === "worker" || !hasHook({ inputs }, "afterStart")) return;
-    const addresses = facts.cluster.members.flatMap(({ peerHosts }) => peerHosts);
-    // Two members must not wait for each other.
-    if (!haveCommonAddress(addresses, [inputs.host, facts.peerAddress]))
-        await waitForOtherOperations(() => run.inFlight.listJoiningAmong(inputs, addresses), log);
 }
 
 /**
@@ -227,8 +214,8 @@ async function applyAddPlan(options: JoinOptions, round: ReconcileRound<AddPlanW
     let operation = hostOperationOf(round, { isForDeadNode });
     // Remember whether the pipeline paused to release the lock, because the join is then incomplete.
     const lockState = { isYielded: false };
-    const shouldReleaseLockEarly = (mayYield: boolean): boolean => {
-        lockState.isYielded = options.shouldReleaseLockEarly?.(operation, mayYield) === true;
+    const shouldReleaseLockEarly = (): boolean => {
+        lockState.isYielded = options.shouldReleaseLockEarly?.(operation) === true;
         return lockState.isYielded;
     };
     const runPipeline = (

@@ -22,9 +22,9 @@ export async function joinWithOverlap(node: ManagedNode, options: JoinOptions): 
     // The join calls `shouldReleaseLockEarly` once the node is a voter with a ready API server. That call sets both
     // fields.
     const lockState: { voterOperation?: HostOperation; hasYieldedLock?: boolean } = {};
-    const shouldReleaseLockEarly = (operation: HostOperation, mayYield: boolean): boolean => {
+    const shouldReleaseLockEarly = (operation: HostOperation): boolean => {
         lockState.voterOperation = operation;
-        lockState.hasYieldedLock = mayYield && runsWorkloads(operation) && run.inFlight.mayYieldLock(inputs);
+        lockState.hasYieldedLock = runsWorkloads(operation) && run.inFlight.mayYieldLock(inputs);
         // If the run is killed, nothing else in the cluster shows that this member is an unfinished join.
         if (lockState.hasYieldedLock) operation.heldLock.keepRecord();
         return lockState.hasYieldedLock;

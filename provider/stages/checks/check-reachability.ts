@@ -7,8 +7,9 @@
  * controller through which the provider accesses the cluster.
  */
 import type { HostView } from "../../adapters/host";
-import { bestEffort } from "../../basics/best-effort";
-import { addressesOf, haveCommonAddress, formatHostPort } from "../../model/addresses";
+import { findJoiningMembers } from "../../decide/state/orphaned-members";
+import { readUnfinishedRecords } from "../../lock/read-locks";
+import { addressesOf, haveCommonAddress, formatHostPort, isSameAddress } from "../../model/addresses";
 import { apiPortOf, apiServerOf, externalHostOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";
 import { PORTS } from "../../adapters/k0s/paths";
 import { Deadline, type PollResult, waitFor } from "../../basics/deadline";
@@ -58,7 +59,8 @@ export const checkReachability = stage(
                 ? controllerPaths(operation, await filterReachableMembers(operation, controllers, deadline))
                 : workerPaths(operation);
         const loadBalancerPaths = paths.filter((path) => leadsToBalancer(path, operation));
-        const directPaths = paths.filter((path) => !loadBalancerPaths.includes(path));
+        const pendingPaths = await findPathsAwaitingHook(operation, paths);
+        const directPaths = paths.filter((path) => !loadBalancerPaths.includes(path) && !pendingPaths.includes(path));
         const failuresByPath = await Promise.all(directPaths.map((path) => describeClosedPaths([path], deadline)));
         const closedDirectPaths = directPaths.filter((_, index) => failuresByPath[index]?.length !== 0);
         const areDirectPathsOpen = closedDirectPaths.length === 0;
@@ -72,9 +74,22 @@ export const checkReachability = stage(
         if (failures.length > 0) {
             throw hostRefusal(operation, { stage: "checking reachability", what: failures.join("; "), advice });
         }
-        return `${formatCount(paths.length, "path")} open`;
+        return `${formatCount(paths.length - pendingPaths.length, "path")} open`;
     },
 );
+
+/**
+ * A port that a hook closed for a host's earlier removal stays closed until its next join runs `hooks.afterStart`. This
+ * join needs nothing but etcd from such a member, unless the join token points to it.
+ */
+async function findPathsAwaitingHook(operation: HostOperation, paths: readonly NetworkPath[]): Promise<NetworkPath[]> {
+    const { cluster, clusterFacts, kind } = operation;
+    if (kind === "worker" || !hasHook(operation, "afterStart")) return [];
+    const records = await readUnfinishedRecords(cluster.kube);
+    const peers = findJoiningMembers(clusterFacts, records).flatMap(({ peerHosts }) => peerHosts);
+    const { host } = joinServerOf(cluster.config, cluster.helperControllerFacts.address);
+    return paths.filter(({ to, port }) => port !== PORTS.etcdPeer && peers.includes(to) && !isSameAddress(to, host));
+}
 
 /**
  * A firewall is not the only cause of a closed port. A user's `beforeStop` hook may block it to take a controller out
@@ -190,20 +205,13 @@ function controllerPaths(operation: JoinTopology, controllers: readonly HostView
     const inboundPaths = controllers.flatMap((from) =>
         inboundPorts.map((port) => ({ from, to: peerAddress, port, expectsListener: false })),
     );
-    const outboundPaths = peers.flatMap((to) => pathsToController(target, to, cluster));
+    const outboundPaths = peers.flatMap((to) => {
+        const ports = [PORTS.etcdPeer, cluster.apiPort, joinPortOf(cluster.config)];
+        return ports.map((port) => ({ from: target, to, port, expectsListener: true }));
+    });
     if (!isJoinServerCovered)
         outboundPaths.push({ from: target, to: joinServer.host, port: joinServer.port, expectsListener: true });
     return [...inboundPaths, ...outboundPaths];
-}
-
-function pathsToController(from: HostView, to: string, { apiPort, config }: JoinTopology["cluster"]): NetworkPath[] {
-    return [PORTS.etcdPeer, apiPort, joinPortOf(config)].map((port) => ({ from, to, port, expectsListener: true }));
-}
-
-/** Whether this controller has opened the ports that the next controller's join tests. */
-export async function acceptsJoins({ cluster, peerAddress }: HostOperation): Promise<boolean> {
-    const paths = pathsToController(cluster.helperController, peerAddress, cluster);
-    return (await bestEffort(describeClosedPaths(paths, Deadline.after(PROBE_TIMEOUT))))?.length === 0;
 }
 
 function workerPaths({ target, cluster }: JoinTopology): NetworkPath[] {

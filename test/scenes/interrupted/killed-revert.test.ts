@@ -44,6 +44,18 @@ describeScenes("one plain up after a killed edit", __filename, [
         },
     },
     {
+        title: "joins a controller before the one whose join port is still closed, with --parallel 1",
+        start: { ...controllers.start, pools: {} },
+        async play(scene) {
+            await scene.up({ cp: "c1" });
+            scene.once((event) => serviceActionOf(event) === "start", scene.kill);
+            await scene.tryUp({ cp: "c1 - c3" });
+            await scene.wait(30);
+            await scene.up({}, { parallel: 1 });
+            assert.deepEqual(scene.usable, ["c1", "c2", "c3"]);
+        },
+    },
+    {
         title: "deletes the pod of a health check",
         start: join.start,
         play(scene) {
