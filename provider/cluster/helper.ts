@@ -13,8 +13,8 @@
  */
 import type { Deadline } from "../basics/deadline";
 import { ConnectionError, MkeError } from "../basics/errors";
-import type { Member } from "../model/cluster";
-import type { HostFacts } from "../model/host";
+import { type Member, memberIdToHex } from "../model/cluster";
+import type { HostFacts, OperationRecord } from "../model/host";
 import type { ControllerAddress } from "../model/inputs";
 import { type ClusterConnection, NoEvidenceOfCluster, CandidateInOtherCluster, UnusableHelper } from "./controller";
 import { type CandidateRequest, connectAndCheckPins, findHelperAmong, TARGET_REASON } from "./helper-candidates";
@@ -42,6 +42,8 @@ export interface HelperRequest extends CandidateRequest {
      * controller. See `connectViaTargetIfAlone`.
      */
     readonly targetAsHelper?: ControllerAddress;
+    /** Reads the operations that the control plane's lock records. */
+    readonly readUnfinishedRecords?: (kube: ClusterConnection["kube"]) => Promise<readonly OperationRecord[]>;
     /**
      * Asks the target for controllers that `candidates` does not list. Called if no candidate is usable. The function
      * passes what it has read about the target's host to `onProbed`.
@@ -238,7 +240,7 @@ async function connectViaTargetIfAlone(
     if (connection === undefined) return undefined;
     try {
         const { members } = await connection.etcd.members();
-        if (members.length === 1 && (await areAllRecordedAsRemoved(connection, members, otherControllers)))
+        if (members.length === 1 && (await areAllRecordedAsRemoved(request, connection, members, otherControllers)))
             return connection;
     } catch (error) {
         connection.close();
@@ -264,12 +266,21 @@ function isReachableButDown(error: unknown): boolean {
 }
 
 async function areAllRecordedAsRemoved(
+    request: HelperRequest,
     { kube, helperControllerFacts: { etcdClusterId } }: ClusterConnection,
     members: readonly Pick<Member, "id">[],
     otherControllers: readonly SkippedCandidate[],
 ): Promise<boolean> {
     if (otherControllers.length === 0) return true;
-    const removed = parseRemovedControllers(await kube.clusterAnnotations());
+    // A removal that was killed after its member had left is recorded only on the lock. That record has no cluster ID,
+    // so it counts only if it lists the remaining member.
+    const records = (await request.readUnfinishedRecords?.(kube)) ?? [];
+    const unfinished = records.flatMap(({ target, baseline, removing: memberId }) =>
+        memberId !== undefined && members.every(({ id }) => baseline.includes(memberIdToHex(id)))
+            ? { addresses: [target], memberId, etcdClusterId: memberIdToHex(etcdClusterId) }
+            : [],
+    );
+    const removed = [...parseRemovedControllers(await kube.clusterAnnotations()), ...unfinished];
     return otherControllers.every(({ host }) => wasRemoved(removed, host, { etcdClusterId, members }));
 }
 

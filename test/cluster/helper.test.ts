@@ -280,6 +280,20 @@ describe("finding a helper controller", () => {
         }
     });
 
+    it("accepts the lock's record of a removal only if that member has left this etcd cluster", async () => {
+        const idle: Machine = { facts: controllerFacts(1, { status: { state: "unresponsive", reason: "no socket" } }) };
+        const alone = { candidates: [address(1)], target: "10.0.0.2", targetAsHelper: address(2) };
+        const removal = { id: "", kind: "remove", owner: "", target: "10.0.0.1", baseline: ["1", "2"] } as const;
+        const connectWith = (fields: object) =>
+            connect(
+                { "10.0.0.1": idle, "10.0.0.2": restored(2) },
+                { ...alone, readUnfinishedRecords: async () => [{ ...removal, removing: "1", ...fields }] },
+            );
+        assert.equal((await connectWith({})).helperControllerFacts.address, "10.0.0.2");
+        for (const fields of [{ baseline: ["1", "7"] }, { target: "10.0.0.3" }, { removing: "2" }])
+            await assert.rejects(connectWith(fields), /none of the controllers can be used/);
+    });
+
     it("names the unreachable controllers that keep the target from being its own helper", async () => {
         const killed = { facts: controllerFacts(1, { status: { state: "unresponsive", reason: "no socket" } }) };
         const withoutLeader = { etcd: { status: async () => ({ memberId: 2n, leaderId: undefined, learner: false }) } };

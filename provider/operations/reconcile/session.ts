@@ -23,6 +23,7 @@ import { discoverControllersVia } from "../../cluster/discover-controllers";
 import { probeShared } from "../../cluster/shared-controller";
 import type { Refusal } from "../../decide/plans/refusal";
 import type { Facts } from "../../decide/tasks/facts";
+import { readUnfinishedRecords } from "../../lock/read-locks";
 import { addressesOf } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
 import type { ControllerAddress, NodeInputs } from "../../model/inputs";
@@ -159,6 +160,7 @@ export async function openSession(
         target: inputs.host,
         targetAliases: ownAddresses,
         ...(isController && { targetAsHelper: { host: inputs.host, connection: inputs.connection } }),
+        readUnfinishedRecords,
         isReadOnlyCaller: purpose === "read",
         targetAddresses: async (deadline: Deadline) => addressesOf(await probeForHelperSearch(deadline)),
         discoverControllers: async (deadline: Deadline, onProbed: (facts: HostFacts) => void) => {

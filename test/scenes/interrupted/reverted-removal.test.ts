@@ -41,6 +41,15 @@ describeScenes("the revert of a removal that was killed after its drain", __file
         },
     },
     {
+        title: "takes back the second of two controllers, which has left etcd",
+        start: CONTROLLERS,
+        async play(scene) {
+            await killAt(scene, isService("end"), { cp: "c1" });
+            await scene.up();
+            assert.deepEqual(scene.usable, ["c1", "c2"]);
+        },
+    },
+    {
         title: "does not erase a half-removed controller whose volume would go with its Node",
         start: CONTROLLERS,
         async play(scene) {

@@ -48,6 +48,7 @@ export const SWEPT_EDITS = {
     },
     worker: { start: SMALL, prepare: () => ({ pools: { pool: "w3 w2" } }) },
     controllers: { start: BALANCED, prepare: () => ({ cp: "c4 c5 c6" }) },
+    shrink: { start: { ...BALANCED, cp: "c1 c2", pools: { pool: "w1" } }, prepare: () => ({ cp: "c1" }) },
     upgrade: {
         start: { ...BALANCED, all: { upgrade: "in-place", k0s: { version: K0S_VERSION } } },
         prepare: ({ sim }) => ({ all: upgradeTo(sim, NEXT_PATCH) }),
