@@ -6,7 +6,7 @@ import { SWEPT_EDITS, type SweptEdit } from "../../world/soak/sweep/edits";
 import { interruptAndRecover } from "../../world/soak/sweep/sweep";
 import { describeScenes } from "../operator/scenes";
 
-const { controllers, move, join } = SWEPT_EDITS;
+const { controllers, move, join, shrink } = SWEPT_EDITS;
 
 async function assertReverted(scene: Scene, edit: SweptEdit, at: Matcher): Promise<void> {
     const { violations } = await interruptAndRecover(scene, edit, { at, next: "revert" });
@@ -54,6 +54,11 @@ describeScenes("one plain up after a killed edit", __filename, [
             await scene.up({}, { parallel: 1 });
             assert.deepEqual(scene.usable, ["c1", "c2", "c3"]);
         },
+    },
+    {
+        title: "forgets a leave that was announced but not carried out",
+        start: shrink.start,
+        play: (scene) => assertReverted(scene, shrink, ({ values }) => /leave-member-id/.test(values?.["body"] ?? "")),
     },
     {
         title: "deletes the pod of a health check",
