@@ -7,7 +7,6 @@
  * from the inputs of a node that remains in the program, such as w1.
  */
 import { Deadline } from "../basics/deadline";
-import { omitUndefined } from "../basics/omit-undefined";
 import { MkeError, reasonOf } from "../basics/errors";
 import { readCachedCluster } from "../cluster/snapshot-cache";
 import { risksLeakingCredentials } from "../decide/plans/early-copy";
@@ -18,7 +17,7 @@ import { haveCommonAddress } from "../model/addresses";
 import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs, NodeKind } from "../model/inputs";
 import type { DepartingNode } from "../model/intent";
-import { listHelperCandidates, newNode } from "../operations/reconcile/session";
+import { listHelperCandidates, newNode, clusterPinsOf } from "../operations/reconcile/session";
 import { unreachableHostsFromEnv } from "../run/permissions";
 import type { Component } from "../run/program";
 import type { NodeOutputs, ObservedOutputs } from "../state/outputs";
@@ -114,12 +113,10 @@ export async function checkDelete(
 
 /** Describes how to reach the cluster of `inputs` through one of its controllers (the "helper"). */
 function readOnlyClusterRequest({ run }: LivePreviewContext, inputs: NodeInputs): ClusterRequest {
-    const expectedCluster = omitUndefined({
-        clusterId: inputs.cluster.id,
-        caFingerprint: inputs.cluster.caFingerprint,
-    });
+    const node = newNode(run, inputs, {});
+    const expectedCluster = clusterPinsOf(node);
     return {
-        candidates: listHelperCandidates(newNode(run, inputs, {}), expectedCluster.clusterId),
+        candidates: listHelperCandidates(node, expectedCluster.clusterId),
         expectedCluster,
         isReadOnlyCaller: true,
         unresponsiveHosts: run.unresponsiveHosts,

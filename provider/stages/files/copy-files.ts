@@ -77,17 +77,18 @@ export function findMissingDirectories(
     });
 }
 
-/** Reads these files of the helper, and plans their copies with the directories that they need. */
+/** Reads those of the paths that are files on the helper, and plans their copies with the directories that they need. */
 export async function planCopiesOf(
     operation: HostOperation,
-    sources: readonly FileFacts[],
+    wantedPaths: readonly string[],
     factsByPath: ReadonlyMap<string, FileOnBothHosts>,
     { stage, deadline }: { readonly stage: string; readonly deadline: Deadline },
 ): Promise<CopyPlan> {
+    const onHelper = wantedPaths.flatMap((path) => factsByPath.get(path)?.helper ?? []);
     const files: PlannedFile[] = [];
-    for (const file of sources)
+    for (const file of onHelper.filter(({ kind }) => kind === "file"))
         files.push({ ...file, content: await readOnHelper(operation, stage, file.path, deadline) });
-    const paths = sources.map(({ path }) => path);
+    const paths = files.map(({ path }) => path);
     return { files, directories: findMissingDirectories(operation, paths, factsByPath), ownerlessPaths: [] };
 }
 

@@ -22,12 +22,9 @@ export const syncProfileFiles = onlyIf(
         const referencedPaths = references.map(({ path }) => path);
         const factsByPath = await inspectBothHosts(operation, referencedPaths, deadline);
         const absent = references.filter(({ path }) => factsByPath.get(path)?.target.kind === "absent");
-        const sources = absent.flatMap(({ path, from }) => {
-            const helper = factsByPath.get(path)?.helper;
-            return helper?.kind === "file" && !HOST_SPECIFIC_FIELD.test(from) ? [helper] : [];
-        });
-        const paths = sources.map(({ path }) => path);
+        const sources = absent.filter(({ from }) => !HOST_SPECIFIC_FIELD.test(from)).map(({ path }) => path);
         const plan = await planCopiesOf(operation, sources, factsByPath, { stage: STAGE, deadline });
+        const paths = plan.files.map(({ path }) => path);
         await writeCopiedFiles(operation, plan, deadline);
         const missing = absent.filter(({ path }) => !paths.includes(path));
         if (missing.length > 0) return withWarning(describeMissingProfileFiles(missing));

@@ -11,7 +11,6 @@ import { recordCreatedItems, getCreatedItems } from "../record-operation";
 import { isDropInDirectory } from "../service/environment";
 import { nothingToDo, onlyIf, stage, action } from "../stage";
 import { commandDeadline } from "../timing";
-import type { FileFacts } from "../../adapters/host/host-assets";
 import { readText } from "../files/drop-ins";
 
 /** The path of MKE 4's etcd maintenance binary (observed.md 13). */
@@ -96,15 +95,10 @@ async function planFiles(
     );
     const paths = [...new Set([...referencedPaths, ...unitFiles])].filter((path) => path !== ETCD_MAINTENANCE_PATH);
     const factsByPath = await inspectBothHosts(operation, [...paths, ETCD_MAINTENANCE_PATH], deadline);
-    const sources: FileFacts[] = [];
-    for (const path of paths) {
-        const bothHosts = factsByPath.get(path);
-        if (bothHosts?.helper.kind !== "file") continue;
-        if (bothHosts.target.kind !== "absent" && !isManagedFile(operation, path)) continue;
-        sources.push(bothHosts.helper);
-    }
+    const isAbsent = (path: string): boolean => factsByPath.get(path)?.target.kind === "absent";
+    const sources = paths.filter((path) => isAbsent(path) || isManagedFile(operation, path));
     const plan = await planCopiesOf(operation, sources, factsByPath, { stage: STAGE, deadline });
-    return { plan, binaryExists: factsByPath.get(ETCD_MAINTENANCE_PATH)?.target.kind !== "absent" };
+    return { plan, binaryExists: !isAbsent(ETCD_MAINTENANCE_PATH) };
 }
 
 /**

@@ -19,7 +19,6 @@ import {
 } from "../files/copy-files";
 import { nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
-import type { FileFacts } from "../../adapters/host/host-assets";
 import { readText } from "../files/drop-ins";
 
 const STAGE = "copying registry settings";
@@ -155,13 +154,13 @@ async function planCopies(
     deadline: Deadline,
 ): Promise<{ readonly plan: CopyPlan; readonly preservedPaths: readonly string[] }> {
     const factsByPath = await inspectBothHosts(operation, paths, deadline);
-    const sources: FileFacts[] = [];
+    const sources: string[] = [];
     const preservedPaths: string[] = [];
     for (const path of paths) {
         const bothHosts = factsByPath.get(path);
         if (bothHosts?.helper.kind !== "file" || path in operation.inputs.files) continue;
         if (bothHosts.target.kind === "absent" || (isManagedFile(operation, path) && hasDifferentContent(bothHosts))) {
-            sources.push(bothHosts.helper);
+            sources.push(path);
         } else if (hasDifferentContent(bothHosts)) {
             preservedPaths.push(path);
         }
