@@ -1,10 +1,12 @@
-/** A short notation for the Pulumi program of a scene, and its translation into the SDK's components. */
+/** A short notation for the Pulumi program of a scene, and its translation into the SDK's classes. */
 import type { CustomResource, Resource } from "@pulumi/pulumi";
 import {
+    MkeControllerNode,
     MkeControlPlane,
     type MkeControlPlaneArgs,
     MkeJoinToken,
     type MkeJoinTokenArgs,
+    MkeWorkerNode,
     MkeWorkerPool,
     type MkeWorkerPoolArgs,
 } from "pulumi-mke";
@@ -20,6 +22,11 @@ export type SharedInputs = Partial<Omit<MkeControlPlaneArgs & MkeWorkerPoolArgs,
  * key in the `hosts` input (`n1`, `n2`, …), and `-` leaves a key unused.
  */
 export interface SceneProgram {
+    /**
+     * Declares a plain resource for each host in place of the components, with `defaults: "v1"`, no `dependsOn`, and
+     * `cluster.controllers` from `cp`. A resource has its host's name; `"c3=c4"` is the resource c3 on the host c4.
+     */
+    readonly plain?: boolean;
     /** The hosts of the control plane. */
     readonly cp: string;
     /** The hosts of each worker pool, by the pool's name. */
@@ -38,8 +45,14 @@ export interface SceneProgram {
     readonly declare?: (shared: SharedInputs, hosts: (component: string) => Record<string, string>) => Resource[];
 }
 
+/** Returns the names of the hosts in a list. */
 export function namesIn(hosts: string): string[] {
-    return hosts.match(/\w+/g) ?? [];
+    return resourcesIn(hosts).map(({ host }) => host);
+}
+
+/** Returns each host in a list, with the name of its plain resource. */
+export function resourcesIn(hosts: string): { readonly name: string; readonly host: string }[] {
+    return [...hosts.matchAll(/(?:(\w+)=)?(\w+)/g)].map(([, name, host = ""]) => ({ name: name ?? host, host }));
 }
 
 export function workersOf({ pools = {} }: SceneProgram): string[] {
@@ -56,27 +69,55 @@ export function registerProgram(
     program: SceneProgram,
     phase?: Phase,
 ): Promise<Registrations> {
-    const { cp, pools = {}, all, plane, args, per, token } = program;
+    const declare = (): Resource[] => {
+        const { cp, pools, all, plain } = program;
+        const shared = { connection: connectionVia(sim, stack.bastion), ...all };
+        const addressesOf = (name: string) =>
+            hostsInput(sim, program, { ...pools, cp }[name] ?? "") as Record<string, string>;
+        if (program.declare) return program.declare(shared, addressesOf);
+        return (plain === true ? declarePlainNodes : declareComponents)(sim, program, shared);
+    };
+    return register(stack.name, declare, undefined, phase);
+}
+
+function hostsInput(sim: Simulation, { per }: SceneProgram, hosts: string): Record<string, string | { host: string }> {
+    const keyOf = (name: string): string => `n${hosts.split(" ").indexOf(name) + 1}`;
     const entryOf = (name: string): string | { host: string } => {
         const host = sim.getHost(name).address;
         return per?.[name] ? { host, ...per[name] } : host;
     };
-    const hostsInput = (hosts: string) => {
-        const keyOf = (name: string): string => `n${hosts.split(" ").indexOf(name) + 1}`;
-        return Object.fromEntries(namesIn(hosts).map((name) => [keyOf(name), entryOf(name)]));
-    };
-    const declare = (): Resource[] => {
-        const shared = { connection: connectionVia(sim, stack.bastion), ...all };
-        const addressesOf = (name: string) => hostsInput({ ...pools, cp }[name] ?? "") as Record<string, string>;
-        if (program.declare) return program.declare(shared, addressesOf);
-        const controlPlane = new MkeControlPlane("cp", { ...shared, hosts: hostsInput(cp), ...plane });
-        const { cluster } = controlPlane;
-        const workerPools = Object.entries(pools).map(
-            ([name, hosts]) =>
-                new MkeWorkerPool(name, { ...shared, cluster, hosts: hostsInput(hosts), ...args?.[name] }),
-        );
-        const resources = [controlPlane, ...workerPools].flatMap(({ nodes }) => Object.values<CustomResource>(nodes));
-        return token === undefined ? resources : [...resources, new MkeJoinToken("token", { cluster, ...token })];
-    };
-    return register(stack.name, declare, undefined, phase);
+    return Object.fromEntries(namesIn(hosts).map((name) => [keyOf(name), entryOf(name)]));
+}
+
+function declareComponents(sim: Simulation, program: SceneProgram, shared: SharedInputs): Resource[] {
+    const { cp, pools = {}, plane, args, token } = program;
+    const controlPlane = new MkeControlPlane("cp", { ...shared, hosts: hostsInput(sim, program, cp), ...plane });
+    const { cluster } = controlPlane;
+    const workerPools = Object.entries(pools).map(
+        ([name, hosts]) =>
+            new MkeWorkerPool(name, { ...shared, cluster, hosts: hostsInput(sim, program, hosts), ...args?.[name] }),
+    );
+    const resources = [controlPlane, ...workerPools].flatMap(({ nodes }) => Object.values<CustomResource>(nodes));
+    return token === undefined ? resources : [...resources, new MkeJoinToken("token", { cluster, ...token })];
+}
+
+function declarePlainNodes(sim: Simulation, program: SceneProgram, shared: SharedInputs): Resource[] {
+    const { cp, pools = {}, plane, args, per, token } = program;
+    const controllers = namesIn(cp).map((name) => sim.getHost(name).address);
+    const cluster = { controllers, ...plane?.cluster };
+    const argsOf = <Inputs>(host: string, inputs: Inputs) => ({
+        defaults: "v1" as const,
+        ...shared,
+        ...inputs,
+        cluster,
+        host: sim.getHost(host).address,
+        ...per?.[host],
+    });
+    return [
+        ...resourcesIn(cp).map(({ name, host }) => new MkeControllerNode(name, argsOf(host, plane))),
+        ...Object.entries(pools).flatMap(([pool, hosts]) =>
+            resourcesIn(hosts).map(({ name, host }) => new MkeWorkerNode(name, argsOf(host, args?.[pool]))),
+        ),
+        ...(token === undefined ? [] : [new MkeJoinToken("token", { ...shared, cluster, ...token })]),
+    ];
 }
