@@ -37,200 +37,246 @@ export interface NodeProvider {
  * use, so that a preview does not load the SSH, Kubernetes and etcd clients.
  */
 export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
-    /** Lets the run's other operations know the controllers and workers that these inputs or outputs mention. */
-    const recordInRun = (...propertyBags: readonly RawObject[]): void =>
-        run.remember(...propertyBags.map((properties) => expandControllers(properties)));
-    /**
-     * Migrates stored outputs to the current format in memory. The next update or refresh saves them in that format.
-     */
-    const migrate = (outs: RawObject): NodeOutputs => {
-        load.migrations().assertSupportedSchema(outs);
-        const migrated = load.state().readNodeOutputs(outs);
-        recordInRun({ ...migrated });
-        return migrated;
-    };
-    const refresh = async (id: string, outs: RawObject): Promise<{ id?: string; props?: RawObject }> => {
-        const storedOutputs = migrate(outs);
-        const { id: refreshedId, props } = await trackOperation(() => load.read().read(run, id, storedOutputs));
-        // A result without an ID makes Pulumi remove the resource from its state.
-        if (refreshedId === undefined || props === undefined) return {};
-        return { id: refreshedId, props: load.state().encodeOutputs(withPendingUpgrade(props)) };
-    };
-    /** With a live preview, adds what an interrupted run has left on the node to its stored outputs, as drift. */
-    const withUnfinishedChanges = async (id: string, stored: RawObject, news: RawObject): Promise<RawObject> => {
-        const isChecked = run.program.intentOf(parseResourceId(news)) !== undefined;
-        if (!isChecked || !previewsLive(news) || load.migrations().hasNewerSchema(stored)) return stored;
-        const olds = migrate(stored);
-        const isReplaced = (): boolean => load.diff().diff(stored, news, silentLog).replaces.length > 0;
-        const observed = await load.unfinished().refreshIfUnfinished(run, id, olds, isReplaced);
-        if (observed === undefined) return stored;
-        run.outputs.refreshed.set(olds.token, observed);
-        return load.state().encodeOutputs({ ...olds, ...observed });
-    };
-    /** Logs the result and duration of `action`. Time spent queued behind other nodes is not counted. */
-    const withResultLog = async <T>(
-        properties: RawObject,
-        verbFor: (result: T) => string,
-        action: () => Promise<T>,
-    ): Promise<T> => {
-        const calledAt = performance.now();
-        const result = await action();
-        const startedAt = Math.max(calledAt, run.waitEndTimes.get(nodeKey(kind, properties["owner"])) ?? 0);
-        const log = rowLog(load.state().diagnosticRowOf(properties), "status");
-        log.line(`${verbFor(result)} after ${((performance.now() - startedAt) / 1000).toFixed(1)} s`, "quiet");
-        return result;
-    };
-    /**
-     * Runs an operation that changes a node, and logs its result. A failure is recorded, so that this run resets no
-     * further healthy node of the cluster. A failed join or removal also blocks restarts of other nodes. If `isUpdate`
-     * is true, the update code decides whether to block restarts.
-     */
-    const runChange = <T>(
-        properties: RawObject,
-        verbFor: (result: T) => string,
-        action: () => Promise<T>,
-        { isUpdate } = { isUpdate: false },
-    ): Promise<T> =>
-        trackOperation(async () => {
-            run.inFlight.openCalls += 1;
-            try {
-                return await withResultLog(properties, verbFor, action);
-            } catch (error) {
-                run.noteFailure(expandControllers(properties), isUpdate);
-                throw error;
-            } finally {
-                run.inFlight.openCalls -= 1;
-                if (run.inFlight.openCalls === 0) await load.settle().settleIdleRun(run);
-            }
-        });
-    const recordAndEncodeOutputs = (outs: NodeOutputs): RawObject => {
-        run.outputs.remember(outs, { isResult: true });
-        run.program.recordApplied(outs);
-        return load.state().encodeOutputs(outs);
-    };
     return {
-        async check(olds, programInputs) {
-            const news = withSelectedDefaults(programInputs);
-            const { inputs, failures: inputFailures } = load.check().check(kind, withMachineDefaults(olds, news));
-            // The provider cannot read the Pulumi program. It learns the declared nodes and their dependencies from
-            // these calls.
-            run.dependents.recordCheck(news);
-            run.program.recordCheck(kind, olds, news, inputs);
-            // A worker that does not depend on its controllers may be checked before them.
-            for (const node of kind === "worker" ? [inputs] : run.program.checkedInputs())
-                warnOfLostDefaults(run, node, { warn: (text) => logOf(node).warn(text) });
-            if (awaitsMachine(news)) run.awaitedMachines.add(nodeKey(kind, news["owner"]));
-            const failures = [...inputFailures, ...versionFailures(olds, inputs)];
-            // The "review" compares a resource with the rest of the program, so that an unsafe change already fails the
-            // preview.
-            if (failures.length === 0)
-                await withoutDuplicateError(resourceNameOf(news), () =>
-                    load.review().reviewOf(run).afterCheck(kind, olds, inputs),
-                );
-            return { inputs, failures };
-        },
-
+        check: (olds, programInputs) => check(kind, run, olds, programInputs),
         diff: (id, stored, news) =>
-            withoutDuplicateError(resourceNameOf(news), async () => {
-                const olds = await withUnfinishedChanges(id, stored, news);
-                const migratedOlds = load.state().readNodeOutputs(olds);
-                // `delete` looks up the current settings by the stored `owner` (the resource's identity). Renaming or
-                // moving the resource changes `owner`, so record the settings under both values.
-                for (const owner of [olds["owner"], news["owner"]]) {
-                    run.permissions.remember(kind, expandControllers({ ...news, owner }));
-                }
-                const review = load.review().reviewOf(run);
-                const revision = run.outputs.controllers.revisionOf(migratedOlds.clusterId);
-                const result = load
-                    .diff()
-                    .diff(olds, news, undefined, review.createExplainer(migratedOlds, news), revision);
-                const isReplaced = result.replaces.length > 0;
-                recordInRun({ ...migratedOlds });
-                requireUpgradePath(migratedOlds, news, result);
-                if (findNewTargetVersion(migratedOlds, news) !== undefined)
-                    await load.dropIns().requireConvertedDropIns(migratedOlds, news);
-                requireInstallableSuccessor(olds, news, result);
-                run.program.recordDiff(kind, migratedOlds, news, result);
-                // A refresh calls `diff` too, without a `check`.
-                if (run.program.intentOf(parseResourceId(news)) !== undefined) {
-                    run.outputs.controllers.recordDiff(news["owner"], migratedOlds, result);
-                    if (!result.changes) run.rolloutOf(migratedOlds.clusterId).obstacles.recordUnchanged(migratedOlds);
-                }
-                await review.afterDiff(kind, migratedOlds, news, result);
-                // Assume that the controllers in the new inputs belong to the node's current cluster. The exception is
-                // a replaced worker, which may be moving to another cluster.
-                const mayChangeCluster = isReplaced && kind === "worker";
-                run.controllers.remember(
-                    expandControllers({ ...news, clusterId: olds["clusterId"] }),
-                    mayChangeCluster,
-                );
-                // In a `deleteBeforeReplace` replacement, check now that the new node could join. If that check failed
-                // in `delete` instead, `pulumi up --continue-on-error` would hang.
-                if (review.isAboutToDelete(news, result))
-                    await trackOperation(() => load.deleteFirst().prepareReplacement(run, migrate(olds)));
-                return result;
-            }),
-
-        async create(inputs) {
-            recordInRun(inputs);
-            const checkedInputs = stripHiddenInputs(inputs);
-            run.program.recordCreateStart(checkedInputs);
-            const { clusterId } = run.program.resourceOf(checkedInputs) ?? {};
-            const { id, outs } = await runChange(
-                inputs,
-                // `origin` states how the resource got its node, for example "adopted". It is the verb of the log line.
-                ({ outs: { origin = "created" } }) => origin,
-                () =>
-                    // A queue limits how many `deleteBeforeReplace` replacements run at once. If this create completes
-                    // such a replacement, the queue admits the next node when the create ends.
-                    run.replacementTurns.join({ ...checkedInputs, clusterId }, () =>
-                        load.create().create(run, checkedInputs),
-                    ),
-            );
-            const created = { ...outs, workerSettings: run.outputs.controllers.revisionOf(outs.clusterId) };
-            run.outputs.controllers.recordApplied(created);
-            return { id, outs: recordAndEncodeOutputs(created) };
-        },
-
-        async read(id, outs) {
-            // A `read` that throws would abort the refresh of the whole stack.
-            if (load.migrations().hasNewerSchema(outs)) return skipNewerState(id, outs);
-            const result = await withoutDuplicateError(resourceNameOf(outs), () => refresh(id, outs));
-            // Otherwise the resource's row in Pulumi's display would keep showing the last progress message.
-            logOf(outs).status?.("refreshed");
-            return result;
-        },
-
-        async update(id, olds, news) {
-            recordInRun(news);
-            const migrated = migrate(olds);
-            const storedOutputs = { ...migrated, ...run.outputs.refreshed.get(migrated.token) };
-            const checkedInputs = stripHiddenInputs(news);
-            // The status `joining` means that the create did not finish.
-            const resumesJoin = storedOutputs.status === "joining";
-            const update = (): Promise<UpdateResult> => load.update().update(run, id, storedOutputs, checkedInputs);
-            const { outs } = await runChange(
-                { ...news, clusterId: storedOutputs.clusterId },
-                ({ origin = "updated" }) => origin,
-                () =>
-                    resumesJoin
-                        ? run.replacementTurns.join({ ...checkedInputs, clusterId: storedOutputs.clusterId }, update)
-                        : update(),
-                // A resumed join that fails counts as a failed join.
-                { isUpdate: !resumesJoin },
-            );
-            return { outs: recordAndEncodeOutputs(outs) };
-        },
-
-        delete: (_id, outs) =>
-            withoutDuplicateError(resourceNameOf(outs), () =>
-                runChange(
-                    outs,
-                    () => "deleted",
-                    () => load.delete().remove(run, migrate(outs)),
-                ),
-            ),
+            withoutDuplicateError(resourceNameOf(news), () => diff(kind, run, id, stored, news)),
+        create: (inputs) => create(kind, run, inputs),
+        read: (id, outs) => read(run, id, outs),
+        update: (id, olds, news) => update(kind, run, id, olds, news),
+        delete: (_id, outs) => withoutDuplicateError(resourceNameOf(outs), () => remove(kind, run, outs)),
     };
+}
+
+async function check(kind: NodeKind, run: Run, olds: RawObject, programInputs: RawObject): Promise<CheckResult> {
+    const news = withSelectedDefaults(programInputs);
+    const { inputs, failures: inputFailures } = load.check().check(kind, withMachineDefaults(olds, news));
+    // The provider cannot read the Pulumi program. It learns the declared nodes and their dependencies from these calls.
+    run.dependents.recordCheck(news);
+    run.program.recordCheck(kind, olds, news, inputs);
+    // A worker that does not depend on its controllers may be checked before them.
+    for (const node of kind === "worker" ? [inputs] : run.program.checkedInputs())
+        warnOfLostDefaults(run, node, { warn: (text) => logOf(node).warn(text) });
+    if (awaitsMachine(news)) run.awaitedMachines.add(nodeKey(kind, news["owner"]));
+    const failures = [...inputFailures, ...versionFailures(olds, inputs)];
+    // The "review" compares a resource with the rest of the program, so that an unsafe change already fails the preview.
+    if (failures.length === 0)
+        await withoutDuplicateError(resourceNameOf(news), () =>
+            load.review().reviewOf(run).afterCheck(kind, olds, inputs),
+        );
+    return { inputs, failures };
+}
+
+async function diff(kind: NodeKind, run: Run, id: string, stored: RawObject, news: RawObject): Promise<DiffResult> {
+    const olds = await withUnfinishedChanges(run, id, stored, news);
+    const migratedOlds = load.state().readNodeOutputs(olds);
+    recordPermissions(kind, run, olds, news);
+    const review = load.review().reviewOf(run);
+    const revision = run.outputs.controllers.revisionOf(migratedOlds.clusterId);
+    const result = load.diff().diff(olds, news, undefined, review.createExplainer(migratedOlds, news), revision);
+    recordInRun(run, { ...migratedOlds });
+    await requireSupportedChange(olds, migratedOlds, news, result);
+    recordDiff(kind, run, migratedOlds, news, result);
+    await review.afterDiff(kind, migratedOlds, news, result);
+    recordDeclaredControllers(kind, run, olds, news, result);
+    // In a `deleteBeforeReplace` replacement, check now that the new node could join. If that check failed in `delete`
+    // instead, `pulumi up --continue-on-error` would hang.
+    if (review.isAboutToDelete(news, result))
+        await trackOperation(() => load.deleteFirst().prepareReplacement(run, migrate(run, olds)));
+    return result;
+}
+
+async function create(kind: NodeKind, run: Run, inputs: RawObject): Promise<{ id: string; outs: RawObject }> {
+    recordInRun(run, inputs);
+    const checkedInputs = stripHiddenInputs(inputs);
+    run.program.recordCreateStart(checkedInputs);
+    const { clusterId } = run.program.resourceOf(checkedInputs) ?? {};
+    const { id, outs } = await runChange(run, {
+        kind,
+        properties: inputs,
+        // A queue limits how many `deleteBeforeReplace` replacements run at once. If this create completes such a
+        // replacement, the queue admits the next node when the create ends.
+        action: () =>
+            run.replacementTurns.join({ ...checkedInputs, clusterId }, () => load.create().create(run, checkedInputs)),
+        // `origin` states how the resource got its node, for example "adopted".
+        verbFor: ({ outs: { origin = "created" } }) => origin,
+    });
+    const created = { ...outs, workerSettings: run.outputs.controllers.revisionOf(outs.clusterId) };
+    run.outputs.controllers.recordApplied(created);
+    return { id, outs: recordAndEncodeOutputs(run, created) };
+}
+
+async function read(run: Run, id: string, outs: RawObject): Promise<{ id?: string; props?: RawObject }> {
+    // A `read` that throws would abort the refresh of the whole stack.
+    if (load.migrations().hasNewerSchema(outs)) return skipNewerState(id, outs);
+    const result = await withoutDuplicateError(resourceNameOf(outs), () => refresh(run, id, outs));
+    // Otherwise the resource's row in Pulumi's display would keep showing the last progress message.
+    logOf(outs).status?.("refreshed");
+    return result;
+}
+
+async function update(
+    kind: NodeKind,
+    run: Run,
+    id: string,
+    olds: RawObject,
+    news: RawObject,
+): Promise<{ outs: RawObject }> {
+    recordInRun(run, news);
+    const migrated = migrate(run, olds);
+    const storedOutputs = { ...migrated, ...run.outputs.refreshed.get(migrated.token) };
+    const { clusterId } = storedOutputs;
+    const checkedInputs = stripHiddenInputs(news);
+    // The status `joining` means that the create did not finish.
+    const resumesJoin = storedOutputs.status === "joining";
+    const apply = (): Promise<UpdateResult> => load.update().update(run, id, storedOutputs, checkedInputs);
+    const { outs } = await runChange(run, {
+        kind,
+        properties: { ...news, clusterId },
+        action: resumesJoin ? () => run.replacementTurns.join({ ...checkedInputs, clusterId }, apply) : apply,
+        verbFor: ({ origin = "updated" }) => origin,
+        // A resumed join that fails counts as a failed join.
+        isUpdate: !resumesJoin,
+    });
+    return { outs: recordAndEncodeOutputs(run, outs) };
+}
+
+function remove(kind: NodeKind, run: Run, outs: RawObject): Promise<void> {
+    return runChange(run, {
+        kind,
+        properties: outs,
+        action: () => load.delete().remove(run, migrate(run, outs)),
+        verbFor: () => "deleted",
+    });
+}
+
+async function refresh(run: Run, id: string, outs: RawObject): Promise<{ id?: string; props?: RawObject }> {
+    const storedOutputs = migrate(run, outs);
+    const { id: refreshedId, props } = await trackOperation(() => load.read().read(run, id, storedOutputs));
+    // A result without an ID makes Pulumi remove the resource from its state.
+    if (refreshedId === undefined || props === undefined) return {};
+    return { id: refreshedId, props: load.state().encodeOutputs(withPendingUpgrade(props)) };
+}
+
+/** With a live preview, adds what an interrupted run has left on the node to its stored outputs, as drift. */
+async function withUnfinishedChanges(run: Run, id: string, stored: RawObject, news: RawObject): Promise<RawObject> {
+    if (!isChecked(run, news) || !previewsLive(news) || load.migrations().hasNewerSchema(stored)) return stored;
+    const olds = migrate(run, stored);
+    const isReplaced = (): boolean => load.diff().diff(stored, news, silentLog).replaces.length > 0;
+    const observed = await load.unfinished().refreshIfUnfinished(run, id, olds, isReplaced);
+    if (observed === undefined) return stored;
+    run.outputs.refreshed.set(olds.token, observed);
+    return load.state().encodeOutputs({ ...olds, ...observed });
+}
+
+/** False in a refresh, which calls `diff` without a `check`. */
+function isChecked(run: Run, news: RawObject): boolean {
+    return run.program.intentOf(parseResourceId(news)) !== undefined;
+}
+
+/** The refusals of `diff` that concern the node alone. The review has those that compare it with the program. */
+async function requireSupportedChange(
+    olds: RawObject,
+    migratedOlds: NodeOutputs,
+    news: RawObject,
+    result: DiffResult,
+): Promise<void> {
+    requireUpgradePath(migratedOlds, news, result);
+    if (findNewTargetVersion(migratedOlds, news) !== undefined)
+        await load.dropIns().requireConvertedDropIns(migratedOlds, news);
+    requireInstallableSuccessor(olds, news, result);
+}
+
+/**
+ * `delete` looks up the current settings by the stored `owner` (the resource's identity). Renaming or moving the
+ * resource changes `owner`, so the settings are recorded under both values.
+ */
+function recordPermissions(kind: NodeKind, run: Run, olds: RawObject, news: RawObject): void {
+    for (const owner of [olds["owner"], news["owner"]])
+        run.permissions.remember(kind, expandControllers({ ...news, owner }));
+}
+
+/** Lets the run's other operations know what becomes of this node. */
+function recordDiff(kind: NodeKind, run: Run, olds: NodeOutputs, news: RawObject, result: DiffResult): void {
+    run.program.recordDiff(kind, olds, news, result);
+    if (!isChecked(run, news)) return;
+    run.outputs.controllers.recordDiff(news["owner"], olds, result);
+    if (!result.changes) run.rolloutOf(olds.clusterId).obstacles.recordUnchanged(olds);
+}
+
+/**
+ * Assumes that the controllers in the new inputs belong to the node's current cluster. The exception is a replaced
+ * worker, which may be moving to another cluster.
+ */
+function recordDeclaredControllers(
+    kind: NodeKind,
+    run: Run,
+    olds: RawObject,
+    news: RawObject,
+    { replaces }: DiffResult,
+): void {
+    const mayChangeCluster = replaces.length > 0 && kind === "worker";
+    run.controllers.remember(expandControllers({ ...news, clusterId: olds["clusterId"] }), mayChangeCluster);
+}
+
+/** Lets the run's other operations know the controllers and workers that these inputs or outputs mention. */
+function recordInRun(run: Run, properties: RawObject): void {
+    run.remember(expandControllers(properties));
+}
+
+function recordAndEncodeOutputs(run: Run, outs: NodeOutputs): RawObject {
+    run.outputs.remember(outs, { isResult: true });
+    run.program.recordApplied(outs);
+    return load.state().encodeOutputs(outs);
+}
+
+/** Migrates stored outputs to the current format in memory. The next update or refresh saves them in that format. */
+function migrate(run: Run, outs: RawObject): NodeOutputs {
+    load.migrations().assertSupportedSchema(outs);
+    const migrated = load.state().readNodeOutputs(outs);
+    recordInRun(run, { ...migrated });
+    return migrated;
+}
+
+/** A create, update or delete of one node. */
+interface Change<T> {
+    readonly kind: NodeKind;
+    /** The node's inputs or outputs. */
+    readonly properties: RawObject;
+    readonly action: () => Promise<T>;
+    /** The verb of the log line that reports the result. */
+    readonly verbFor: (result: T) => string;
+    /** After a failure, the update code decides whether to block restarts of other nodes. */
+    readonly isUpdate?: boolean;
+}
+
+/**
+ * Runs a change and logs its result. A failure is recorded, so that this run resets no further healthy node of the
+ * cluster. A failed join or removal also blocks restarts of other nodes.
+ */
+function runChange<T>(run: Run, change: Change<T>): Promise<T> {
+    return trackOperation(async () => {
+        run.inFlight.openCalls += 1;
+        try {
+            return await withResultLog(run, change);
+        } catch (error) {
+            run.noteFailure(expandControllers(change.properties), change.isUpdate ?? false);
+            throw error;
+        } finally {
+            run.inFlight.openCalls -= 1;
+            if (run.inFlight.openCalls === 0) await load.settle().settleIdleRun(run);
+        }
+    });
+}
+
+/** Logs the result and duration of a change. Time spent queued behind other nodes is not counted. */
+async function withResultLog<T>(run: Run, { kind, properties, action, verbFor }: Change<T>): Promise<T> {
+    const calledAt = performance.now();
+    const result = await action();
+    const startedAt = Math.max(calledAt, run.waitEndTimes.get(nodeKey(kind, properties["owner"])) ?? 0);
+    const log = rowLog(load.state().diagnosticRowOf(properties), "status");
+    log.line(`${verbFor(result)} after ${((performance.now() - startedAt) / 1000).toFixed(1)} s`, "quiet");
+    return result;
 }
 
 /** Each module is loaded by the first call that needs it. */

@@ -327,7 +327,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         patches: [
             replace(
                 "node-provider",
-                "async check(olds, programInputs) {",
+                "async function check(kind, run, olds, programInputs) {",
                 "$& delete programInputs.intent?.minControllers;",
             ),
         ],
