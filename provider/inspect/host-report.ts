@@ -2,6 +2,7 @@
  * Builds the inspection report for one host from a dry run. A dry run probes the host and plans a create, an update and
  * a delete, without applying any of the plans.
  */
+import { reportedSentence } from "../model/drift";
 import { omitUndefined } from "../basics/omit-undefined";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { verdictOf } from "../decide/plans/plan-common";
@@ -102,7 +103,8 @@ export function buildHostReport(identity: ReportIdentity, result: DryRun): HostR
     // adopt it. It is undefined if the host is not a node.
     const { facts, existingNodePlans } = result;
     const { host, nodeName } = facts;
-    const drift = existingNodePlans?.repair?.drift.map(({ message }) => message) ?? [];
+    const { drift: repairable = [], reported = [] } = existingNodePlans?.repair ?? {};
+    const drift = [...repairable.map(({ message }) => message), ...reported.map(reportedSentence)];
     const warnings = [...certificateAndEtcdWarnings(host, facts.cluster), ...(result.warnings ?? [])];
     const dryRunReports = describeDryRuns(result);
     // `pulumi up` would update a node that a resource owns, and create a resource for any other host.

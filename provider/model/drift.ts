@@ -24,12 +24,15 @@ const PENDING_UPGRADE_PREFIXES: Wordings = ["upgrade pending: "];
 /** Starts the output `state` if an update would rebuild the node. Reword it like `SENTENCES`. */
 const REBUILD_PREFIXES: Wordings = ["rebuild: "];
 
+/** Starts the stored sentence of drift that `pulumi up` leaves alone. Reword it like `SENTENCES`. */
+const REPORTED_PREFIXES: Wordings = ["not repaired by up: "];
+
 type Wordings = readonly [current: string, ...former: string[]];
 
 /** The kinds of drift whose message is always the same. */
 export type FixedDriftKind = keyof typeof SENTENCES;
 
-/** `other` is any drift that is only reported, such as a stopped service, or a sentence from a later release. */
+/** `other` is any drift that no later run needs to recognise, such as a stopped service, or a sentence from a later release. */
 export type DriftKind = FixedDriftKind | "upgrade-pending" | "other";
 
 /** One way in which a node differs from its desired state. Any drift makes the next `pulumi up` update the node. */
@@ -71,8 +74,25 @@ export function summarizeDrift(drift: readonly Drift[]): string {
 /** Reads the stored outputs `drift` and `state`. Never throws, because stored outputs are not validated. */
 export function parseStoredDrift({ drift, state }: { readonly drift?: unknown; readonly state?: unknown }): Drift[] {
     const isRebuild = typeof state === "string" && startsWithAny(state, REBUILD_PREFIXES);
-    const messages = Array.isArray(drift) ? drift.map(String) : [];
-    return messages.map((message) => ({ kind: kindOf(message), message, ...(isRebuild && { needsRebuild: true }) }));
+    return sentencesIn(drift)
+        .filter((message) => !startsWithAny(message, REPORTED_PREFIXES))
+        .map((message) => ({ kind: kindOf(message), message, ...(isRebuild && { needsRebuild: true }) }));
+}
+
+/** The sentence that shows and stores an entry of `ObservedOutputs.reported`. */
+export function reportedSentence(message: string): string {
+    return REPORTED_PREFIXES[0] + message;
+}
+
+/** The entries of the stored output `drift` that `reportedSentence` wrote, and that `parseStoredDrift` omits. */
+export function parseReportedDrift({ drift }: { readonly drift?: unknown }): string[] {
+    return sentencesIn(drift).flatMap((sentence) =>
+        REPORTED_PREFIXES.filter((prefix) => sentence.startsWith(prefix)).map(({ length }) => sentence.slice(length)),
+    );
+}
+
+function sentencesIn(drift: unknown): string[] {
+    return Array.isArray(drift) ? drift.map(String) : [];
 }
 
 function kindOf(message: string): DriftKind {

@@ -166,6 +166,7 @@ export function pickObservedOutputs(outs: NodeOutputs): ObservedOutputs {
         origin: outs.origin,
         state: outs.state,
         drift: outs.drift,
+        ...(outs.reported && { reported: outs.reported }),
         token: outs.token,
         installedBinary: outs.installedBinary,
         clusterId: outs.clusterId,

@@ -1,7 +1,8 @@
 import type { ResourceRow } from "../basics/diagnostics";
-import { type Drift, hasDrift, parseStoredDrift } from "../model/drift";
+import { type Drift, hasDrift, parseReportedDrift, parseStoredDrift, reportedSentence } from "../model/drift";
 import type { ObservedOutputs } from "../model/outputs";
 import { messageOf } from "../basics/errors";
+import { printable } from "../basics/text";
 import { type StoredInputs, nodeKindOf, type NodeInputs } from "../model/inputs";
 import { completeInputs } from "../inputs/check";
 import { migrateOutputs, SCHEMA_VERSION } from "./migrations";
@@ -59,7 +60,10 @@ export function inputsFromOutputs(outs: RawObject | NodeOutputs): NodeInputs {
  */
 export function readNodeOutputs(stored: RawObject): NodeOutputs {
     const outs = migrateOutputs(stored);
-    return { ...outs, drift: parseStoredDrift(outs) } as unknown as NodeOutputs;
+    const [drift, reported] = [parseStoredDrift(outs), parseReportedDrift(outs)];
+    if (reported.length === 0) return { ...outs, drift } as unknown as NodeOutputs;
+    const ready = drift.length === 0 && outs["status"] === "degraded" && { status: "ready", state: "ready" };
+    return { ...outs, ...ready, drift, reported } as unknown as NodeOutputs;
 }
 
 /**
@@ -67,8 +71,11 @@ export function readNodeOutputs(stored: RawObject): NodeOutputs {
  * `undefined`, big integers or class instances, and would fail only after the operation has already done its work.
  */
 export function encodeOutputs(outputs: object): Record<string, unknown> {
-    const { drift }: Partial<ObservedOutputs> = outputs;
-    const outs = { ...outputs, drift: drift?.map(({ message }) => message) };
+    const { reported = [], ...others }: Partial<ObservedOutputs> = outputs;
+    const sentences = reported.map((message) => reportedSentence(printable(message)));
+    const degraded = sentences.length > 0 &&
+        others.status === "ready" && { status: "degraded", state: sentences.join("; ") };
+    const outs = { ...others, ...degraded, drift: others.drift?.map(({ message }) => message).concat(sentences) };
     const isBigInt = (value: unknown): boolean => typeof value === "bigint";
     const bigIntReplacer = (_key: string, value: unknown): unknown => (isBigInt(value) ? String(value) : value);
     return JSON.parse(JSON.stringify(outs, containsMatch(outs, isBigInt) ? bigIntReplacer : undefined)) as Record<

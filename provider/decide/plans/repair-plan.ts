@@ -20,6 +20,8 @@ export interface Repair {
      * same messages.
      */
     readonly drift: readonly Drift[];
+    /** Drift that an update leaves alone, without failing. It has no influence on `action`. */
+    readonly reported?: readonly string[];
     /** What an update does about the drift. "fail" means that the user must repair the node. */
     readonly action: RepairAction;
     /**
@@ -122,14 +124,20 @@ export function mergeRepairs(firstRepair: Repair, secondRepair: Repair): Repair 
         secondRepair.action === "fail" || firstRepair.action === "nothing"
             ? [secondRepair, firstRepair]
             : [firstRepair, secondRepair];
+    const reported = [...(firstRepair.reported ?? []), ...(secondRepair.reported ?? [])];
     return {
         ...primary,
         drift: [...firstRepair.drift, ...secondRepair.drift],
+        ...(reported.length > 0 && { reported }),
         ...(secondary.loadsSettings && { loadsSettings: true }),
         ...(secondary.hasOpenEffects && { hasOpenEffects: true }),
         uncordon: firstRepair.uncordon || secondRepair.uncordon,
         shouldRecheck: primary.shouldRecheck || secondary.shouldRecheck,
     };
+}
+
+export function reportOnly(reported: readonly string[]): Repair {
+    return reported.length === 0 ? NO_REPAIR : { ...NO_REPAIR, reported };
 }
 
 export function repairFromRefusal({ what, evidence, topic, shouldRecheck, advice }: Refusal): Repair {

@@ -31,7 +31,7 @@ const HOST_KEY_DRIFT = otherDrift("the host shows a different SSH host key than 
  * The drift messages, and the `action` that an update would take. The action "fail" means that the user must repair the
  * node manually. `shouldRecheck` means that the state may be transient, so the caller should observe it again.
  */
-export type DriftDecision = Pick<Repair, "drift" | "action" | "shouldRecheck" | "recheckSeconds">;
+export type DriftDecision = Pick<Repair, "drift" | "reported" | "action" | "shouldRecheck" | "recheckSeconds">;
 
 export function decideDrift(facts: Facts): DriftDecision {
     const repair = decideRepair(facts);
@@ -55,6 +55,7 @@ export function refreshedOutputs<T extends ObservedOutputs>(outs: T, facts: Fact
     return {
         ...withDrift(outs, drift.length === 0 ? "ready" : "degraded", drift, decision.action),
         k0sVersion,
+        reported: outs.status === "joining" ? undefined : decision.reported,
         ...omitUndefined({ apiServer: apiServerInUse(host) }),
         // The address may now belong to a different machine, which may be another resource's controller. If that
         // machine's member ID were stored here, deleting this resource would remove the wrong etcd member.

@@ -25,7 +25,7 @@ import type { RecordedNode } from "../../decide/state/recorded-nodes";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import { departingNodes, type NodeUpdate } from "../../decide/tasks/update";
 import { DEFAULT_POOL, poolOf } from "../../model/defaults";
-import { driftOf, otherDrift } from "../../model/drift";
+import { driftOf, otherDrift, reportedSentence } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { ObservedOutputs } from "../../model/outputs";
@@ -198,7 +198,7 @@ function countsAsCanary(operation: HostOperation, { isVoluntary, staysInMaintena
     return isVerified && isHealthyBaseline(operation.progress.baseline);
 }
 
-/** Adds an abandoned upgrade, a failing process or an unfinished maintenance to the resource's `drift` output. */
+/** Adds an abandoned upgrade, a failing process, an unfinished maintenance and unrepaired drift to the resource's `drift` output. */
 function reportUnfinishedWork(
     { facts, plan }: TurnRound,
     operation: HostOperation,
@@ -213,7 +213,9 @@ function reportUnfinishedWork(
     if (keepsProcesses && plan.changes.settings === undefined) drift.push(...processDrift(plan.host));
     for (const { message } of drift) operation.log.warn(message);
     if (plan.staysInMaintenance) drift.push(driftOf("maintenance-interrupted"));
-    return drift.reduce(withAddedDrift, observed);
+    const { reported } = plan.repair;
+    for (const message of reported ?? []) operation.log.warn(reportedSentence(message));
+    return drift.reduce(withAddedDrift, { ...observed, ...(reported && { reported }) });
 }
 
 function refuseIfRolloutStopped(failedNode: string | undefined, nodeName: string): Refusal | undefined {

@@ -1,0 +1,93 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "mocha";
+import { reportedSentence } from "../../../provider/model/drift";
+import type { Scene } from "../../world/engine/scene";
+import type { SceneProgram } from "../../world/engine/scene-program";
+import { root } from "../../world/support/root";
+import { describeScenes, type SceneCase } from "../operator/scenes";
+import type { DriftRow, Origin, Role } from "./row";
+import { DRIFT_TABLE } from "./table";
+
+/** The scene adopts c1, c2 and w1. Its next `up` joins c3 and w2. */
+const HOSTS = { controller: { adopted: "c2", joined: "c3" }, worker: { adopted: "w1", joined: "w2" } };
+const ORIGINS = ["joined", "adopted"] as const;
+
+function storedDrift({ stack }: Scene): string[] {
+    return [...stack.state.values()].flatMap(({ outs }) => (outs["drift"] as string[] | undefined) ?? []);
+}
+
+async function refreshedDrift(scene: Scene): Promise<string[]> {
+    assert.equal(await scene.refresh(), "");
+    return storedDrift(scene);
+}
+
+function patternOf(message: string): RegExp {
+    return new RegExp(message.replace(/[.*+?^${}()|[\]\\]/g, "\\$&").replace(/<\w+>/g, ".+"));
+}
+
+async function playRow(scene: Scene, row: DriftRow, role: Role, origin: Origin, program: SceneProgram): Promise<void> {
+    const host = scene.sim.getHost(HOSTS[role][origin]);
+    const outcome = typeof row.outcome === "string" ? row.outcome : row.outcome[origin];
+    const undo = (await row.make(host, scene)) ?? row.undo;
+    const { daemon } = host.units;
+
+    const drift = await refreshedDrift(scene);
+    const entry = drift.find((text) => patternOf(row.message).test(text));
+    assert.ok(entry !== undefined, `${host.name} has this drift: ${drift.join("; ")}`);
+    assert.equal(entry.startsWith(reportedSentence("")), outcome === "reported", entry);
+
+    const files = host.files.inventory();
+    await scene.up(program);
+    assert.equal(host.units.daemon !== daemon, outcome === "restarted", `whether k0s was started on ${host.name}`);
+    if (outcome === "reported") {
+        assert.deepEqual(host.files.inventory(), files);
+        assert.deepEqual([storedDrift(scene), await refreshedDrift(scene)], [drift, drift]);
+        assert.ok(typeof undo === "function", "the row must say how an administrator repairs it");
+        await (undo as NonNullable<DriftRow["undo"]>)(host, scene);
+    } else assert.deepEqual(storedDrift(scene), []);
+
+    host.powerOff();
+    host.powerOn();
+    await scene.wait(90);
+    assert.deepEqual(await refreshedDrift(scene), []);
+    assert.deepEqual(scene.erased, []);
+}
+
+/** One scene plays the row on the joined node, and then on the adopted one. */
+function sceneOf(row: DriftRow, role: Role): SceneCase {
+    const { inputs = {}, origins = ORIGINS } = row;
+    const program = {
+        cp: "c1 c2 c3",
+        pools: { pool: "w1 w2" },
+        ...(role === "worker" ? { args: { pool: inputs } } : { plane: inputs }),
+    };
+    return {
+        title: `${row.change}: ${origins.join(" and ")} ${role}`,
+        start: { cp: "c1 c2", pools: { pool: "w1" } },
+        async play(scene) {
+            await scene.up(program);
+            assert.deepEqual(await refreshedDrift(scene), []);
+            for (const origin of origins) await playRow(scene, row, role, origin, program);
+        },
+    };
+}
+
+describeScenes(
+    "each kind of drift, through a refresh, an up, a reboot and another refresh",
+    __filename,
+    DRIFT_TABLE.flatMap((row) => (row.roles ?? (["controller", "worker"] as const)).map((role) => sceneOf(row, role))),
+);
+
+if (require.main?.filename !== __filename) {
+    describe("docs/guides/drift-in-ci.md", () => {
+        it("shows the table of drift", () => {
+            const lines = readFileSync(join(root, "docs/guides/drift-in-ci.md"), "utf8").match(/^\|.*\|$/gm) ?? [];
+            assert.deepEqual(
+                lines.slice(2).map((line) => line.split(/ *\| */).slice(1, -1)),
+                DRIFT_TABLE.map(({ change, message, up }) => [change, `\`${message}\``, up]),
+            );
+        });
+    });
+}
