@@ -25,8 +25,9 @@ export interface SceneProgram {
     /**
      * Declares a plain resource for each host in place of the components, with `defaults: "v1"`, no `dependsOn`, and
      * `cluster.controllers` from `cp`. A resource has its host's name; `"c3=c4"` is the resource c3 on the host c4.
+     * With `"by position"`, a resource is named as in a component, so another host in its position changes its `host`.
      */
-    readonly plain?: boolean;
+    readonly plain?: boolean | "by position";
     /** The hosts of the control plane. */
     readonly cp: string;
     /** The hosts of each worker pool, by the pool's name. */
@@ -47,12 +48,16 @@ export interface SceneProgram {
 
 /** Returns the names of the hosts in a list. */
 export function namesIn(hosts: string): string[] {
-    return resourcesIn(hosts).map(({ host }) => host);
+    return hosts.match(/\w+(?![\w=])/g) ?? [];
 }
 
-/** Returns each host in a list, with the name of its plain resource. */
-export function resourcesIn(hosts: string): { readonly name: string; readonly host: string }[] {
-    return [...hosts.matchAll(/(?:(\w+)=)?(\w+)/g)].map(([, name, host = ""]) => ({ name: name ?? host, host }));
+/** Returns each host in a list, with its key in a component and its name as a plain resource. */
+function entriesIn(hosts: string): { readonly host: string; readonly key: string; readonly name: string }[] {
+    return hosts
+        .split(" ")
+        .flatMap((word, index) =>
+            namesIn(word).map((host) => ({ host, key: `n${index + 1}`, name: word.replace(/=.*/, "") })),
+        );
 }
 
 export function workersOf({ pools = {} }: SceneProgram): string[] {
@@ -75,18 +80,17 @@ export function registerProgram(
         const addressesOf = (name: string) =>
             hostsInput(sim, program, { ...pools, cp }[name] ?? "") as Record<string, string>;
         if (program.declare) return program.declare(shared, addressesOf);
-        return (plain === true ? declarePlainNodes : declareComponents)(sim, program, shared);
+        return (plain ? declarePlainNodes : declareComponents)(sim, program, shared);
     };
     return register(stack.name, declare, undefined, phase);
 }
 
 function hostsInput(sim: Simulation, { per }: SceneProgram, hosts: string): Record<string, string | { host: string }> {
-    const keyOf = (name: string): string => `n${hosts.split(" ").indexOf(name) + 1}`;
     const entryOf = (name: string): string | { host: string } => {
         const host = sim.getHost(name).address;
         return per?.[name] ? { host, ...per[name] } : host;
     };
-    return Object.fromEntries(namesIn(hosts).map((name) => [keyOf(name), entryOf(name)]));
+    return Object.fromEntries(entriesIn(hosts).map(({ key, host }) => [key, entryOf(host)]));
 }
 
 function declareComponents(sim: Simulation, program: SceneProgram, shared: SharedInputs): Resource[] {
@@ -102,7 +106,9 @@ function declareComponents(sim: Simulation, program: SceneProgram, shared: Share
 }
 
 function declarePlainNodes(sim: Simulation, program: SceneProgram, shared: SharedInputs): Resource[] {
-    const { cp, pools = {}, plane, args, per, token } = program;
+    const { cp, pools = {}, plain, plane, args, per, token } = program;
+    const resourcesOf = (group: string, hosts: string) =>
+        entriesIn(hosts).map(({ host, key, name }) => ({ host, name: plain === true ? name : `${group}-${key}` }));
     const controllers = namesIn(cp).map((name) => sim.getHost(name).address);
     const cluster = { controllers, ...plane?.cluster };
     const argsOf = <Inputs>(host: string, inputs: Inputs) => ({
@@ -114,9 +120,9 @@ function declarePlainNodes(sim: Simulation, program: SceneProgram, shared: Share
         ...per?.[host],
     });
     return [
-        ...resourcesIn(cp).map(({ name, host }) => new MkeControllerNode(name, argsOf(host, plane))),
+        ...resourcesOf("cp", cp).map(({ name, host }) => new MkeControllerNode(name, argsOf(host, plane))),
         ...Object.entries(pools).flatMap(([pool, hosts]) =>
-            resourcesIn(hosts).map(({ name, host }) => new MkeWorkerNode(name, argsOf(host, args?.[pool]))),
+            resourcesOf(pool, hosts).map(({ name, host }) => new MkeWorkerNode(name, argsOf(host, args?.[pool]))),
         ),
         ...(token === undefined ? [] : [new MkeJoinToken("token", { ...shared, cluster, ...token })]),
     ];

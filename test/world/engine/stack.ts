@@ -4,6 +4,7 @@ import { objectOrEmpty, type RawObject, stringify, UNKNOWN } from "../../../prov
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { Bastion } from "../sim/servers/bastion";
 import { withoutSecretMarks } from "../support/stored-failure";
+import { CallOrder } from "./call-order";
 import { Command, type Outcome, type UpOptions } from "./command";
 import type { Patch } from "./simulated-process";
 import { exportResource } from "./stack-export";
@@ -45,7 +46,10 @@ export class Stack {
     readonly state = new Map<string, StoredResource>();
     /** Replaced resources whose delete is pending, with their names. They stay in the state across runs. */
     readonly replaced = new Map<StoredResource, string>();
+    /** The latest command was an `up` of the whole program, and exited 0. */
+    isUpToDate = false;
     private command: Command | undefined;
+    private order: CallOrder | undefined;
 
     constructor(
         readonly name: string,
@@ -54,6 +58,11 @@ export class Stack {
         /** The bugs to plant in the stack's provider. */
         private readonly patches: readonly Patch[],
     ) {}
+
+    /** From now on, independent calls come in a random order that the seed selects, not in that of the program. */
+    shuffleCalls(seed: number): void {
+        this.order = new CallOrder(seed);
+    }
 
     /** Creates and updates in dependency order, then deletes in reverse order. Independent steps run in parallel. */
     up(program: Program, options: UpOptions = {}): Promise<readonly Outcome[]> {
@@ -66,6 +75,9 @@ export class Stack {
             for (const name of options.withoutMachine ?? [])
                 command.process.run.program.recordManifest(objectOrEmpty(program.get(name)?.["intent"]));
             if (options.programError === undefined) await this.deleteObsolete(command, program, snapshot);
+            const { programError, targets, excludes, withoutMachine } = options;
+            const isComplete = (programError ?? targets ?? excludes ?? withoutMachine) === undefined;
+            if (isComplete && !command.isAborted && command.failures.length === 0) this.isUpToDate = true;
         }, options);
     }
 
@@ -111,7 +123,7 @@ export class Stack {
                     return id === undefined || props === undefined ? undefined : { ...stored, id, outs: props };
                 });
             const existing = this.resources().filter(([, stored]) => stored.isPendingReplacement !== true);
-            await Promise.all(existing.map(read));
+            await Promise.all(this.inCallOrder(existing).map(read));
         }, options);
     }
 
@@ -143,11 +155,16 @@ export class Stack {
     private async run(action: (command: Command) => Promise<void>, options: UpOptions = {}) {
         const command = new Command(this.patches, options);
         this.command = command;
+        this.isUpToDate = false;
         command.process.serveStackExport(() =>
             options.failsExport ? undefined : this.resources().map(([name, { outs }]) => exportResource(name, outs)),
         );
         await Promise.race([action(command), command.killed]);
         return command.outcomes;
+    }
+
+    private inCallOrder(resources: NamedResource[]): NamedResource[] {
+        return this.order?.shuffled(resources) ?? resources;
     }
 
     private resources(): NamedResource[] {
@@ -173,6 +190,7 @@ export class Stack {
             const prerequisites = Promise.all(dependsOn.flatMap((dependency) => steps.get(dependency) ?? []));
             const step = prerequisites.then(async (successes) => {
                 if (options.withoutMachine?.includes(name) === true || successes.includes(false)) return false;
+                if (this.order !== undefined) await this.order.arrival();
                 const plan = await command.queuePlanning(() =>
                     this.plan(command, name, this.withTicket(args), dependsOn),
                 );
@@ -270,7 +288,7 @@ export class Stack {
             const obsolete = this.obsoleteResources(program);
             const stillNeeded = new Set(obsolete.flatMap(([, { dependsOn }]) => dependsOn));
             const deletable = obsolete.filter(([name, stored]) => !stillNeeded.has(name) && !skipped.has(stored));
-            const batch = deletable.filter(([name]) => command.isTargeted(name));
+            const batch = this.inCallOrder(deletable.filter(([name]) => command.isTargeted(name)));
             if (batch.length === 0) return;
             for (const [, stored] of batch) skipped.add(stored);
             await Promise.all(batch.map(([name, stored]) => this.deleteResource(command, name, stored)));
