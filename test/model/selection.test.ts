@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { parseSelection, selectsNode } from "../../provider/model/selection";
+import { parsePulumiCommand } from "../../provider/model/pulumi-command";
+import { selectsNode } from "../../provider/model/selection";
 
 const OWNER = "acme/infra/prod/mke:index:WorkerPool::db-pool-10.0.0.1";
 const POOL = "urn:pulumi:prod::infra::mke:index:WorkerPool::db-pool";
@@ -26,7 +27,7 @@ describe("the arguments of the Pulumi CLI", () => {
         ["destroy", false, { PULUMI_OPTION_TARGET: "other" }],
     ] as const) {
         it(`${isSelected ? "select" : "do not select"} the node in \`${command}\`${env ? " with a variable" : ""}`, () => {
-            assert.equal(selectsNode(parseSelection(command.split(" "), env ?? {}), "worker", OWNER), isSelected);
+            assert.equal(selectsNode(parsePulumiCommand(command.split(" "), env ?? {}), "worker", OWNER), isSelected);
         });
     }
 });

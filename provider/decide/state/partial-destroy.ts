@@ -5,14 +5,15 @@
 import { type ClusterFacts, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { NodeDeleteContext, PartialDestroy } from "../../model/handover";
 import { stackOfOwner } from "../../model/owner";
-import { type Selection, selectsNode } from "../../model/selection";
+import type { PulumiCommand } from "../../model/pulumi-command";
+import { selectsNode } from "../../model/selection";
 import { recordedControllers, recordedWorkers } from "./recorded-nodes";
 import { type DepartingNode, parseLifecycle } from "../../model/intent";
 import type { RawObject } from "../../model/raw-object";
 
 /** Each is undefined if it cannot be read. */
 export interface CommandFacts {
-    readonly selection: Selection | undefined;
+    readonly selection: PulumiCommand | undefined;
     /** The outputs of the stack's resources in this cluster. Secrets are encrypted. */
     readonly stored: readonly RawObject[] | undefined;
 }

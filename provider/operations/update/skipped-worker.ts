@@ -9,8 +9,8 @@ import type { NodeOutputs } from "../../state/outputs";
 import { findNewTargetVersion } from "../../state/pending-upgrade";
 import { inputChangesOf } from "./repair";
 import { optionsOf } from "../../model/defaults";
-import { readEngineArguments } from "../../adapters/local/engine-arguments";
-import { parseSelection, selectsNode } from "../../model/selection";
+import { selectsNode } from "../../model/selection";
+import { readPulumiCommand } from "../reconcile/pulumi-command";
 
 /** Call if an unreachable node misses its upgrade or maintenance. With "v1", the run fails unless it changes another worker. */
 export function requireOtherWorkerChanges(run: Run, olds: NodeOutputs, inputs: NodeInputs): void {
@@ -21,7 +21,7 @@ export function requireOtherWorkerChanges(run: Run, olds: NodeOutputs, inputs: N
     const storesInputs = inputChangesOf(olds, inputs).changed.some((name) => name !== "maintenance");
     // What an earlier run has left must not block the steps that lead to the node's removal.
     if (!isNewRequest && (storesInputs || mayRemoveDead(inputs))) return;
-    const selection = parseSelection(readEngineArguments() ?? [], process.env);
+    const selection = readPulumiCommand();
     const isExact = selection.targets.length > 0 && !selection.includesDependents;
     const workers = run.program
         .nodes()
