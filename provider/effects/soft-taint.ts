@@ -29,7 +29,7 @@ export const softTaintEffect: Effect<NodeObject> = {
             ),
     assess: (operation, node) => ({
         isInScope: isNodeOfStack(node, operation.inputs.owner),
-        isOfThisRun: operation.drainMemory?.softTaints.has(node.name) === true,
+        isOfThisRun: operation.drainMemory.softTaints.has(node.name),
     }),
     settle: (operation, nodes) =>
         retryTransientApiErrors("lifting taints", Deadline.afterSeconds(operation.inputs.timeouts.api), () =>
@@ -57,13 +57,13 @@ export const taintDepartingNodes = stage(
 function listAwaitingDrain({ clusterFacts, departures, drainMemory, handover }: Operation): string[] {
     if (handover !== undefined) return [];
     return nodeNamesAwaitingDrain(clusterFacts.nodes, departures().declaredNodes).filter(
-        (name) => drainMemory?.cordonedNames.has(name) !== true,
+        (name) => !drainMemory.cordonedNames.has(name),
     );
 }
 
 async function setTaints(operation: Operation, nodes: readonly NodeObject[], isTainted: boolean): Promise<void> {
     // A concurrent operation may decide otherwise before a Node's update has left the queue.
-    const wanted = operation.drainMemory?.softTaints ?? new Map<string, boolean>();
+    const wanted = operation.drainMemory.softTaints;
     for (const { name } of nodes) wanted.set(name, isTainted);
     const queue = new Queue(CONCURRENCY);
     const update = ({ name }: NodeObject): Promise<unknown> =>

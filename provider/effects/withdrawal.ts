@@ -27,7 +27,7 @@ export const withdrawalEffect: Effect<string> = {
     // Only a controller's operation holds the control plane's lock.
     assess: ({ kind, withdrawals }, memberId) => ({
         isInScope: kind === "controller",
-        isOfThisRun: withdrawals?.receipts.has(memberId) === true,
+        isOfThisRun: withdrawals.receipts.has(memberId),
     }),
     async settle(operation, memberIds) {
         const { cluster, inputs } = operation;
@@ -45,7 +45,6 @@ export const withdrawalEffect: Effect<string> = {
 async function putBack(operation: Operation, controller: RecordedNode): Promise<void> {
     const { withdrawals, heldLock, inputs, log } = operation;
     const { host, memberId = "" } = controller;
-    if (withdrawals === undefined) return;
     withdrawals.receipts.delete(memberId);
     try {
         const opened = await withdrawals.open(controller);

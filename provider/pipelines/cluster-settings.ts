@@ -82,7 +82,7 @@ export async function spreadToKubelets(
     { reconfigure: { value: plan } }: UpdateContext,
 ): Promise<void> {
     const { cluster, clusterFacts, nodeName, peers } = operation;
-    const isLast = peers?.hasPendingControllers() !== true;
+    const isLast = !peers.hasPendingControllers();
     const names = namesWithEffect(plan?.changes ?? [], "workers");
     // While the last controller restarted, another one led, and published the new settings for it.
     const hasLoaded =
@@ -97,7 +97,7 @@ export async function spreadToKubelets(
         await addPendingSettings(operation, await cluster.kube.node(nodeName), namesWithEffect(abandoned, "workers"));
     }
     const self = { ...operation, open: () => withFreshHostFacts(operation) };
-    for (const { inputs, ...controller } of [...(peers?.listControllers() ?? []), self].filter(runsWorkloads)) {
+    for (const { inputs, ...controller } of [...peers.listControllers(), self].filter(runsWorkloads)) {
         const node = await cluster.kube.node(controller.nodeName);
         if (node === undefined || listPendingSettings(node).length === 0) continue;
         const opened = await controller.open();
@@ -170,7 +170,7 @@ async function revertHarmfulSettings(operation: HostOperation, update: UpdateCon
         reconfigure,
     } = update;
     if (trial === undefined || settings === undefined || !mayBeCausedBySettings(harm)) return harm;
-    const controllers = operation.peers?.listControllers("queued") ?? [];
+    const controllers = operation.peers.listControllers("queued");
     const hosts = [operation.inputs, ...operation.inputs.cluster.controllers].map(({ host }) => host);
     const waiver = `To apply the settings without this check, run ${acceptDegradedCommand(hosts)}${previewsLive(operation.inputs) ? "" : " with `--refresh`"}.`;
     // The next run starts at the first controller, which this annotation would block.

@@ -127,7 +127,7 @@ const prepareTurn = pipeline((operation: HostOperation, update: UpdateContext) =
         runsHook && [
             step(recordRolloutTurn, [], { isFirstChange: true }),
             runBeforeUpgrade,
-            () => operation.throwIfStopped?.(),
+            () => operation.throwIfStopped(),
         ],
         // Back up before changing the cluster, so that the backup contains no cordon and no unfinished turn.
         upgrade?.isFirstController

@@ -55,11 +55,11 @@ export interface Operation {
     /** The backups that this run has taken of the cluster. Shared by the run's operations. */
     readonly backups: RunBackups;
     /** Shared by the run's drains in this cluster. */
-    readonly drainMemory?: DrainMemory;
+    readonly drainMemory: DrainMemory;
     /** False if `drain.timeout` is only the default. A terminating pod then gets its grace period, and a starting pod 15 minutes. */
-    readonly hasExplicitDrainTimeout?: boolean;
+    readonly hasExplicitDrainTimeout: boolean;
     /** The operation removes or replaces a dead node, so other broken nodes do not block it (safety.md 25). */
-    readonly isForDeadNode?: boolean;
+    readonly isForDeadNode: boolean;
     /**
      * Set if this node is being removed only because it appears dead and blocks another node's operation. For example,
      * a dead c1 may have to leave etcd before c4 can join. The field then identifies c1, so that the removal can stop
@@ -75,32 +75,32 @@ export interface Operation {
         concurrency?: number,
     ) => Promise<T>;
     /** Throws if the Pulumi run was cancelled during the checks. Call only before the node's first change. */
-    readonly throwIfStopped?: () => void;
+    readonly throwIfStopped: () => void;
     /** Runs an action that makes the node unavailable, once `pool.maxUnavailable` allows it (safety.md 21). */
     readonly withPoolSlot: <T>(action: () => Promise<T>) => Promise<T>;
     /** Returns the run's current view of the Pulumi program, which determines the nodes that are due for removal. */
     readonly departures: () => RemovalContext;
     /** The host of another Node, if this run has its credentials. */
-    readonly hostOf?: ((node: NodeObject) => HostView | undefined) | undefined;
+    readonly hostOf: (node: NodeObject) => HostView | undefined;
     /** The control plane or worker pool that declares the node. See `Lifecycle.component`. */
     readonly component?: string | undefined;
     /** The fixed settings that the user permits this run to change. */
-    readonly permittedSettings?: readonly string[];
-    readonly peers?: Peers | undefined;
+    readonly permittedSettings: readonly string[];
+    readonly peers: Peers;
     /** The volumes on the host of this or another Node, if this run has its credentials. */
-    readonly volumesOf?: ((node: NodeObject) => Promise<HostVolumes | undefined>) | undefined;
+    readonly volumesOf: (node: NodeObject) => Promise<HostVolumes | undefined>;
     /**
      * The hosts and Node names in the environment variable `PULUMI_MKE_ACCEPT_DEGRADED`, whose health checks need not
      * pass.
      */
-    readonly acceptedDegradedNodes?: readonly string[];
+    readonly acceptedDegradedNodes: readonly string[];
     /**
      * Whether a hook or a maintenance command is a Pulumi secret. Undefined if the program is not known, as in a
      * delete.
      */
     readonly hasSecretCommands?: boolean | undefined;
     /** False proves nothing, because the rules may come from the stored state. */
-    readonly mayHaveSecretRules?: () => boolean;
+    readonly mayHaveSecretRules: () => boolean;
     /** Which nodes take over this node's workloads. Set only for a delete. */
     readonly handover?: Handover | undefined;
     /**
@@ -108,7 +108,7 @@ export interface Operation {
      * state. If a stored hook fails, the delete may fall back to the current hook.
      */
     readonly currentHooks?: Partial<HookInputs> | undefined;
-    readonly withdrawals?: Withdrawals;
+    readonly withdrawals: Withdrawals;
     /** Set only for a controller's delete. */
     readonly jointDelete?: JointDelete | undefined;
 }
@@ -140,6 +140,14 @@ export interface Peers {
     /** Whether SSH to such a worker was tried, and got no response. */
     isWorkerUnreachable(owner: string | undefined): Promise<boolean>;
 }
+
+/** For an operation on a peer, which must not reach out to further nodes in its turn. */
+export const NO_PEERS: Peers = {
+    listControllers: () => [],
+    hasPendingControllers: () => false,
+    openWorkers: () => Promise.resolve([]),
+    isWorkerUnreachable: () => Promise.resolve(false),
+};
 
 export interface PeerController {
     readonly nodeName: string;

@@ -29,7 +29,7 @@ export const recordRolloutTurn = stage(
     ) => {
         await operation.heldLock.assertHeld();
         // If the node has not been changed yet, it is still safe to abort for a cancelled Pulumi run.
-        if (isFirstChange) operation.throwIfStopped?.();
+        if (isFirstChange) operation.throwIfStopped();
         await updateMarker(operation, {}, deadline);
         const { k0s, owner } = operation.inputs;
         // An upgrade is annotated with its target version, and a restart with the stack that requested it.

@@ -57,7 +57,7 @@ export async function joinWithOverlap(node: ManagedNode, options: JoinOptions): 
     const completeJoin = async (): Promise<JoinResult> => {
         await withSession(resumedNode, ({ cluster }) => waitForNode({ ...voterOperation, cluster, heldLock: NO_LOCK }));
         resumedNode.isStarting = false;
-        const isForDeadNode = voterOperation.isForDeadNode === true;
+        const { isForDeadNode } = voterOperation;
         return reconcile(
             resumedNode,
             joinTask(run, { ...options, wrapError: recordAndWrapError, isForDeadNode, hasYieldedLock: true }),

@@ -14,7 +14,7 @@ export async function withoutConflictingDrains<T>(
     drain: () => Promise<T>,
 ): Promise<T> {
     const { inputs, drainMemory, nodeName, log } = operation;
-    if (!optionsOf(inputs).followsPoolLimit || drainMemory === undefined) return drain();
+    if (!optionsOf(inputs).followsPoolLimit) return drain();
     const { runningDrains } = drainMemory;
     // The Node's pods are read again after a wait, because the other drains may have moved pods onto it.
     let shares = await readDrainShares(operation);

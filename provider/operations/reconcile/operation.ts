@@ -24,7 +24,7 @@ import type { HostFacts } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
 import { acceptedDegradedFromEnv } from "../../run/permissions";
 import type { Run } from "../../run/run";
-import { type HostOperation, newProgress, type Operation } from "../../stages/operation";
+import { type HostOperation, newProgress, NO_PEERS, type Operation } from "../../stages/operation";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { throwIfStopped } from "./cancellation";
 import { withoutConflictingDrains } from "./concurrent-drains";
@@ -101,6 +101,8 @@ export function operationOf(round: Omit<ReconcileRound, "plan">): Operation {
         machineFacts: ownHostOf(facts),
         wasAlreadyChanged: hasStartedChanges || hasPartialChanges(facts),
         backups: run.clusterOf(clusterId).backups,
+        isForDeadNode: false,
+        peers: NO_PEERS,
         withDrainSlot: (action, concurrency = inputs.drain.concurrency) => {
             const hasBegun = hasStartedChanges || node.progress.hostChanged;
             return withSlot(session, { drain: concurrency }, hasBegun, (slot) =>

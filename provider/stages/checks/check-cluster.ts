@@ -71,8 +71,7 @@ export const requireStableCluster = stage(
                 const { facts, exemptions } = await readWithExemptions(operation, baseExemptions, watcher, deadline);
                 await recordSilencedGroup(operation, facts);
                 // A repair removes or replaces a dead node. Other broken nodes must not block the repair.
-                const allExemptions =
-                    operation.isForDeadNode === true ? exemptForRepair(exemptions, facts) : exemptions;
+                const allExemptions = operation.isForDeadNode ? exemptForRepair(exemptions, facts) : exemptions;
                 const problems = clusterProblems(facts, allExemptions);
                 const persistentProblems = problems.filter((problem) => !problem.transient);
                 if (persistentProblems.length > 0) throw unhealthyClusterError(operation, persistentProblems);
@@ -99,7 +98,7 @@ function requireHealthySnapshot(
     { inputs, clusterFacts: cluster, isForDeadNode, departures }: Operation,
     baseExemptions: HealthExemptions,
 ): void {
-    const exemptions = isForDeadNode === true ? exemptForRepair(baseExemptions, cluster) : baseExemptions;
+    const exemptions = isForDeadNode ? exemptForRepair(baseExemptions, cluster) : baseExemptions;
     const refusal = refuseUnhealthyCluster({ inputs, cluster, departures: departures() }, exemptions);
     if (refusal !== undefined) throw toRefusedError({ ...refusal, stage: "checking the cluster" }, inputs.host);
 }

@@ -266,7 +266,7 @@ export function sampleExternalAddress(
     { cluster, clusterFacts, target, hostOf }: ControllerOperation,
     hasEnoughSamples: (samples: readonly AddressSample[]) => boolean,
 ): Promise<AddressSample[]> {
-    const workers = clusterFacts.nodes.filter(({ ready }) => ready).flatMap((node) => hostOf?.(node) ?? []);
+    const workers = clusterFacts.nodes.filter(({ ready }) => ready).flatMap((node) => hostOf(node) ?? []);
     const sources = [cluster.helperController, target, ...workers.slice(0, MAX_PROBING_WORKERS)].filter(
         (source) => source !== undefined,
     );

@@ -85,7 +85,7 @@ function changesAddress(changes: readonly SettingChange[]): boolean {
 
 /** `config` is the controller's next k0s.yaml, or undefined if a preview does not know the new external address. */
 export function checkWorkersLeftBehind(operation: Operation, config: unknown): void {
-    const { cluster, clusterFacts, inputs, log, permittedSettings = [] } = operation;
+    const { cluster, clusterFacts, inputs, log, permittedSettings } = operation;
     const what = describeWorkersLeftBehind(clusterFacts, {
         from: externalServerOf(cluster.config),
         to: externalServerOf(config),
@@ -134,10 +134,12 @@ function requireNoFixedChange(operation: HostOperation, changes: readonly Settin
  * undone them. A plain retry would apply them to this controller alone, and succeed until it becomes the leader.
  */
 export async function requireNoRevertedPeer(operation: HostOperation): Promise<void> {
-    const skipped = (operation.peers?.listControllers() ?? []).filter(
-        ({ inputs, previousInputs }) =>
-            previousInputs === undefined && compareSettingValues(inputs, operation.inputs).length === 0,
-    );
+    const skipped = operation.peers
+        .listControllers()
+        .filter(
+            ({ inputs, previousInputs }) =>
+                previousInputs === undefined && compareSettingValues(inputs, operation.inputs).length === 0,
+        );
     for (const peer of skipped) {
         const { hostFacts } = (await bestEffort(peer.open())) ?? {};
         if (hostFacts === undefined || ownershipMarkerOf(hostFacts)?.operation?.isReverted !== true) continue;
@@ -167,7 +169,7 @@ export const checkNewExternalAddress = onlyIf(
         ({ timeouts }) => timeouts.api,
         async (operation: HostOperation, config: unknown, deadline: Deadline) => {
             const { cluster, clusterFacts, target, peers, isDryRun = false } = operation;
-            const workers = (await peers?.openWorkers(1)) ?? [];
+            const workers = await peers.openWorkers(1);
             const sources = [target, cluster.helperController, ...workers.map((worker) => worker.target)];
             const reachesCluster = (samples: readonly AddressSample[]): boolean =>
                 respondingMembers(samples).length > 0;
@@ -220,7 +222,7 @@ export async function checkJoinerSettings(operation: HostOperation): Promise<voi
     await checkTakeovers(operation, chartEditsOfJoiner(operation));
     // The existing controllers' own updates apply and check the edit.
     const isRolledOut = peers
-        ?.listControllers()
+        .listControllers()
         .some(
             ({ previousInputs, inputs: { k0sConfig } }) =>
                 previousInputs !== undefined &&
@@ -228,7 +230,7 @@ export async function checkJoinerSettings(operation: HostOperation): Promise<voi
                 !isDeepStrictEqual(k0sConfig, previousInputs.k0sConfig),
         );
     const names = namesWithEffect(changes, "cluster", "workers");
-    if (isRolledOut === true || names.length === 0) return;
+    if (isRolledOut || names.length === 0) return;
     if (usesDynamicConfig(cluster.helperControllerFacts.args ?? []) && names.every(isClusterWideField)) {
         log.warn(`a join does not write ${shortList(names)} to the ClusterConfig object, which has other values`);
         return;

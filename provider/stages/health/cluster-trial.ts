@@ -140,7 +140,7 @@ export const beginClusterTrial = stage(
  * first one, so the first goes by their unfinished operations.
  */
 function hasSuccessor({ peers, heldLock, inputs }: HostOperation): boolean {
-    if (peers?.hasPendingControllers() !== true) return false;
+    if (!peers.hasPendingControllers()) return false;
     return (
         peers.listControllers().length > 0 ||
         parseAllRecords(heldLock.lease).some(({ kind, owner }) => kind === RECONFIGURE && owner !== inputs.owner)
@@ -152,11 +152,11 @@ async function selectScope(operation: Operation & { readonly target?: HostView |
     const { inFlightNodeNames } = departures();
     const nodes = clusterFacts.nodes.filter(({ name }) => !inFlightNodeNames.includes(name));
     const hasDns = (await operation.cluster.kube.system.dns()) !== undefined;
-    const workers = hasDns ? await peers?.openWorkers(MAX_SOURCE_HOSTS) : undefined;
+    const workers = hasDns ? await peers.openWorkers(MAX_SOURCE_HOSTS) : [];
     const sources = new Map<string, HostView>();
     for (const node of nodes.filter(({ ready }) => ready)) {
         if (sources.size === MAX_SOURCE_HOSTS) break;
-        const worker = workers?.find(({ hostFacts }) => hostFacts.machineId === node.machineId);
+        const worker = workers.find(({ hostFacts }) => hostFacts.machineId === node.machineId);
         const host = node.name === nodeName ? target : (worker?.target ?? findSourceHost(operation, node));
         if (host !== undefined) sources.set(node.name, host);
     }

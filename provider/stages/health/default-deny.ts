@@ -32,7 +32,7 @@ export async function isDefaultDenyNetwork(host: NodeHealthContext, wait: PodWai
         const target = findSourceHost(host, node);
         if (target === undefined) continue;
         // The empty list of Nodes makes `measureNetwork` skip its tests of pod traffic between nodes.
-        const nodeWithoutPeers = { cluster, nodeName: node.name, target, clusterFacts: { nodes: [] } };
+        const nodeWithoutPeers = { ...host, nodeName: node.name, target, clusterFacts: { nodes: [] } };
         const health = await bestEffort(measureNetwork(nodeWithoutPeers, node, wait));
         const status = health?.[HEALTH_CHECK.local]?.status;
         if (status === "ok") return false;

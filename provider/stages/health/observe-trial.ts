@@ -60,7 +60,7 @@ async function confirmLoss(
     const [address = node.name] = node.addresses;
     const probe = cluster.helperController.probePort(address, PORTS.kubelet, Deadline.after(PROBE_TIMEOUT));
     if ((await bestEffort(probe)) !== "blocked") return false;
-    if ((await peers?.isWorkerUnreachable(node.annotations[OWNER_ANNOTATION])) !== true) return false;
+    if (!(await peers.isWorkerUnreachable(node.annotations[OWNER_ANNOTATION]))) return false;
     if (!warned.has(node.name))
         log.warn(`${node.name} has gone silent and its machine does not respond, so the checks continue without it`);
     warned.add(node.name);

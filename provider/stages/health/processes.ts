@@ -75,7 +75,7 @@ async function failingProcessError(
 export async function requireSuccessorProcesses({ handover, peers, inputs, machineFacts }: Operation): Promise<void> {
     // Removing a controller whose own processes fail loses nothing.
     if (machineFacts === undefined || findFailingProcesses(machineFacts).length > 0) return;
-    const controllers = peers?.listControllers() ?? [];
+    const controllers = peers.listControllers();
     const owners = [inputs, ...(handover?.successors ?? [])].map(({ owner }) => owner);
     const successors = controllers.filter((peer) => owners.includes(peer.inputs.owner));
     const probes =

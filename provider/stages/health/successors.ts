@@ -86,7 +86,7 @@ export const verifySuccessors = stage(
     STAGE,
     ({ timeouts }) => timeouts.ready,
     async (operation: RemovalOperation, successors: readonly Successor[], stageDeadline: Deadline) => {
-        const { cluster, inputs, nodeName, progress, acceptedDegradedNodes = [] } = operation;
+        const { cluster, inputs, nodeName, progress, acceptedDegradedNodes } = operation;
         const { successorVerifiedAt: verifiedAt } = progress;
         const isRecheck = verifiedAt !== undefined;
         if (isRecheck && performance.now() - verifiedAt < RESULT_TTL_MS) return nothingToDo("just checked");
@@ -218,7 +218,7 @@ class SuccessorComparison {
             cluster,
             clusterFacts,
             nodeName: node.name,
-            hostOf: (peer) => (peer.name === this.oldNode.name ? target : hostOf?.(peer)),
+            hostOf: (peer) => (peer.name === this.oldNode.name ? target : hostOf(peer)),
         };
         // Use a separate deadline. If the test on the old Node failed only for lack of time, the successor would
         // wrongly be excused from passing it.

@@ -93,7 +93,7 @@ export function isInService(node: NodeObject | undefined): boolean {
 
 /** Returns the Node's host as a source of test connections, if this run has SSH access to it. */
 export function findSourceHost({ cluster, hostOf }: NodeUnderTest, node: NodeObject): HostView | undefined {
-    return node.name === cluster.helperControllerFacts.nodeName ? cluster.helperController : hostOf?.(node);
+    return node.name === cluster.helperControllerFacts.nodeName ? cluster.helperController : hostOf(node);
 }
 
 /** Discards an unsuccessful result if the peer has gone down, or begun its own update, since the Nodes were listed. */

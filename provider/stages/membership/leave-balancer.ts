@@ -18,7 +18,7 @@ type ClusterContext = Pick<Operation, "cluster" | "clusterFacts" | "heldLock">;
 /** Runs `hooks.leaveBalancer` for a removal, unless another controller's delete has already done so. */
 export async function leaveBalancer(operation: Operation, host: HostContext): Promise<void> {
     const { withdrawals, jointDelete, log } = operation;
-    if (withdrawals === undefined || jointDelete === undefined) return runLeaveBalancer(host);
+    if (jointDelete === undefined) return runLeaveBalancer(host);
     const { memberId } = jointDelete;
     if (isDeepStrictEqual(withdrawals.receipts.get(memberId), receiptOf(host))) {
         log.line("already out of the load balancer");

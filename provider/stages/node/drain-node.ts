@@ -33,7 +33,7 @@ export const cordonNode = stage(
         if (node !== undefined) requireSameMachine(operation, node);
         const hasOtherCordon = node?.unschedulable === true && node.annotations[CORDON_ANNOTATION] === undefined;
         if (!hasOtherCordon) await cluster.kube.setUnschedulable(nodeName, true, { [CORDON_ANNOTATION]: id });
-        operation.drainMemory?.cordonedNames.add(nodeName);
+        operation.drainMemory.cordonedNames.add(nodeName);
         if (node !== undefined) await excludeFromBalancers(operation, node);
         return hasOtherCordon ? nothingToDo("cordoned already") : undefined;
     },

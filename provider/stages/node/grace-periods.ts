@@ -12,7 +12,7 @@ type TerminatingPod = ObjectName & { readonly gracePeriod?: GracePeriod | undefi
  * hours. Returns a clause for the progress line, or "" if no grace period is longer than the timeout.
  */
 export function allowGracePeriods(
-    { cluster, inputs, hasExplicitDrainTimeout = true }: Operation,
+    { cluster, inputs, hasExplicitDrainTimeout }: Operation,
     pods: readonly TerminatingPod[],
     deadline: Deadline,
 ): string {

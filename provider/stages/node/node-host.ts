@@ -58,12 +58,12 @@ export function shouldWaitForPods({
 }: NodeHealthContext): boolean {
     const isRebuildInHealthyCluster =
         progress.origin === "rebuilt" && clusterFacts.nodes.every(({ name, ready }) => ready || name === nodeName);
-    return inputs.waitFor !== "registered" && (isForDeadNode !== true || isRebuildInHealthyCluster);
+    return inputs.waitFor !== "registered" && (!isForDeadNode || isRebuildInHealthyCluster);
 }
 
 /** True if the user has waived the health checks by listing the node's name or host in `PULUMI_MKE_ACCEPT_DEGRADED`. */
 export function isHealthWaived({
-    acceptedDegradedNodes = [],
+    acceptedDegradedNodes,
     nodeName,
     inputs,
 }: Pick<NodeHealthContext, "acceptedDegradedNodes" | "nodeName" | "inputs">): boolean {

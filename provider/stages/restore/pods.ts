@@ -49,7 +49,15 @@ function pollWorkerNode<T>(
     return pollRestoredCluster(restoration, { stage: STAGE, advice, deadline }, async (cluster) => {
         const node = await cluster.kube.node(nodeName);
         if (!node) return { pendingReason: `Node ${nodeName} is not registered` };
-        const host: NodeHealthContext = { ...worker, cluster, nodeName, clusterFacts: { nodes: [] } };
+        const host: NodeHealthContext = {
+            ...worker,
+            cluster,
+            nodeName,
+            clusterFacts: { nodes: [] },
+            isForDeadNode: false,
+            hostOf: () => undefined,
+            acceptedDegradedNodes: [],
+        };
         return poll(host, node, deadline);
     });
 }

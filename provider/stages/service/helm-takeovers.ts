@@ -43,10 +43,12 @@ async function planTakeovers(operation: HostOperation, edits: readonly ChartEdit
 }
 
 function isAddedByPeer({ peers }: HostOperation, release: ReleaseId): boolean {
-    return (peers?.listControllers() ?? []).some(
-        ({ inputs, previousInputs = inputs }) =>
-            listsChart(inputs.k0sConfig, release) && !listsChart(previousInputs.k0sConfig, release),
-    );
+    return peers
+        .listControllers()
+        .some(
+            ({ inputs, previousInputs = inputs }) =>
+                listsChart(inputs.k0sConfig, release) && !listsChart(previousInputs.k0sConfig, release),
+        );
 }
 
 function helmCommand(verb: string, { name, namespace }: ReleaseId): string {
@@ -114,12 +116,12 @@ export async function stopDroppedTakeovers(operation: HostOperation): Promise<st
 /** Ends the protection of each release about which all controllers agree. */
 export async function settleTakeovers(operation: HostOperation): Promise<void> {
     const { cluster, clusterFacts, peers, heldLock, log } = operation;
-    if (peers?.hasPendingControllers() === true) return;
+    if (peers.hasPendingControllers()) return;
     const charts = await listProtectedCharts(operation);
     if (charts.length === 0) return;
     const configs = await Promise.all([
         readLoadedConfig(operation),
-        ...(peers?.listControllers() ?? []).map((peer) => bestEffort(peer.open().then(readLoadedConfig))),
+        ...peers.listControllers().map((peer) => bestEffort(peer.open().then(readLoadedConfig))),
     ]);
     if (configs.length < clusterFacts.members.length) configs.push(undefined);
     for (const chart of charts) {

@@ -25,7 +25,7 @@ const FLAP_MS = 12_000;
 /** Connects first, so that an unreachable host does not use up the time of a long step. */
 export async function reachVolumes({ cluster, inputs, volumesOf }: Operation, nodeName: string): Promise<HostVolumes> {
     const node = await cluster.kube.node(nodeName);
-    const volumes = node && (await volumesOf?.(node));
+    const volumes = node && (await volumesOf(node));
     if (volumes === undefined)
         throw new RefusedError({
             stage: "moving volumes",
@@ -58,7 +58,7 @@ export async function findUnreachable(operation: Operation, volumes: readonly Mo
         if (node === undefined) continue;
         const nodes = node.ready ? [node] : await readSteadyNodes(operation, node.name);
         if (!nodes.some(({ uid, ready }) => uid === node.uid && ready)) continue;
-        const host = await operation.volumesOf?.(node);
+        const host = await operation.volumesOf(node);
         const deadline = Deadline.afterSeconds(Math.min(RESPONSE_SECONDS, operation.inputs.timeouts.api / 2));
         if (host === undefined || (await bestEffort(host.fileSystemOf("/", deadline))) !== undefined)
             responding.add(node);

@@ -235,7 +235,7 @@ async function readVolumes(
         cluster.kube,
         node.name,
         leavingNamesOf(operation),
-        await operation.volumesOf?.(node),
+        await operation.volumesOf(node),
     );
     // A successor may yet join in the right zone for a network volume.
     const atRisk = stranded.filter(({ isLocal }) => isLocal || successor === undefined);

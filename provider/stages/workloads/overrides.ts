@@ -39,7 +39,7 @@ export function rescuePolicyOf(operation: PolicyContext): Policy | undefined {
  * that `PULUMI_MKE_ACCEPT_DEGRADED` already lists, so that their checks stay waived.
  */
 export function overrideCommand(
-    { acceptedDegradedNodes = [], nodeName, handover }: PolicyContext,
+    { acceptedDegradedNodes, nodeName, handover }: PolicyContext,
     names: readonly string[] = [nodeName],
 ): string {
     // A printed `pulumi destroy` without the user's `--target` would remove every node.

@@ -59,7 +59,7 @@ export const recordWorkloads = stage(
         const earlier = {
             records,
             isUnfinished: handover !== undefined || isCordoned,
-            runBaselines: drainMemory?.baselines,
+            runBaselines: drainMemory.baselines,
         };
         const workloads = workloadsToRecord(snapshot, earlier).filter((workload) =>
             isStillAwaited(inputs.drain, workload),
@@ -89,7 +89,7 @@ export const recordWorkloads = stage(
             }),
         };
         await writeDrainRecord(kube, drainRecord);
-        for (const workload of workloads) drainMemory?.baselines.set(workloadName(workload), workload.ready);
+        for (const workload of workloads) drainMemory.baselines.set(workloadName(workload), workload.ready);
         return stageValue(drainRecord, formatCount(workloads.length, "workload"));
     },
     { retriesApi: true },
@@ -133,6 +133,6 @@ export async function forgetSucceeded(
     if (finished.length === 0) return record;
     const updated = { ...record, workloads: record.workloads.filter((workload) => !finished.includes(workload)) };
     await writeDrainRecord(cluster.kube, updated);
-    for (const workload of finished) drainMemory?.baselines.delete(workloadName(workload));
+    for (const workload of finished) drainMemory.baselines.delete(workloadName(workload));
     return updated;
 }

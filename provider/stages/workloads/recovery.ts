@@ -148,7 +148,7 @@ export const waitForWorkloads = loggedStage(
                 `after the drain of Node ${drainRecord.nodeName}, ${describeLosses(operation, [shortfall])}`,
             );
             // Later drains need not wait for the same pods.
-            operation.drainMemory?.baselines.delete(shortfall.workload);
+            operation.drainMemory.baselines.delete(shortfall.workload);
         }
         await bestEffort(warnOfUnmanagedCopies(operation, drainRecord));
         const { length: total } = drainRecord.workloads;

@@ -38,7 +38,7 @@ export function waitForDrainedPods<T>(
 
 /** Postpones a deadline that is near while one of the awaited pods is starting without a fault, or is on a terminated instance. Call it in each poll. */
 export async function allowSlowStarts(
-    { cluster: { kube }, clusterFacts, hasExplicitDrainTimeout = true }: Operation,
+    { cluster: { kube }, clusterFacts, hasExplicitDrainTimeout }: Operation,
     deadline: Deadline,
     awaitedPods: () => readonly WorkloadPod[] | Promise<readonly WorkloadPod[]>,
 ): Promise<void> {

@@ -24,7 +24,7 @@ export async function findUnsynced(
             const result = await cluster.helperController.runCommand(command, deadline, environment);
             if (result === "busy") return `another command is running on ${cluster.helperController.address}`;
             if (result.exitCode === 0) continue;
-            const isSecret = mayHaveSecretRules?.() ? true : undefined;
+            const isSecret = mayHaveSecretRules() ? true : undefined;
             const output = redactToSingleLine(redactCommandOutput(result.output, command, isSecret), inputs).trim();
             return `synced[${index}] exits with ${result.exitCode} for ${qualifiedName(pod)}${output && `: ${output}`}`;
         }

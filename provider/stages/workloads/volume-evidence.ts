@@ -151,7 +151,7 @@ export async function readPeers(
 ): Promise<VolumeEvidence[]> {
     if (stranded.length === 0) return [];
     const reader = new WorkloadReader(kube.workloads);
-    const earlier = { records: await readDrainRecords(kube), runBaselines: drainMemory?.baselines };
+    const earlier = { records: await readDrainRecords(kube), runBaselines: drainMemory.baselines };
     const recordedClaims = earlier.records.flatMap(({ claimsToRecreate = [], movedClaims = [] }) => [
         ...claimsToRecreate,
         ...movedClaims,

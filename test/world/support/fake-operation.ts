@@ -15,7 +15,7 @@ import type { ClusterFacts } from "../../../provider/model/cluster";
 import type { HostFacts } from "../../../provider/model/host";
 import type { NodeInputs } from "../../../provider/model/inputs";
 import type { HeldLock } from "../../../provider/lock";
-import { type HostOperation, newProgress } from "../../../provider/stages/operation";
+import { type HostOperation, newProgress, NO_PEERS } from "../../../provider/stages/operation";
 import { address, blankHost, cluster, memberId as memberIdOf, TOKEN } from "../../decide/build";
 import { type Calls, recordCalls } from "./fake-calls";
 import { type EtcdState, fakeEtcd, memberListEntry } from "./fake-etcd";
@@ -128,6 +128,26 @@ export function buildOperation(options: OperationFixtureOptions = {}) {
         wasAlreadyChanged: options.wasAlreadyChanged ?? false,
         withDrainSlot: (action) => action({ assertHeld: async () => undefined }),
         withPoolSlot: (action) => action(),
+        drainMemory: {
+            baselines: new Map(),
+            softTaints: new Map(),
+            cordonedNames: new Set(),
+            runningDrains: new Map(),
+        },
+        hasExplicitDrainTimeout: true,
+        isForDeadNode: false,
+        throwIfStopped: () => undefined,
+        hostOf: () => undefined,
+        volumesOf: async () => undefined,
+        permittedSettings: [],
+        acceptedDegradedNodes: [],
+        peers: NO_PEERS,
+        mayHaveSecretRules: () => false,
+        withdrawals: {
+            receipts: new Map(),
+            open: () => Promise.reject(new Error("the fixture has no other controller's host")),
+            isRemoval: false,
+        },
         departures: () => ({ inFlightNodeNames: [], declaredNodes: [], removeUnreachableHosts: [] }),
         target: fakeHost(name, calls, { ...target, facts: hostFacts, overrides: options.target }),
         hostFacts,
