@@ -36,9 +36,9 @@ describe("examples", () => {
         assert.equal(hooksOf("ec2-mke"), hooksOf("ec2"));
     });
 
-    it("have the same network and balancer with and without autoscaling", () => {
-        for (const file of ["balancer.ts", "network.ts"])
-            assert.equal(textOf("ec2-autoscaling", file), textOf("ec2", file));
+    it("have the same network and balancer with components, plain resources and autoscaling", () => {
+        for (const name of ["ec2-autoscaling", "ec2-nodes"])
+            for (const file of ["balancer.ts", "network.ts"]) assert.equal(textOf(name, file), textOf("ec2", file));
     });
 
     it("are what the Python guide shows", () => {
@@ -47,8 +47,11 @@ describe("examples", () => {
 
     it("are what the EC2 guide shows", () => {
         const compact = (text: string): string => text.replace(/^\/\/ From .*|[\s,]/g, "");
-        const [excerpt] = blocksOf("docs/guides/replacing-ec2-controllers.md", /^ts$/);
-        assert.ok(compact(textOf("ec2", "index.ts")).includes(compact(excerpt ?? assert.fail("it shows nothing"))));
+        const excerpts = blocksOf("docs/guides/replacing-ec2-controllers.md", /^ts$/);
+        for (const [index, name] of ["ec2", "ec2-nodes"].entries()) {
+            const excerpt = excerpts[index] ?? assert.fail(`it does not show ${name}`);
+            assert.ok(compact(textOf(name, "index.ts")).includes(compact(excerpt)), name);
+        }
     });
 
     // The quick start's project is the repository itself.

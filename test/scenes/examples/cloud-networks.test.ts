@@ -50,7 +50,12 @@ async function declaredBy(
             compute: { Instance },
         }),
         "@pulumi/pulumi": { Config, all: () => output },
-        "pulumi-mke": { MkeControlPlane: classOf("MkeControlPlane"), MkeWorkerPool: classOf("MkeWorkerPool") },
+        "pulumi-mke": Object.fromEntries(
+            ["MkeControlPlane", "MkeWorkerPool", "MkeControllerNode", "MkeWorkerNode"].map((type) => [
+                type,
+                classOf(type),
+            ]),
+        ),
     })();
     const of = (types: RegExp): Declared[] => {
         const found = declared.filter(({ type }) => types.test(type));
@@ -61,7 +66,7 @@ async function declaredBy(
 }
 
 describe("the networks of the cloud examples", () => {
-    for (const example of ["ec2", "ec2-fixed-addresses"]) {
+    for (const example of ["ec2", "ec2-fixed-addresses", "ec2-nodes"]) {
         it(`${example} lets packets with pod addresses leave and enter every instance`, async () => {
             const { of } = await declaredBy(example);
             for (const { args } of of(/^Instance$/)) {
@@ -85,6 +90,20 @@ describe("the networks of the cloud examples", () => {
         assert.deepEqual(healthPorts, ["9443", "8132", "9443"]);
         const { dependsOn } = of(/^MkeControlPlane$/)[0]?.machine as { dependsOn: Declared[] };
         assert.equal(dependsOn.filter(({ type }) => type === "TargetGroupAttachment").length, 3);
+    });
+
+    it("ec2-nodes makes every node depend on the network, and each controller on its own attachments", async () => {
+        const { of } = await declaredBy("ec2-nodes");
+        const network = [...of(/^RouteTableAssociation$/), ...of(/Rule$/)];
+        for (const { dependsOn } of of(/^MkeWorkerNode$/)) assert.deepEqual(dependsOn, network);
+        const attachments = of(/^TargetGroupAttachment$/);
+        for (const [index, node] of of(/^MkeControllerNode$/).entries()) {
+            const needed = [...network, ...attachments.slice(3 * index, 3 * index + 3)];
+            assert.equal(
+                needed.filter((one) => (node.dependsOn as Declared[]).includes(one)).length,
+                network.length + 3,
+            );
+        }
     });
 
     it("ec2-mke only attaches instances to the existing balancer", async () => {

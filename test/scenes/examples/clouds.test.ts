@@ -69,6 +69,29 @@ describeEngine("the examples with machines of a cloud", (start) => {
         });
     }
 
+    it("ec2-nodes adopts a first controller as its README describes, and replaces all machines for a new image @long", async () => {
+        const scene = await start([], { isBlank: true });
+        const { sim, engine } = scene;
+        cloud = await Cloud.start(sim, "c1");
+        const program = exampleProgram(sim, "ec2-nodes", packagesOf(cloud, sim));
+        await configure(scene, "old");
+        const [, nodes = ""] = /--exclude '(.+?)'/.exec(textOf("ec2-nodes", "README.md")) ?? [];
+        await engine.up(program, { exclude: [nodes] });
+        const [address] = (await engine.outputs())["controllerAddresses"]?.value as string[];
+        const first = sim.hosts.find((host) => host.address === address) ?? assert.fail("there is no instance");
+        sim.bootstrapController(first.name, { spec: { api: { externalAddress: BALANCER } } });
+        await engine.up(program);
+        assert.equal(sim.members().length, 3);
+        const voters = watchVoters(scene);
+        await configure(scene, "new");
+        await engine.up(program);
+        assert.deepEqual(voters, [4, 5, 6, 5, 4, 3]);
+        assert.deepEqual(
+            cloud.ended.map(({ left }) => left),
+            [[], [], [], [], []],
+        );
+    });
+
     it("ec2-mke adopts three controllers, and replaces them with instances in MkeConfig too @long", async () => {
         const scene = await start(["c2", "c3", "c4"], { isBlank: true });
         const { sim, engine } = scene;

@@ -99,7 +99,10 @@ export class Engine {
 
     async up(
         program: PulumiFn,
-        options: Pick<UpOptions, "continueOnError" | "parallel" | "refresh" | "replace" | "signal" | "target"> = {},
+        options: Pick<
+            UpOptions,
+            "continueOnError" | "exclude" | "parallel" | "refresh" | "replace" | "signal" | "target"
+        > = {},
     ): Promise<UpSummary> {
         await this.withProgram(program, () => this.stack.up({ ...this.runOptions(), ...options }));
         return { changes: await lastChanges(this.folder, this.stack.name) };

@@ -1,0 +1,62 @@
+import * as aws from "@pulumi/aws";
+import * as pulumi from "@pulumi/pulumi";
+import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
+import { createBalancer, hooks } from "./balancer";
+import { connectivity, securityGroup, subnets, vpcId, zones } from "./network";
+
+const config = new pulumi.Config();
+const connection = { user: "ubuntu", privateKey: config.requireSecret("privateKey") };
+// Encrypted, and on the machine that runs Pulumi, so that backups outlive the instances.
+const backup = { directory: "backups", passphrase: config.requireSecret("backupPassphrase") };
+
+const balancer = createBalancer({
+    vpcId,
+    subnets: zones.map((zone) => subnets[zone].id),
+    securityGroups: [securityGroup.id],
+    // The Kubernetes API, konnectivity and the join API.
+    ports: { 6443: 6443, 8132: 8132, 9443: 9443 },
+});
+
+function instance(
+    name: string,
+    zone: string,
+    instanceType: string,
+    options?: pulumi.CustomResourceOptions,
+): aws.ec2.Instance {
+    const args = {
+        ami: config.require("ami"),
+        instanceType,
+        subnetId: subnets[zone].id,
+        keyName: config.require("keyName"),
+        vpcSecurityGroupIds: [securityGroup.id],
+        // kube-router sends packets with pod addresses, which EC2 drops unless this check is off.
+        sourceDestCheck: false,
+        rootBlockDevice: { volumeSize: 50 },
+    };
+    return new aws.ec2.Instance(name, args, options);
+}
+
+// EC2 applies these changes by stopping the instance, which would stop all etcd members at once.
+const replaceOnChanges = ["instanceType", "userData", "userDataBase64"];
+
+const controllers = zones.map((zone) => {
+    const name = `controller-${zone}`;
+    const type = config.get("controllerType") ?? "m6i.xlarge";
+    return { name, host: instance(name, zone, type, { replaceOnChanges }).privateIp };
+});
+const cluster = { controllers: controllers.map(({ host }) => host), connection, minControllers: zones.length };
+const shared = { defaults: "v1", connection, cluster } as const;
+
+for (const { name, host } of controllers) {
+    // The node depends on its attachments, so it is a target before it joins and until it has left.
+    const dependsOn = [...connectivity, ...balancer.attach(name, host, {})];
+    new MkeControllerNode(name, { ...shared, host, hooks, backup }, { dependsOn });
+}
+for (const zone of ["a", "b"]) {
+    const name = `worker-${zone}`;
+    const { privateIp } = instance(name, zone, config.get(`workerType-${zone}`) ?? "m6i.2xlarge");
+    new MkeWorkerNode(name, { ...shared, host: privateIp }, { dependsOn: connectivity });
+}
+
+export const apiAddress = balancer.dnsName;
+export const controllerAddresses = cluster.controllers;
