@@ -81,11 +81,13 @@ export async function addMachine(machine: Machine): Promise<void> {
     await prepareMachine(machine);
 }
 
+export const USE_LAB_DNS = `rm -f /etc/resolv.conf && echo 'nameserver ${GATEWAY}' > /etc/resolv.conf`;
+
 /**
  * Removes the lab's CNI configuration, which would make Nodes Ready before kube-router runs, and keeps DNS queries in
  * the lab.
  */
-export const DEFAULT_MACHINE_SETUP = `rm -f /etc/cni/net.d/10-lab.conflist /etc/resolv.conf && echo 'nameserver ${GATEWAY}' > /etc/resolv.conf`;
+export const DEFAULT_MACHINE_SETUP = `rm -f /etc/cni/net.d/10-lab.conflist && ${USE_LAB_DNS}`;
 
 export async function prepareMachine(machine: Machine): Promise<void> {
     await runOn(machine, DEFAULT_MACHINE_SETUP);

@@ -109,6 +109,13 @@ export class Lab {
             for (const { name, args } of workers) new MkeWorkerNode(name, args);`);
     }
 
+    /** Runs a Pulumi command such as `up` on the saved program, with its preview. Returns the exit status. */
+    async pulumi(command: string): Promise<number> {
+        console.log(`$ pulumi ${command}`);
+        // The engine shows only stderr while a command runs.
+        return (await this.engine.shell(`pulumi ${command} --yes --suppress-progress >&2`)).status;
+    }
+
     /** Copies the image of the lab's pods to each of these machines that is blank. */
     async placeImage(...targets: readonly Machine[]): Promise<void> {
         for (const machine of targets) await machines.placeImage(machine, join(this.folder, "image.tar"));

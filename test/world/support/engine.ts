@@ -136,9 +136,9 @@ export class Engine {
         await this.stack.cancel();
     }
 
-    /** Sends SIGINT to the CLI, like a single Ctrl-C. */
-    interrupt(): void {
-        for (const { pid } of this.processes().filter(({ kind }) => kind === "cli")) process.kill(pid, "SIGINT");
+    /** Sends a signal to the CLI. The default is like a single Ctrl-C. */
+    interrupt(signal: NodeJS.Signals = "SIGINT"): void {
+        for (const { pid } of this.processes().filter(({ kind }) => kind === "cli")) process.kill(pid, signal);
     }
 
     /** Returns the running CLI of this stack, and the processes that this CLI or an earlier CLI started. */

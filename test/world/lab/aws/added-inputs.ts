@@ -5,6 +5,8 @@ import * as mke from "pulumi-mke";
 export interface AddedInputs {
     readonly MkeControlPlane?: Partial<mke.MkeControlPlaneArgs>;
     readonly MkeWorkerPool?: Partial<mke.MkeWorkerPoolArgs>;
+    readonly MkeControllerNode?: Partial<mke.MkeControllerNodeArgs>;
+    readonly MkeWorkerNode?: Partial<mke.MkeWorkerNodeArgs>;
     readonly MkeJoinToken?: Partial<mke.MkeJoinTokenArgs>;
 }
 

@@ -1,7 +1,7 @@
 /** Gives each of moto's instances a lab machine, which is destroyed when the instance stops running. */
 import { link, mkdir } from "node:fs/promises";
 import { join } from "node:path";
-import { DEFAULT_MACHINE_SETUP } from "../default-cluster";
+import { DEFAULT_MACHINE_SETUP, USE_LAB_DNS } from "../default-cluster";
 import { leftoversOn } from "../inspect";
 import { bootMachineAfter, destroyMachine, LAB_DIR, runOn, writeFileCommand } from "../machines";
 import type { Account, Instance } from "./account";
@@ -16,8 +16,8 @@ export const ADD_UBUNTU_USER = [
 
 /** What every AMI contains, besides the lab's Debian. */
 export interface MachineImage {
-    /** The path of the default cluster's image bundle. */
-    readonly bundle: string;
+    /** The path of the default cluster's image bundle. Without it, the machines keep the lab's CNI configuration. */
+    readonly bundle: string | undefined;
     /** Shell commands that run before the boot. */
     readonly setup: string;
 }
@@ -42,10 +42,14 @@ export class Fleet {
 
     private async launch(instance: Instance): Promise<void> {
         this.known.set(instance.id, instance);
-        const images = join(LAB_DIR, "hosts", instance.name, "data/images");
-        await mkdir(images, { recursive: true });
-        await link(this.image.bundle, join(images, "bundle.tar"));
-        await bootMachineAfter([DEFAULT_MACHINE_SETUP, ADD_UBUNTU_USER, this.image.setup].join("; "), instance);
+        const { bundle, setup } = this.image;
+        if (bundle !== undefined) {
+            const images = join(LAB_DIR, "hosts", instance.name, "data/images");
+            await mkdir(images, { recursive: true });
+            await link(bundle, join(images, "bundle.tar"));
+        }
+        const network = bundle === undefined ? USE_LAB_DNS : DEFAULT_MACHINE_SETUP;
+        await bootMachineAfter([network, ADD_UBUNTU_USER, setup].join("; "), instance);
         console.log(`lab: launched ${instance.id} as ${instance.name}`);
         const userData = await this.account.userDataOf(instance);
         if (userData === "") return;

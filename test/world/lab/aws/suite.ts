@@ -27,11 +27,14 @@ interface Example {
     readonly name: string;
     /** Whether the cluster uses node-local load balancing, whose image doubles the size of the bundle. Default false. */
     readonly nodeLocal?: boolean;
+    /** Whether the cluster runs the default cluster's pods. `false` needs no KUBE_ROUTER_BINARY. Default true. */
+    readonly systemPods?: boolean;
 }
 
 /** Declares a suite with an empty stack of the example. It is skipped unless LAB_AWS and KUBE_ROUTER_BINARY are set. */
 export function describeExample(example: Example, tests: (lab: () => AwsLab) => void): void {
-    const missing = ["LAB_AWS", "KUBE_ROUTER_BINARY"].find((name) => process.env[name] === undefined);
+    const needed = example.systemPods === false ? ["LAB_AWS"] : ["LAB_AWS", "KUBE_ROUTER_BINARY"];
+    const missing = needed.find((name) => process.env[name] === undefined);
     if (missing !== undefined) {
         console.log(`lab: skipped examples/${example.name}, ${missing} is not set`);
         return;
@@ -52,7 +55,7 @@ export function describeExample(example: Example, tests: (lab: () => AwsLab) => 
 
 async function startLab(
     cli: string,
-    { name, nodeLocal = false }: Example,
+    { name, nodeLocal = false, systemPods = true }: Example,
     defer: (cleanUp: () => unknown) => void,
 ): Promise<AwsLab> {
     await createNetwork();
@@ -63,7 +66,8 @@ async function startLab(
     defer(() => mirror.close());
     const balancer = await startLoadBalancer(account);
     defer(() => balancer.close());
-    const bundle = await bundleOf(k0sUnderTest(), ...(nodeLocal ? [] : [NODE_BALANCER.image]));
+    const omitted = nodeLocal ? [] : [NODE_BALANCER.image];
+    const bundle = systemPods ? await bundleOf(k0sUnderTest(), ...omitted) : undefined;
     const fleet = new Fleet(account, { bundle, setup: mirror.machineSetup });
     defer(removeBundles);
     for (const emulator of [fleet, balancer]) {
