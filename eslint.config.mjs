@@ -40,7 +40,7 @@ export default tseslint.config(
                 "provider/join-token-provider.ts",
                 "provider/inputs/check.ts",
             ],
-            ...["provider/preview/review.ts", "provider/preview/stored-nodes.ts"],
+            "provider/preview/review.ts",
         ],
         rules: { "@typescript-eslint/no-require-imports": "off" },
     },

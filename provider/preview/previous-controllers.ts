@@ -6,11 +6,10 @@
 import { selectPreviousControllers } from "../model/previous-controllers";
 import { expandControllers } from "../inputs/controllers";
 import { parseLifecycle } from "../model/intent";
-import { stackOfOwner } from "../model/owner";
 import { isMissing, isObject, objectOrEmpty, type RawObject } from "../model/raw-object";
 import { parseControllers } from "../run/known-controllers";
 import type { Run } from "../run/run";
-import { readStoredResources } from "./stored-nodes";
+import { readStoredResources } from "../operations/reconcile/stored-outputs";
 
 /**
  * Call with the checked inputs of a controller that is new or needs a repair, in a preview and in an update. Pins the
@@ -20,7 +19,7 @@ export async function recallPreviousControllers(run: Run, inputs: RawObject): Pr
     const { component } = parseLifecycle(inputs["lifecycle"]);
     if (component === undefined || run.storedClusterIds.has(component)) return;
 
-    const previous = selectPreviousControllers(component, await readStoredOutputs(stackOfOwner(component)));
+    const previous = selectPreviousControllers(component, await readStoredOutputs(run, component));
     run.storedClusterIds.set(component, previous?.clusterId);
     const { id, connection = inputs["connection"] } = objectOrEmpty(inputs["cluster"]);
     if (previous === undefined || !isObject(connection) || !(isMissing(id) || id === previous.clusterId)) return;
@@ -34,7 +33,7 @@ export async function recallPreviousControllers(run: Run, inputs: RawObject): Pr
 }
 
 /** Omits retained resources: a program may leave their cluster running and move on to another. */
-async function readStoredOutputs(stack: string): Promise<RawObject[]> {
-    const resources = await readStoredResources(stack);
+async function readStoredOutputs(run: Run, owner: string): Promise<RawObject[]> {
+    const resources = (await readStoredResources(run, owner)) ?? [];
     return resources.filter(({ retainOnDelete }) => !retainOnDelete).map(({ outputs }) => outputs);
 }

@@ -139,7 +139,7 @@ export class HostListReview {
     private async keepErasedDepartures(change: GroupChange, olds: RawObject): Promise<GroupChange> {
         const { storedGroup, currentGroup, departures } = change;
         if (departures.length === 0) return change;
-        this.departureOutcomes ??= readDepartureOutcomes(nodeKindOf(olds["role"]), stringify(olds["owner"]));
+        this.departureOutcomes ??= readDepartureOutcomes(this.run, nodeKindOf(olds["role"]), stringify(olds["owner"]));
         const outcomeOf = await this.departureOutcomes;
         const withOutcome = (outcome: DepartureOutcome): Departure[] =>
             departures.filter((entry) => outcomeOf(storedGroup.kind, entry).outcome === outcome);

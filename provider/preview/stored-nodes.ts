@@ -2,11 +2,12 @@
  * Reads the stack's state to find out what will happen to a node that was removed from the program (a "departure"). The
  * node list that the last `up` stored is not enough: it reflects neither `pulumi state delete` nor `retainOnDelete`.
  */
-import type { StoredResource } from "../adapters/local/stack-state";
 import { normalizeAddress } from "../model/addresses";
 import type { NodeKind } from "../model/inputs";
-import { parseOwner, buildNodeUrn } from "../model/owner";
+import { buildNodeUrn } from "../model/owner";
 import { isObject } from "../model/raw-object";
+import { readStoredResources } from "../operations/reconcile/stored-outputs";
+import type { Run } from "../run/run";
 import type { Departure } from "./departures";
 
 const NODE_TYPE = /mke:(Controller|Worker)Node::/;
@@ -28,8 +29,8 @@ const ASSUME_ERASED: OutcomeLookup = () => ({ outcome: "erased" });
  * `knownOwner` identifies a node that is certainly in the state. If the Pulumi CLI returns no state, or a state without
  * that node, every departure is assumed to be erased.
  */
-export async function readDepartureOutcomes(kind: NodeKind, knownOwner: string): Promise<OutcomeLookup> {
-    const resources = await readStoredResources(parseOwner(knownOwner).stack);
+export async function readDepartureOutcomes(run: Run, kind: NodeKind, knownOwner: string): Promise<OutcomeLookup> {
+    const resources = (await readStoredResources(run, knownOwner)) ?? [];
     const byUrn = new Map(resources.map((stored) => [stored.urn, stored]));
     if (!byUrn.has(buildNodeUrn(knownOwner, kind))) return ASSUME_ERASED;
     // Also match by host, because `pulumi state rename` changes the URN but not the stored `owner` from which the URN
@@ -46,12 +47,4 @@ export async function readDepartureOutcomes(kind: NodeKind, knownOwner: string):
         const storedDrain = isObject(drain) && "enabled" in drain ? drain : undefined;
         return { outcome: resource.retainOnDelete ? "retained" : "erased", storedDrain };
     };
-}
-
-/** Empty if the state cannot be read. */
-export async function readStoredResources(stack: string): Promise<StoredResource[]> {
-    // Loaded on demand, because most runs do not need the state.
-    const { readStackResources } =
-        require("../adapters/local/stack-state") as typeof import("../adapters/local/stack-state");
-    return (await readStackResources(stack)) ?? [];
 }

@@ -1,11 +1,35 @@
-import { readStackResources, type StoredResource } from "../../adapters/local/stack-state";
+import { exportStack } from "../../adapters/local/stack-state";
+import { rowLog } from "../../basics/diagnostics";
 import type { NodeInputs, NodeKind } from "../../model/inputs";
 import { stackOfOwner, buildNodeUrn } from "../../model/owner";
 import type { RawObject } from "../../model/raw-object";
+import type { StackState, StoredResource, UnreadableState } from "../../model/stack-state";
 import type { Run } from "../../run/run";
 
-/** One export serves all operations of a run. */
-const statesByRun = new WeakMap<Run, Promise<StoredResource[] | undefined>>();
+const statesByRun = new WeakMap<Run, Promise<StackState | UnreadableState>>();
+
+/** The state of `owner`'s stack. One export serves the whole run, which warns once if it fails. */
+export function readStackState(run: Run, owner: string): Promise<StackState | UnreadableState> {
+    const state = statesByRun.get(run) ?? exportOrWarn(stackOfOwner(owner));
+    statesByRun.set(run, state);
+    return state;
+}
+
+async function exportOrWarn(stack: string): Promise<StackState | UnreadableState> {
+    const state = await exportStack(stack);
+    if (state === undefined) return { unreadable: "Pulumi did not start this process" };
+    if ("unreadable" in state)
+        rowLog({ name: "pulumi-mke", urn: undefined }, "info").warn(
+            `the stack's state cannot be read, so this run may overlook nodes that the program does not declare: ${state.unreadable}`,
+        );
+    return state;
+}
+
+/** Undefined if the state cannot be read. */
+export async function readStoredResources(run: Run, owner: string): Promise<readonly StoredResource[] | undefined> {
+    const state = await readStackState(run, owner);
+    return "unreadable" in state ? undefined : state.resources;
+}
 
 /** The outputs of the resources that `owner`'s stack has in this cluster. Undefined if the state cannot be read. */
 export async function readStoredOutputs(
@@ -13,7 +37,7 @@ export async function readStoredOutputs(
     owner: string,
     clusterId: string | undefined,
 ): Promise<RawObject[] | undefined> {
-    return (await readState(run, owner))
+    return (await readStoredResources(run, owner))
         ?.map(({ outputs }) => outputs)
         .filter((outputs) => outputs["clusterId"] === clusterId);
 }
@@ -24,13 +48,7 @@ export async function readStoredPermission(
     kind: NodeKind,
     owner: string,
 ): Promise<NodeInputs["onUnreachable"] | undefined> {
-    const resources = await readState(run, owner);
+    const resources = await readStoredResources(run, owner);
     const value = resources?.find(({ urn }) => urn === buildNodeUrn(owner, kind))?.outputs["onUnreachable"];
     return value === "fail" || value === "remove-from-cluster" ? value : undefined;
-}
-
-function readState(run: Run, owner: string): Promise<StoredResource[] | undefined> {
-    const state = statesByRun.get(run) ?? readStackResources(stackOfOwner(owner));
-    statesByRun.set(run, state);
-    return state;
 }

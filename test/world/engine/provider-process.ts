@@ -1,8 +1,8 @@
 /** The provider process of one command. It runs on virtual time, and is called directly instead of over gRPC. */
 import crypto from "node:crypto";
 import { join } from "node:path";
-import type { readStackResources, StoredResource } from "../../../provider/adapters/local/stack-state";
 import type { NodeKind } from "../../../provider/model/inputs";
+import { parseStackExport, type StackState, type UnreadableState } from "../../../provider/model/stack-state";
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { restore } from "../../../provider/restore";
 import type { Run } from "../../../provider/run/run";
@@ -62,10 +62,17 @@ export class ProviderProcess extends SimulatedProcess {
         return (this.load("restore/index") as { restore: typeof restore }).restore;
     }
 
-    /** Sets what the provider reads from `pulumi stack export`. Undefined makes that command fail. */
-    serveStackExport(read: () => StoredResource[] | undefined): void {
-        const adapter = this.load("adapters/local/stack-state") as { readStackResources: typeof readStackResources };
-        adapter.readStackResources = () => Promise.resolve(read());
+    /** Sets what `pulumi stack export` prints. Undefined makes that command fail. */
+    serveStackExport(print: () => string | undefined): void {
+        const read = (): StackState | UnreadableState => {
+            const text = print();
+            return text === undefined ? { unreadable: "`pulumi` is not on PATH" } : parseStackExport(text);
+        };
+        Object.assign(this.load("adapters/local/stack-state") as object, {
+            exportStack: () => Promise.resolve(read()),
+            // The adapter of releases up to 0.11.0.
+            readStackResources: () => Promise.resolve((read() as Partial<StackState>).resources),
+        });
     }
 
     private load(name: string): unknown {

@@ -1,16 +1,41 @@
 /** Stands in for `pulumi stack export`, which the provider runs to read resources that the engine has not shown it. */
-import type { StoredResource } from "../../../provider/adapters/local/stack-state";
 import { nodeKindOf } from "../../../provider/model/inputs";
+import { parseLifecycle } from "../../../provider/model/intent";
 import { buildNodeUrn } from "../../../provider/model/owner";
 import type { RawObject } from "../../../provider/model/raw-object";
 
 const ENCRYPTED = { ciphertext: "v1:unreadable" };
 
-export function exportResource(name: string, outs: RawObject): StoredResource {
-    const isNode = "status" in outs;
-    return {
-        urn: isNode ? buildNodeUrn(String(outs["owner"]), nodeKindOf(outs["role"])) : name,
-        outputs: { ...outs, connection: ENCRYPTED, cluster: ENCRYPTED },
-        retainOnDelete: false,
+interface Resource {
+    readonly name: string;
+    readonly inputs?: RawObject;
+    readonly outs?: RawObject;
+    readonly dependsOn?: readonly string[];
+    readonly isPendingDelete?: boolean;
+    readonly isPendingReplacement?: boolean;
+}
+
+export function printStackExport(resources: readonly Resource[], pendingCreates: readonly Resource[]): string {
+    const urns = new Map(resources.map((resource) => [resource.name, urnOf(resource)]));
+    const encrypt = (values?: RawObject) => values && { ...values, connection: ENCRYPTED, cluster: ENCRYPTED };
+    const exportResource = (resource: Resource) => {
+        const { protect, retainOnDelete } = parseLifecycle(resource.inputs?.["lifecycle"]);
+        return {
+            urn: urnOf(resource),
+            inputs: encrypt(resource.inputs),
+            outputs: encrypt(resource.outs),
+            dependencies: resource.dependsOn?.map((name) => urns.get(name) ?? name),
+            protect,
+            retainOnDelete,
+            delete: resource.isPendingDelete,
+            pendingReplacement: resource.isPendingReplacement,
+        };
     };
+    const operations = pendingCreates.map((resource) => ({ type: "creating", resource: exportResource(resource) }));
+    return JSON.stringify({ deployment: { resources: resources.map(exportResource), pending_operations: operations } });
+}
+
+function urnOf({ name, inputs, outs = inputs ?? {} }: Resource): string {
+    const isNode = name !== "token" && !name.endsWith("-bootstrap");
+    return isNode ? buildNodeUrn(String(outs["owner"]), nodeKindOf(outs["role"])) : name;
 }

@@ -7,7 +7,7 @@ import { withoutSecretMarks } from "../support/stored-failure";
 import { CallOrder } from "./call-order";
 import { Command, type Outcome, type UpOptions } from "./command";
 import type { Patch } from "./simulated-process";
-import { exportResource } from "./stack-export";
+import { printStackExport } from "./stack-export";
 
 export type { Outcome, UpOptions };
 
@@ -46,6 +46,8 @@ export class Stack {
     readonly state = new Map<string, StoredResource>();
     /** Replaced resources whose delete is pending, with their names. They stay in the state across runs. */
     readonly replaced = new Map<StoredResource, string>();
+    /** The creates that are running or were killed. As in Pulumi, they stay until `--clear-pending-creates`. */
+    readonly pendingCreates = new Set<Step>();
     /** The latest command was an `up` of the whole program, and exited 0. */
     isUpToDate = false;
     private command: Command | undefined;
@@ -156,11 +158,16 @@ export class Stack {
         const command = new Command(this.patches, options);
         this.command = command;
         this.isUpToDate = false;
-        command.process.serveStackExport(() =>
-            options.failsExport ? undefined : this.resources().map(([name, { outs }]) => exportResource(name, outs)),
-        );
+        command.process.serveStackExport(() => (options.failsExport ? undefined : this.export()));
         await Promise.race([action(command), command.killed]);
         return command.outcomes;
+    }
+
+    private export(): string {
+        return printStackExport(
+            this.resources().map(([name, stored]) => ({ ...stored, name, isPendingDelete: this.replaced.has(stored) })),
+            [...this.pendingCreates].map(({ node, goal }) => ({ name: node, ...goal })),
+        );
     }
 
     private inCallOrder(resources: NamedResource[]): NamedResource[] {
@@ -309,7 +316,10 @@ export class Stack {
         let error: Error | undefined;
         let after = before;
         try {
-            after = await command.runStep(action);
+            after = await command.runStep(() => {
+                if (method === "create") this.pendingCreates.add(step);
+                return action();
+            });
         } catch (thrown) {
             error = thrown as Error;
             const { id, properties } = thrown as { readonly id?: string; readonly properties?: RawObject };
@@ -318,6 +328,7 @@ export class Stack {
         }
         // A provider that outlives its engine cannot store a result, and receives no further call.
         if (command.isKilled) return new Promise<boolean>(() => undefined);
+        this.pendingCreates.delete(step);
         if (after !== before) this.store(step, after);
         const isStoredOnly = method === "update" && this.state.get(node)?.outs["status"] === "unreachable";
         command.outcomes.push({ node, method, error, isStoredOnly });
