@@ -1,8 +1,9 @@
 /** Compares a simulated cluster with the cluster that a program declares. */
 import { RESOURCES, type Simulation } from "../sim";
 import { isReady } from "../sim/k0s/kubelet";
+import { NLLB_KUBECONFIG } from "../sim/k0s/worker";
 import type { KubeObject } from "../sim/model/store";
-import { isControllerName, isCordoned, runsKubelet } from "./queries";
+import { apiServerOf, isControllerName, isCordoned, isWorkerName, runsKubelet } from "./queries";
 
 /** The Nodes that an autoscaler launches, which no program declares. */
 const AUTOSCALED = /^auto\d/;
@@ -26,6 +27,19 @@ export function differences(sim: Simulation, machines: readonly string[]): strin
         ...unhealthyMembers.map(({ name }) => `member ${name} is not a healthy voter`),
         ...unusableNodes.map((node) => `Node ${nameOf(node)} is NotReady or cordoned`),
     ];
+}
+
+/** Lists the workers among these machines that use only the API server of some other machine. */
+export function strandedWorkers(sim: Simulation, machines: readonly string[]): string[] {
+    const others = sim.hosts.filter(({ name }) => !machines.includes(name));
+    return machines
+        .filter(isWorkerName)
+        .map((name) => sim.getHost(name))
+        .filter(({ files }) => !files.exists(NLLB_KUBECONFIG))
+        .flatMap((worker) => {
+            const server = others.find(({ address }) => address === apiServerOf(worker));
+            return server === undefined ? [] : `${worker.name} still uses the API server of ${server.name}`;
+        });
 }
 
 function nameOf({ metadata }: KubeObject): string {

@@ -32,7 +32,7 @@ export interface SceneStart extends SceneProgram {
      * is round-robin without them. A function sets up a custom balancer and returns its address. Default: node-local
      * load balancing.
      */
-    readonly balancer?: "nlb" | "spread" | "none" | ((sim: Simulation) => string);
+    readonly balancer?: "nlb" | "spread" | "none" | ((sim: Simulation) => string) | undefined;
     /** The balancer's targets. Default: c1 to c7. */
     readonly targets?: string;
     readonly role?: "controller" | "controller+worker";

@@ -14,6 +14,8 @@ export interface Change {
     /** Absent if the change removes no node. */
     readonly removal?: ChangeKind;
     readonly edit: (day: Day) => Partial<SceneProgram>;
+    /** The kind of change that reverts this one. Absent if a trial never reverts it. */
+    readonly inverse?: ChangeName;
     /** Inspects one declared host after the run. */
     readonly isApplied?: (host: SimHost) => boolean;
     /** As `pulumi up --refresh`. */
@@ -24,13 +26,22 @@ export interface Change {
 const successorsOf = (hosts: string): string => hosts.replace(/\d/g, (digit) => String(Number(digit) + 3));
 
 export const CHANGES: Readonly<Record<ChangeName, Change>> = {
-    add: { edit: ({ variation }) => ({ pools: { pool: `${variation.workers} w4` } }) },
-    drop: { removal: "shrink", edit: ({ variation }) => ({ pools: { pool: variation.workers.replace("w3", "-") } }) },
+    add: { inverse: "drop", edit: ({ variation }) => ({ pools: { pool: `${variation.workers} w4` } }) },
+    drop: {
+        removal: "shrink",
+        inverse: "add",
+        edit: ({ variation }) => ({ pools: { pool: variation.workers.replace("w3", "-") } }),
+    },
     workers: {
         removal: "replacement",
+        inverse: "workers",
         edit: ({ variation }) => ({ pools: { pool: successorsOf(variation.workers) } }),
     },
-    controllers: { removal: "replacement", edit: ({ variation }) => ({ cp: successorsOf(variation.controllers) }) },
+    controllers: {
+        removal: "replacement",
+        inverse: "controllers",
+        edit: ({ variation }) => ({ cp: successorsOf(variation.controllers) }),
+    },
     upgrade: {
         edit: ({ sim }) => ({ all: upgradeTo(sim, NEXT_PATCH) }),
         isApplied: (host) => runningVersion(host) === NEXT_PATCH,
@@ -40,6 +51,7 @@ export const CHANGES: Readonly<Record<ChangeName, Change>> = {
         isApplied: ({ bootCount }) => bootCount > 0,
     },
     flag: {
+        inverse: "flag",
         edit: () => withSpec({ api: { extraArgs: { "event-ttl": "2h" } } }),
         isApplied: ({ name, units: { daemon } }) =>
             isWorkerName(name) ||

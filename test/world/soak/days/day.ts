@@ -1,7 +1,7 @@
 /** The cluster of `--mode days`: three controllers with kubelets, three workers, `defaults: "v1"` and default timeouts. */
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { isCordon, isScript, type Matcher } from "../../engine/events";
-import { Scene } from "../../engine/scene";
+import { Scene, type SceneStart } from "../../engine/scene";
 import type { SceneProgram } from "../../engine/scene-program";
 import { type App, type Simulation, ZONE } from "../../sim";
 import type { Applications } from "../../sim/apps/applications";
@@ -11,12 +11,14 @@ import { numbered } from "../cluster";
 import type { Trial } from "../driver";
 import { LossInvariants } from "../invariants/losses";
 import { PreviewAgreement } from "../invariants/preview";
+import type { Reaction } from "../invariants/recovery";
+import { type Setup, withSetup } from "../setup";
 import { type ChangeKind, UserIntent } from "../workloads/intent";
 
 export const WORKERS = numbered("w", 3);
 
 /** What may differ between two trials of one cell, without changing its expected outcome. */
-export interface Variation {
+export interface Variation extends Setup {
     /** The order of the hosts in the program, which decides when a rollout reaches the affected node. */
     readonly controllers: string;
     readonly workers: string;
@@ -24,12 +26,15 @@ export interface Variation {
     readonly ageSeconds: number;
     /** Delays the events that occur during the run. */
     readonly delaySeconds: number;
+    /** Kills the first run, if the change must pass, and selects the program of the second. */
+    readonly afterKill?: Reaction;
+    readonly killWithinSteps: number;
 }
 
 const isFirstDisruption: Matcher = (event) => isCordon(event) || isScript("service", "reboot")(event);
 
 export class Day {
-    readonly start: SceneProgram;
+    readonly start: SceneStart;
     readonly scene: Scene;
     readonly sim: Simulation;
     readonly apps: Applications;
@@ -47,7 +52,11 @@ export class Day {
         kind: ChangeKind,
     ) {
         const { controllers, workers } = variation;
-        this.start = { cp: controllers, pools: { pool: workers }, plane: { defaults: "v1" }, all: { timeouts: {} } };
+        this.start = withSetup(
+            { cp: controllers, pools: { pool: workers }, plane: { defaults: "v1" }, all: { timeouts: {} } },
+            variation,
+        );
+        if (variation.order !== undefined) trial.stack.shuffleCalls(variation.order);
         this.sim = trial.sim;
         // c1 creates the cluster and leads it, whatever its position in the program.
         this.scene = Scene.build(trial.sim, trial.stack, { ...this.start, cp: "c1 c2 c3" });
@@ -93,7 +102,7 @@ export class Day {
     }
 }
 
-/** Declares each node as a resource of its own. */
+/** Declares each node as a resource of its own. Unlike with `plain`, the workers depend on the controllers. */
 export function withoutComponents(program: SceneProgram): SceneProgram {
     const declare: SceneProgram["declare"] = (shared, hosts) => {
         const cluster = { controllers: Object.values(hosts("cp")), connection: shared.connection ?? {} };

@@ -8,6 +8,10 @@ import { RESOURCES, type SimHost, type Simulation } from "../../sim";
 /** The user runs `up` again this soon, so the locks of a killed run have not expired. */
 export const RETRY_SECONDS = 10;
 
+/** The program of the next `up`. `other` reverts the interrupted edit and makes a different one. */
+export const REACTIONS = ["retry", "revert", "other"] as const;
+export type Reaction = (typeof REACTIONS)[number];
+
 export class Recovery {
     /** Pulumi stores nothing of a killed create, so no resource can remove these nodes if the program drops them. */
     private readonly killedJoins = new Set<SimHost>();

@@ -1,17 +1,17 @@
 /** `--mode days`: a common change on a slightly imperfect cluster. One `up` must finish it, or its preview must refuse it. */
+import { strandedWorkers } from "../../engine/convergence";
 import { leftovers } from "../../engine/leftovers";
 import { hostsOf, type SceneProgram } from "../../engine/scene-program";
 import { invariantViolations } from "../../sim/invariants";
 import { Day, withoutComponents } from "../days/day";
-import { type Cell, cellOf, variationOf } from "../days/grid";
+import { type Cell, cellAfterKill, cellOf, variationOf } from "../days/grid";
 import { type Mode, runTrial, SCANNED_OUTPUT, type Trial } from "../driver";
 import { claimDeletions } from "../invariants/claim-deletions";
 import { clusterInvariants } from "../invariants/cluster";
 import { errorViolations } from "../invariants/errors";
 import { leakedLocks } from "../invariants/outcomes";
+import type { Reaction } from "../invariants/recovery";
 import { volumeContents } from "../invariants/volume-contents";
-
-const KILL_WITHIN_STEPS = 60;
 
 export const daysMode: Mode = async (options) => {
     const cell = cellOf(options.seed, options.only);
@@ -26,14 +26,12 @@ async function scenario(trial: Trial, cell: Cell): Promise<void> {
     const { condition, change } = cell;
     const day = new Day(trial, variationOf(options.seed, random), change.removal ?? "reboot");
     const { scene, intent, losses, agreement, variation } = day;
-    const declared = (program: SceneProgram): SceneProgram =>
-        condition.hasNoComponents ? withoutComponents(program) : program;
     trial.note(`${cell.title} ${JSON.stringify(variation)}`);
-    await scene.up(declared(day.start), SCANNED_OUTPUT);
+    await scene.up(programOf(day, cell, {}), SCANNED_OUTPUT);
     condition.arrange?.(day);
     await trial.wait(variation.ageSeconds);
 
-    intent.program = declared({ ...day.start, ...change.edit(day) });
+    intent.program = programOf(day, cell, change.edit(day));
     losses.takeBaseline();
     checker.add(
         agreement,
@@ -44,17 +42,23 @@ async function scenario(trial: Trial, cell: Cell): Promise<void> {
     );
     const budgeted = day.apps.all.filter((app) => app.options.budget !== undefined && app.serving > 0);
     for (const app of budgeted) app.minServing = Infinity;
-    await runChange(trial, day, cell);
+    // A change that may be refused may also be refused after a kill.
+    await runChange(trial, day, cell, cell.mayBeRefused ? undefined : variation.afterKill);
 
     for (const { title, minServing } of budgeted) checker.require(minServing > 0, `all pods of ${title} were down`);
     checker.require(!scene.usable.includes(condition.cordoned ?? ""), "an administrator's cordon was lifted");
     checker.report(...(checker.faults.kills === 0 ? leakedLocks(sim) : []), ...invariantViolations(sim.world));
 }
 
+function programOf({ start }: Day, { condition }: Cell, changes: Partial<SceneProgram>): SceneProgram {
+    const program = { ...start, ...changes };
+    return condition.hasNoComponents ? withoutComponents(program) : program;
+}
+
 /** Runs `pulumi up --yes`, which stops if its refresh or its preview fails. */
-async function runChange(trial: Trial, day: Day, cell: Cell): Promise<void> {
-    const { checker } = trial;
-    const { scene, intent, agreement } = day;
+async function runChange(trial: Trial, day: Day, cell: Cell, afterKill?: Reaction): Promise<void> {
+    const { checker, random } = trial;
+    const { scene, intent, agreement, losses } = day;
     const succeeds = async (title: string, command: () => Promise<unknown>): Promise<boolean> => {
         const outcomes = await trial.runCommand(title, () => command().then(() => scene.outcomes));
         return outcomes.every(({ error }) => error === undefined);
@@ -66,9 +70,18 @@ async function runChange(trial: Trial, day: Day, cell: Cell): Promise<void> {
         return;
     }
     const up = (): Promise<boolean> => succeeds("up", () => scene.tryUp(intent.program, SCANNED_OUTPUT));
-    // A change that may be refused may also be refused after a kill.
-    const mayBeKilled = trial.options.seed % 3 === 0 && !cell.mayBeRefused;
-    if (!mayBeKilled || (await trial.killDuring(KILL_WITHIN_STEPS, up))) await up();
+    if (afterKill === undefined) await up();
+    else if (await trial.killDuring(day.variation.killWithinSteps, up)) {
+        const next = cellAfterKill(cell, afterKill, random);
+        if (next !== cell) {
+            trial.recordTestedCase("another program after a kill", `: ${next.title}`);
+            intent.program = programOf(day, next, next.change.edit(day));
+            // The hosts that the killed run had joined replace nothing.
+            intent.kind = "shrink";
+            losses.takeBaseline({ isRevert: true });
+        }
+        return runChange(trial, day, next);
+    }
     const hasPassed = scene.outcomes.every(({ error }) => error === undefined);
     trial.note(scene.warnings);
     checker.require(cell.mayPass, "the preview must refuse the change");
@@ -78,19 +91,22 @@ async function runChange(trial: Trial, day: Day, cell: Cell): Promise<void> {
     checker.require(unfinished.length === 0, `up succeeded, but is not done on ${unfinished.join(", ")}`);
     const { absent = "", cordoned = "" } = cell.condition;
     const reachable = hostsOf(intent.program).filter((name) => name !== absent);
-    if (mayBeKilled)
+    checker.report(...strandedWorkers(trial.sim, hostsOf(intent.program)));
+    if (day.variation.afterKill !== undefined && !cell.mayBeRefused)
         checker.report(
             ...leftovers(trial.sim, reachable).filter((leftover) => leftover !== `Node ${cordoned} is cordoned`),
         );
     await trial.settle(0);
 }
 
-function unfinishedHosts({ scene, sim, start, intent }: Day, { condition, change }: Cell): string[] {
+function unfinishedHosts({ scene, sim, intent }: Day, { condition, change }: Cell): string[] {
     const declared = hostsOf(intent.program);
     const isDone = (name: string): boolean =>
         scene.node(name) !== undefined && change.isApplied?.(sim.getHost(name)) !== false;
     return [
         ...declared.filter((name) => name !== condition.absent && !isDone(name)),
-        ...hostsOf(start).filter((name) => !declared.includes(name) && scene.node(name)),
+        ...sim.hosts
+            .map(({ name }) => name)
+            .filter((name) => /^[cw]\d$/.test(name) && !declared.includes(name) && scene.node(name)),
     ];
 }

@@ -14,6 +14,8 @@ export interface SweptEdit {
     readonly start: SceneStart;
     /** Prepares the adopted cluster, and returns the changes to the program. */
     readonly prepare: (scene: Scene) => Partial<SceneProgram>;
+    /** The different edit that may follow the interrupted one. Default: w4 replaces w2. */
+    readonly other?: (scene: Scene) => Partial<SceneProgram>;
     /** The signs of the edit on a declared host. A retry must leave all of them true, and a revert all false. */
     readonly signs?: (host: SimHost, scene: Scene) => readonly boolean[];
     /** The signs show an event, such as a reboot, which no revert can undo. */
@@ -38,6 +40,13 @@ function hasCompletedUpgrade(host: SimHost): boolean {
     return runningVersion(host) === NEXT_PATCH && host.files.list("/usr/local/bin").length === 1;
 }
 
+/** Each new machine image brings three new machines. */
+function thirdGeneration(scene: Scene): Partial<SceneProgram> {
+    for (const name of ["c8", "c9"]) scene.addMachine(name);
+    scene.retarget(`${scene.targets} c8 c9`);
+    return { cp: "c7 c8 c9" };
+}
+
 export const SWEPT_EDITS = {
     move: {
         start: { ...SMALL, all: { drain: { rules: [{ volumes: "move" }] } } },
@@ -47,7 +56,13 @@ export const SWEPT_EDITS = {
         },
     },
     worker: { start: SMALL, prepare: () => ({ pools: { pool: "w3 w2" } }) },
-    controllers: { start: BALANCED, prepare: () => ({ cp: "c4 c5 c6" }) },
+    controller: { start: BALANCED, prepare: () => ({ cp: "c1 c2 c4" }), other: () => ({ cp: "c1 c2 c5" }) },
+    controllers: { start: BALANCED, prepare: () => ({ cp: "c4 c5 c6" }), other: thirdGeneration },
+    everything: {
+        start: BALANCED,
+        prepare: () => ({ cp: "c4 c5 c6", pools: { pool: "w3 w4" } }),
+        other: (scene) => ({ ...thirdGeneration(scene), pools: { pool: "w5 w6" } }),
+    },
     shrink: { start: { ...BALANCED, cp: "c1 c2", pools: { pool: "w1" } }, prepare: () => ({ cp: "c1" }) },
     upgrade: {
         start: { ...BALANCED, all: { upgrade: "in-place", k0s: { version: K0S_VERSION } } },

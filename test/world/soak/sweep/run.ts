@@ -3,8 +3,11 @@ import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { useVirtualTime } from "../../engine/virtual-time";
 import type { SimEvent } from "../../sim";
+import { REACTIONS } from "../invariants/recovery";
+import { TrialRandom } from "../random";
+import { BALANCERS, drawSetup, FORMS, type Setup } from "../setup";
 import { SWEPT_EDITS, type SweptEdit } from "./edits";
-import { sweepOnce } from "./sweep";
+import { type Interruption, sweepOnce } from "./sweep";
 
 const { values, positionals } = parseArgs({
     allowPositionals: true,
@@ -13,7 +16,12 @@ const { values, positionals } = parseArgs({
         from: { type: "string", default: "1" },
         stride: { type: "string", default: "1" },
         next: { type: "string" },
+        form: { type: "string" },
+        balancer: { type: "string" },
+        order: { type: "string" },
+        seed: { type: "string" },
         cancel: { type: "boolean", default: false },
+        grace: { type: "string" },
         refresh: { type: "boolean", default: false },
         pause: { type: "string" },
         release: { type: "string" },
@@ -21,31 +29,38 @@ const { values, positionals } = parseArgs({
     },
 });
 
+/** What may differ between the cases of one step. Each field has an option of the same name. */
+type Variant = Setup & Pick<Interruption, "next">;
+
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
 /** Returns the number of cases that failed. */
 async function sweep(name: string): Promise<number> {
     const edit = new Map<string, SweptEdit>(Object.entries(SWEPT_EDITS)).get(name);
     if (edit === undefined) throw new Error(`an edit must be one of ${Object.keys(SWEPT_EDITS).join(", ")}`);
-    const reactions = (["retry", "revert"] as const).filter((next) => next === (values.next ?? next));
-    if (reactions.length === 0) throw new Error("--next must be retry or revert");
     const options = {
         cancels: values.cancel,
+        grace: parseOptionalCount(values.grace),
         refreshes: values.refresh,
-        pause: values.pause === undefined ? undefined : parseCount(values.pause),
+        pause: parseOptionalCount(values.pause),
         release: values.release && resolve(values.release),
     };
     if (values.list) {
-        const { steps, violations } = await sweepOnce(edit, { ...options, at: Infinity, next: "retry" });
+        const { steps, violations } = await sweepOnce(edit, {
+            ...options,
+            ...givenSetup(),
+            at: Infinity,
+            next: "retry",
+        });
         print([...steps.map((step, index) => `${name} ${index + 1}: ${describe(step)}`), ...violations].join("\n"));
         return Math.sign(violations.length);
     }
     let failures = 0;
     for (const at of values.at?.split(",").map(parseCount) ?? sampleSteps()) {
-        for (const next of reactions) {
-            const { steps, violations } = await sweepOnce(edit, { ...options, at, next });
+        for (const variant of variantsAt(name, at)) {
+            const { steps, violations } = await sweepOnce(edit, { ...options, ...variant, at });
             const step = steps[at - 1];
-            const title = `${name} --at ${at} --next ${next} (${step ? describe(step) : "not interrupted"})`;
+            const title = `${name} --at ${at} ${flagsOf(variant)} (${step ? describe(step) : "not interrupted"})`;
             print([`${violations.length > 0 ? "FAIL" : "ok"} ${title}`, ...violations].join("\n    "));
             failures += Math.sign(violations.length);
             if (step === undefined) return failures;
@@ -54,8 +69,41 @@ async function sweep(name: string): Promise<number> {
     return failures;
 }
 
+/** With `--seed`, a step has one case, and whatever no option specifies is random. */
+function variantsAt(name: string, at: number): Variant[] {
+    const next = parseChoice("next", REACTIONS);
+    const reactions = next === undefined ? REACTIONS : [next];
+    if (values.seed === undefined) return reactions.map((reaction) => ({ next: reaction, ...givenSetup() }));
+    const names = Object.keys(SWEPT_EDITS);
+    const random = new TrialRandom({ seed: parseCount(values.seed) }, at * names.length + names.indexOf(name));
+    return [{ next: random.pick(reactions), ...givenSetup(drawSetup(random)) }];
+}
+
+function givenSetup(defaults: Setup = {}): Setup {
+    return {
+        form: parseChoice("form", FORMS) ?? defaults.form,
+        balancer: parseChoice("balancer", BALANCERS) ?? defaults.balancer,
+        order: parseOptionalCount(values.order) ?? defaults.order,
+    };
+}
+
+function flagsOf({ next, form, balancer, order }: Variant): string {
+    const flags = Object.entries({ next, form, balancer, order });
+    return flags.flatMap(([flag, value]) => (value === undefined ? [] : `--${flag} ${value}`)).join(" ");
+}
+
 function* sampleSteps(): Generator<number> {
     for (let at = parseCount(values.from); ; at += parseCount(values.stride)) yield at;
+}
+
+function parseChoice<T extends string>(option: "next" | "form" | "balancer", choices: readonly T[]): T | undefined {
+    const choice = choices.find((candidate) => candidate === values[option]);
+    if (choice !== values[option]) throw new Error(`--${option} must be one of ${choices.join(", ")}`);
+    return choice;
+}
+
+function parseOptionalCount(text: string | undefined): number | undefined {
+    return text === undefined ? undefined : parseCount(text);
 }
 
 function parseCount(text: string): number {

@@ -1,4 +1,5 @@
-/** Interrupts an edit at one step, retries or reverts it with one plain `up`, and inspects the simulation. */
+/** Interrupts an edit at one step, follows it with one plain `up`, and inspects the simulation. */
+import { strandedWorkers } from "../../engine/convergence";
 import { isStep, type Matcher } from "../../engine/events";
 import { isControllerName } from "../../engine/queries";
 import { Scene } from "../../engine/scene";
@@ -6,15 +7,18 @@ import { hostsOf, type SceneProgram } from "../../engine/scene-program";
 import { withSimulation } from "../../engine/setup";
 import type { SimEvent } from "../../sim";
 import { invariantViolations } from "../../sim/invariants";
-import { Recovery, RETRY_SECONDS } from "../invariants/recovery";
+import { type Reaction, Recovery, RETRY_SECONDS } from "../invariants/recovery";
+import { type Setup, withSetup } from "../setup";
 import type { SweptEdit } from "./edits";
 
 export interface Interruption {
     /** The number of a step, from 1, or a matcher for it. */
     readonly at: number | Matcher;
-    readonly next: "retry" | "revert";
+    readonly next: Reaction;
     /** Presses Ctrl-C in place of the kill. */
     readonly cancels?: boolean;
+    /** Presses Ctrl-C, and kills the run this many seconds later, as a CI system cancels a job. */
+    readonly grace?: number | undefined;
     /** As `pulumi up --refresh`. */
     readonly refreshes?: boolean;
     /** The seconds between the two runs. Default: `RETRY_SECONDS`. */
@@ -31,11 +35,13 @@ export interface SweepResult {
 
 /** Pods start and the balancer admits a target within this time. */
 const SETTLE_SECONDS = 60;
+const OTHER_EDIT = { pools: { pool: "w1 w4" } };
 
 /** Plays one interruption in a new simulation. Requires `useVirtualTime`. */
-export function sweepOnce(edit: SweptEdit, interruption: Interruption): Promise<SweepResult> {
+export function sweepOnce(edit: SweptEdit, interruption: Interruption & Setup): Promise<SweepResult> {
     return withSimulation({ seed: 1 }, async (sim, stack) => {
-        const scene = Scene.build(sim, stack, edit.start);
+        const scene = Scene.build(sim, stack, withSetup(edit.start, interruption));
+        if (interruption.order !== undefined) stack.shuffleCalls(interruption.order);
         await scene.up({}, { release: interruption.release });
         return interruptAndRecover(scene, edit, interruption);
     });
@@ -47,28 +53,34 @@ export async function interruptAndRecover(
     edit: SweptEdit,
     interruption: Interruption,
 ): Promise<SweepResult> {
-    const { at, next, cancels, refreshes, pause = RETRY_SECONDS, release } = interruption;
+    const { at, next, cancels, grace, refreshes, pause = RETRY_SECONDS, release } = interruption;
     scene.apps.add({ name: "web", replicas: 2, on: ["w1", "w2"], budget: { minAvailable: 1 } });
     const changes = edit.prepare(scene);
     const steps: SimEvent[] = [];
     const recovery = new Recovery(scene.sim, scene.stack);
+    const kill = (): void => {
+        recovery.noteKill();
+        scene.kill();
+    };
     let interruptions = 0;
+    let killTimer: NodeJS.Timeout | undefined;
     const disarm = scene.on((event) => {
         if (isStep(event)) steps.push(event);
         if (typeof at === "number" ? steps.length < at : !at(event)) return;
         disarm();
         interruptions += 1;
-        if (cancels) return scene.cancel();
-        recovery.noteKill();
-        scene.kill();
+        if (grace !== undefined) killTimer = setTimeout(kill, grace * 1000);
+        if (cancels || grace !== undefined) scene.cancel();
+        else kill();
     });
     const errors = await scene.tryUp(changes, { release });
     disarm();
+    clearTimeout(killTimer);
     if (interruptions === 0 && (errors !== "" || typeof at !== "number"))
         return { steps, violations: [`the edit ended before its interruption: ${errors}`] };
     await scene.wait(pause);
     if (refreshes) await scene.refresh();
-    return { steps, violations: await recover(scene, recovery, edit, changes, next === "revert") };
+    return { steps, violations: await recover(scene, recovery, edit, changes, next) };
 }
 
 async function recover(
@@ -76,15 +88,17 @@ async function recover(
     recovery: Recovery,
     edit: SweptEdit,
     edited: Partial<SceneProgram>,
-    isRevert: boolean,
+    next: Reaction,
 ): Promise<string[]> {
     const { sim } = scene;
-    const changes = isRevert ? {} : edited;
+    const isRevert = next !== "retry";
+    const reverted = next === "other" ? (edit.other?.(scene) ?? OTHER_EDIT) : {};
+    const changes = isRevert ? reverted : edited;
     const refusal = isRevert ? edit.refusalOfRevert?.(scene) : undefined;
     const errors = (await scene.preview(changes)) || (await scene.tryUp(changes));
     if (refusal !== undefined)
         return refusal.test(errors || scene.warnings)
-            ? recover(scene, recovery, edit, edited, false)
+            ? recover(scene, recovery, edit, edited, "retry")
             : [`the revert was not refused: ${errors}`];
     if (errors !== "") return [`up failed: ${errors}`];
     await scene.wait(SETTLE_SECONDS);
@@ -96,6 +110,7 @@ async function recover(
     const violations = [
         ...invariantViolations(sim.world),
         ...recovery.violations(declared, scene.log),
+        ...strandedWorkers(sim, declared),
         ...wrongHosts.map((name) => `${name} ${isRevert ? "still has" : "lacks"} the edit`),
         ...unserved.map((name) => `${name} is out of the load balancer`),
         ...scene.apps.all.flatMap(({ title, serving, replicas, claims }) => [
