@@ -5,7 +5,7 @@ export interface RootFailure {
     readonly user: string;
     readonly access: RootAccess;
     readonly exitCode: number;
-    /** The messages of sudo and sshd are in English, so they can be matched by text. */
+    /** The messages of sudo, sudo-rs and sshd are in English, so they can be matched by text. */
     readonly stderr: string;
 }
 
@@ -22,13 +22,13 @@ export function diagnoseRootFailure({ user, access, exitCode, stderr }: RootFail
                 "only in a terminal, for example after `test -t 0 &&`.",
         };
     }
-    if (/password has expired|password change required/i.test(stderr)) {
+    if (/password (has |is )?expired|password change required/i.test(stderr)) {
         return {
             what: `the password of ${user} has expired, and nothing runs until it is changed`,
             advice: `Log in as ${user} with a terminal and change it, or have root run \`chage -M -1 ${user}\`.`,
         };
     }
-    if (/password is required|terminal is required|no tty present/i.test(stderr)) {
+    if (/(password|terminal|authentication|interaction) is required|no tty present/i.test(stderr)) {
         return {
             what: `sudo asks ${user} for a password`,
             advice: `Set connection.sudoPassword, or allow ${user} to use sudo without a password.`,
@@ -40,7 +40,7 @@ export function diagnoseRootFailure({ user, access, exitCode, stderr }: RootFail
             advice: `The sudoers file sets requiretty: add \`Defaults:${user} !requiretty\` with visudo.`,
         };
     }
-    if (/^sudo: sh: command not found/m.test(stderr)) {
+    if (/^sudo(-rs)?: '?sh'?: command not found/m.test(stderr)) {
         return { what: "sudo cannot find sh", advice: "secure_path in sudoers must include the directory of sh." };
     }
     if (access !== "root" && exitCode === 127) {
