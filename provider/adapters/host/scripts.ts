@@ -3,6 +3,7 @@ import { join } from "node:path";
 import type { ScriptName } from "./script-protocol";
 
 const RESET_LIBRARIES = ["lib-directories", "lib-preserve", "lib-release"];
+const COPY_LIBRARIES = ["lib-lock", "lib-volume", "lib-blocks", "lib-archive"];
 
 /** The extra files of shell functions that a script needs, by script name. */
 const LIBRARIES: Partial<Record<ScriptName, readonly string[]>> = {
@@ -11,9 +12,10 @@ const LIBRARIES: Partial<Record<ScriptName, readonly string[]>> = {
     reset: RESET_LIBRARIES,
     "clean-up": RESET_LIBRARIES,
     "volume-describe": ["lib-volume"],
-    "volume-copy": ["lib-volume", "lib-blocks"],
-    "volume-send": ["lib-volume", "lib-blocks", "lib-archive"],
-    "volume-receive": ["lib-volume", "lib-blocks", "lib-archive", "lib-patch"],
+    "volume-copy": COPY_LIBRARIES,
+    "volume-send": COPY_LIBRARIES,
+    "volume-receive": [...COPY_LIBRARIES, "lib-patch"],
+    "write-file": ["lib-lock"],
 };
 
 const cache = new Map<string, string>();

@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -24,8 +25,15 @@ export interface OverSshd {
     readonly directory: string;
 }
 
-/** Tests with one sshd for all of them, left out where there is none. The scene may be used only while they run. */
-export function describeOverSshd(title: string, tests: (scene: OverSshd) => void): void {
+/**
+ * Tests with one sshd for all of them, left out where there is none. The scene may be used only while they run.
+ * `installTools` returns shell commands that fill a folder, which comes first in the PATH of every login.
+ */
+export function describeOverSshd(
+    title: string,
+    tests: (scene: OverSshd) => void,
+    installTools?: (folder: string) => string,
+): void {
     describe(title, () => {
         const scene = {} as { -readonly [key in keyof OverSshd]: OverSshd[key] };
         const clean: (() => void)[] = [];
@@ -34,7 +42,15 @@ export function describeOverSshd(title: string, tests: (scene: OverSshd) => void
             skipWithout(this, ...SSHD_PREREQUISITES);
             scene.directory = mkdtempSync(join(tmpdir(), "mke-host-"));
             clean.push(() => rmSync(scene.directory, { recursive: true, force: true }));
-            scene.sshd = await TestSshd.start();
+            const config: string[] = [];
+            if (installTools !== undefined) {
+                skipWithout(this, "busybox");
+                const tools = mkdtempSync(join(tmpdir(), "mke-tools-"));
+                clean.push(() => rmSync(tools, { recursive: true }));
+                execFileSync("sh", ["-ec", installTools(tools)]);
+                config.push(`SetEnv PATH=${tools}:/usr/bin:/bin`);
+            }
+            scene.sshd = await TestSshd.start({ config });
             clean.push(() => scene.sshd.stop());
             scene.host = openHost(HOST, scene.sshd.connection()).bindToMachine(ANY_MACHINE);
         });

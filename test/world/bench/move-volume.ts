@@ -56,6 +56,7 @@ export async function benchMoveVolume(runs: number, scale: number): Promise<Figu
             }),
             ...(await withHosts(sshd, (hosts) => measureChanges(hosts, runs, scale))),
             await measureDirectories(sshd, runs, 400_000 * scale),
+            await measureHoles(sshd, runs),
         ];
     } finally {
         closeAll();
@@ -124,17 +125,33 @@ async function measureChanges(hosts: Hosts, runs: number, scale: number): Promis
     ];
 }
 
+/** The seconds of a last pass over the unchanged volume that the script `fill` creates. */
+function timeLastPass(sshd: TestSshd, runs: number, fill: string): Promise<number> {
+    return withHosts(sshd, async (hosts) => {
+        await hosts.shell(`mkdir from; ${fill}`);
+        await copyFirst(hosts);
+        const samples = await repeat(runs, async () => ({
+            pass: await secondsOf(() => hosts.runPass("final", "to")),
+        }));
+        return median(samples, "pass");
+    });
+}
+
+/** A thin disk image. */
+async function measureHoles(sshd: TestSshd, runs: number): Promise<Figure> {
+    const secondsFor = (size: string): Promise<number> =>
+        timeLastPass(sshd, runs, `head -c 16M /dev/urandom >from/disk; truncate -s ${size} from/disk`);
+    return ratio("last pass for 16 MiB in a sparse file of 2 GiB", await secondsFor("2G"), await secondsFor("16M"), {
+        maxRatio: 3,
+        unit: "s",
+        baselineName: "a dense file of 16 MiB",
+    });
+}
+
 /** Linear time gives a ratio of 4, and quadratic time one of 16. */
 async function measureDirectories(sshd: TestSshd, runs: number, count: number): Promise<Figure> {
     const secondsFor = (directories: number): Promise<number> =>
-        withHosts(sshd, async (hosts) => {
-            await hosts.shell(`mkdir from; seq -f from/object-%08g ${directories} | xargs mkdir`);
-            await copyFirst(hosts);
-            const samples = await repeat(runs, async () => ({
-                pass: await secondsOf(() => hosts.runPass("final", "to")),
-            }));
-            return median(samples, "pass");
-        });
+        timeLastPass(sshd, runs, `seq -f from/object-%08g ${directories} | xargs mkdir`);
     const quarter = await secondsFor(count / 4);
     return ratio(`last pass for ${count} directories`, await secondsFor(count), quarter, {
         maxRatio: 6,

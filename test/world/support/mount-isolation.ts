@@ -1,3 +1,5 @@
+import { installAlpineStandIns } from "./alpine-tools";
+
 /**
  * Shell commands that isolate a new mount namespace, so that destructive host scripts can run for real. The namespace
  * gets private copies of /etc, /run, /srv, /var/lib and /var/log, and /tmp is mounted noexec.
@@ -18,14 +20,14 @@ mount -o remount,bind,noexec /tmp
 PATH=/run/fake:$PATH
 `;
 
-/** Shell commands that replace the system's tools with a subset of busybox (`before`), and restore them (`after`). */
+/** Shell commands that replace the system's tools with those of Alpine (`before`), and restore them (`after`). */
 export const BUSYBOX_ONLY = {
     before: `
 if [ ! -d /run/busybox ]; then
     mkdir /run/busybox
     cp "$(command -v busybox)" /run/busybox/busybox
     /run/busybox/busybox --install -s /run/busybox
-    for optional in flock hostname ifconfig ip nproc timeout wget; do rm -f "/run/busybox/$optional"; done
+${installAlpineStandIns("/run/busybox")}
 fi
 mount --bind /run/busybox /usr/sbin
 mount --bind /run/busybox /usr/bin

@@ -60,7 +60,10 @@ export function runInNamespace(name: ScriptName, values: ScriptVariables, prepar
 }
 
 /** Runs shell commands and host scripts in order in one namespace, and returns the result of each step. */
-export function runStepsInNamespace(steps: readonly (string | readonly [ScriptName, ScriptVariables])[]): StepResult[] {
+export function runStepsInNamespace(
+    steps: readonly (string | readonly [ScriptName, ScriptVariables])[],
+    { isolatesNetwork = false } = {},
+): StepResult[] {
     const script = steps.map((step) => {
         if (typeof step === "string") return `${step}\nprintf '${STEP_SEPARATOR}'`;
         const [name, values] = step;
@@ -73,7 +76,8 @@ ${tools.after}
 printf '${STDERR_SEPARATOR}'; cat /run/stderr; printf '${STEP_SEPARATOR}'`;
     });
     // The PID namespace keeps scripts from killing other processes, and ensures that no process outlives the test.
-    const run = spawnSync("unshare", ["--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-s"], {
+    const namespaces = ["--mount", "--pid", ...(isolatesNetwork ? ["--net"] : [])];
+    const run = spawnSync("unshare", [...namespaces, "--fork", "--kill-child", "--mount-proc", "sh", "-s"], {
         input: [ISOLATE_MOUNTS, ...script].join("\n"),
         encoding: "utf8",
         timeout: TIMEOUT_MS,

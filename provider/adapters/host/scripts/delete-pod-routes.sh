@@ -7,7 +7,8 @@
 while IFS= read -r cidr; do
     [ -n "$cidr" ] || continue
     case $cidr in *:*) family=-6 ;; *) family=-4 ;; esac
-    [ -z "$(ip "$family" route show "$cidr" proto 17)" ] || ip "$family" route del "$cidr" proto 17
+    # BusyBox's `route show` ignores the protocol, so it cannot tell whether the route is gone already.
+    said=$(ip "$family" route del "$cidr" proto 17 2>&1) || case $said in *'No such process'*) ;; *) fail "$said" ;; esac
 done <<END
 $CIDRS
 END

@@ -20,10 +20,14 @@ pack_directories() {
 }
 
 # Any message is a failure, because tar only warns if it cannot set an extended attribute.
+#
+# If a sparse file shrinks while tar reads it, its member gets a surplus block: of zeros, or of data if the file has grown again.
+# The members after it are intact, and the final pass corrects that file.
 unpack() {
-    if ! volume_tar -x -B -p --same-owner --warning=no-timestamp "$@" 2>"$work/errors" || [ -s "$work/errors" ]; then
-        fail "cannot unpack into $DIRECTORY: $(head -n 5 "$work/errors")"
-    fi
+    volume_tar -x -B -p --same-owner --ignore-zeros --warning=no-timestamp "$@" 2>"$work/errors" ||
+        [ -s "$work/errors" ] || fail "cannot unpack into $DIRECTORY"
+    [ "$PASS" != live ] || sed -i '/^tar: \(Skipping to next header\|Exiting with failure status due to previous errors\)$/d' "$work/errors"
+    [ ! -s "$work/errors" ] || fail "cannot unpack into $DIRECTORY: $(head -n 5 "$work/errors")"
 }
 
 # directory_attributes FILE: prints the path and the name of each ACL and application's attribute of the directories in FILE.
@@ -45,14 +49,29 @@ remove_acls() {
         unpack
 }
 
-# Prints a checksum of the extended attributes of the file `$encoded`. Fails if it has capabilities, which a write would remove.
-attributes_checksum() {
-    # Bytes 125 to 135 have the length of the extended header.
-    printf '%s\n' "$encoded" | pack "$force_header" 2>/dev/null | {
+# extended_header [OPTION…]: prints the extended header of the file `$encoded`, without reading all of the file.
+extended_header() {
+    # Bytes 125 to 135 have its length.
+    printf '%s\n' "$encoded" | pack "$force_header" "$@" 2>/dev/null | {
         length=$(dd bs=512 count=1 iflag=fullblock status=none | tr -c 0-7 0 | cut -b 125-135)
         head -c "$((0$length))"
-    } >"$work/header"
+    }
+}
+
+# Prints `<path> <offset> <length>` for each run of data in the file `$encoded`. Prints nothing unless tar lists them all.
+data_extents() {
+    # The file's own name and attributes could imitate the lines of the list.
+    extended_header --no-xattrs --transform='s,.*,file,' --sparse --sparse-version=0.0 | FILE=$encoded awk -F = '
+        $1 ~ / GNU\.sparse\.numblocks$/ { expected = $2 + 0 }
+        $1 ~ / GNU\.sparse\.offset$/ { offset = $2 }
+        $1 ~ / GNU\.sparse\.numbytes$/ && length($0) + 1 == $1 + 0 { extents[++count] = offset "\t" $2 }
+        END { if (count == expected) for (at = 1; at <= count; at++) print ENVIRON["FILE"] "\t" extents[at] }'
+}
+
+# Prints a checksum of the extended attributes of the file `$encoded`. Fails if it has capabilities, which a write would remove.
+attributes_checksum() {
+    extended_header >"$work/header"
     [ -s "$work/header" ] && ! grep -a -q 'xattr\.security\.capability=' "$work/header" || return 1
-    # File systems differ in the order of attributes.
-    grep -a -v -E '^[0-9]+ (mtime|size|uid|gid)=[-0-9.]+$' "$work/header" | sort | block_sum | cut -b 1-64
+    # File systems differ in the order of attributes. BusyBox's grep would split their values at each NUL.
+    sed -E '/^[0-9]+ (mtime|size|uid|gid)=[-0-9.]+$/d' "$work/header" | sort | block_sum | cut -b 1-64
 }

@@ -2,10 +2,10 @@
 # Functions that checksum, read and write the blocks of large files. A file's last block is padded with zeros.
 #
 # In a listing, a large file has no checksum. Each of its blocks has a line with the path `<file>%B<number>`, the type `+`, the
-# file's ctime and inode, and a checksum.
+# file's ctime and inode, and a checksum. A block without a line has only zeros, so holes cost nothing.
 #
 # A batch is a line with these tab-separated fields: a file, a number of blocks, and their ranges as `<first>:<count> …`.
-# shellcheck disable=SC2154 # lib-volume.sh sets `work` and `tab`
+# shellcheck disable=SC2154,SC2119,SC2120 # lib-volume.sh sets `work` and `tab`; arguments are optional
 
 block_bytes=262144
 # A smaller file is not worth several processes of its own.
@@ -23,9 +23,43 @@ block_awk() {
     WORK=$work checked awk -F '\t' -v OFS='\t' -v large="$large_bytes" -v block="$block_bytes" "$is_large $program" "$@"
 }
 
+# Prints the large files in `$work/listed` whose holes need not be read. On other file systems, such as ZFS or FUSE, tar has
+# mistaken data for holes, and only the checksums would reveal that.
+# shellcheck disable=SC2016,SC2094 # awk programs; only reads the file
+sparse_files() {
+    case $(stat -f -c %T .) in ext2/ext3 | xfs | btrfs | tmpfs) ;; *) return 0 ;; esac
+    block_awk 'is_large($2) { print $1 }' "$work/listed" >"$work/candidates"
+    # If a file has vanished, the wrong ones may be printed, which only costs time.
+    decode_paths <"$work/candidates" | xargs -0 -r stat -c '%b %B %s' 2>/dev/null | paste "$work/candidates" - |
+        block_awk '{ split($2, sizes, " ") } sizes[1] * sizes[2] < sizes[3] + 0 { print $1 }'
+}
+
+# Prints `$work/listed`, and a line without a checksum for each block that may have data. A file's first block always has one.
+# shellcheck disable=SC2016,SC2034 # an awk program; data_extents reads `encoded`
+list_blocks() {
+    sparse_files | while IFS= read -r encoded; do checked data_extents; done | block_awk '
+        function add(offset, end) {
+            if (at < int(offset / block)) at = int(offset / block)
+            for (; offset < end && at * block < end && at * block < size; at++) print $1 sprintf("%%B%010d", at), "+", $3, $4
+        }
+        NF == 3 { n = ++extents[$1]; offsets[$1, n] = $2 + 0; ends[$1, n] = $2 + $3; next }
+        { print }
+        is_large($2) {
+            at = 0
+            add(0, $1 in extents ? 1 : size)
+            if ($1 in extents) for (n = 1; n <= extents[$1]; n++) add(offsets[$1, n], ends[$1, n])
+        }' - "$work/listed"
+}
+
+# without_zeros LISTING: the form in which listings are compared, because one host may have zeros where the other has a hole.
+without_zeros() {
+    checked sed "/$tab$(head -c "$block_bytes" /dev/zero | block_sum | cut -b 1-64)\$/d" "$1"
+}
+
 # Turns the sorted paths of blocks into batches.
 to_batches() {
-    awk -F '%B' -v limit="$batch_blocks" '
+    # BusyBox 1.35's awk reads a number with a leading zero as octal.
+    awk -F '%B0*' -v limit="$batch_blocks" '
         function end_range() { if (count) ranges = ranges " " first ":" count; count = 0 }
         function end_batch() { end_range(); if (total) print file "\t" total "\t" ranges; total = 0; ranges = "" }
         $1 != file || total == limit { end_batch(); file = $1 }

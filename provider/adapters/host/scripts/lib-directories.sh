@@ -65,13 +65,15 @@ restore_link_targets() {
 
 # remove_all PATH…: recursively, on one file system, links as links.
 remove_all() {
-    if rm --help 2>&1 | grep -q one-file-system; then
+    # The rm of uutils 0.8 accepts the option and ignores it.
+    if rm --version 2>&1 | grep -q '(GNU '; then
         rm -rf --one-file-system -- "$@" 2>/dev/null || true
     else
         for victim; do
             if [ -d "$victim" ] && [ ! -L "$victim" ]; then
-                find "$victim" -xdev -depth -type d -exec rmdir {} \; -o -exec rm -f {} + 2>/dev/null || true
-                [ ! -d "$victim" ] || find "$victim" -xdev -depth -type d -exec rmdir {} \; 2>/dev/null || true
+                # With -depth or -delete, BusyBox's find ignores -xdev.
+                find "$victim" -xdev ! -type d -exec rm -f {} + 2>/dev/null || true
+                find "$victim" -xdev -type d -print0 2>/dev/null | sort -r -z | xargs -0 rmdir 2>/dev/null || true
             else
                 rm -f "$victim" 2>/dev/null || true
             fi

@@ -41,13 +41,13 @@ compare_blocks() {
         set -- "$work/source" "$work/index"
     fi
     touch "$work/changed" "$work/zeroed"
-    zeros=$(head -c "$block_bytes" /dev/zero | block_sum | cut -b 1-64)
-    join_paths -o 0,1.5,2.5 -a 1 "$@" | block_awk '
+    # Fields: 2 and 3 the source's type and checksum, 4 the copy's checksum.
+    without_zeros "$2" | join_paths -o 0,1.2,1.5,2.5 -a 1 -a 2 "$1" - | block_awk '
         NF == 1 { patched[$1]; next }
-        split($1, key, "%B") == 2 && key[1] in patched && $2 != "-" && $2 "" != $3 "" {
-            if ($2 != zeros) print $1 >(ENVIRON["WORK"] "/changed")
-            else if ($3 != "-") print $1 >(ENVIRON["WORK"] "/zeroed")
-        }' zeros="$zeros" "$work/patched" -
+        split($1, key, "%B") == 2 && key[1] in patched {
+            if ($2 == "-") print $1 >(ENVIRON["WORK"] "/zeroed")
+            else if ($3 != "-" && $3 "" != $4 "") print $1 >(ENVIRON["WORK"] "/changed")
+        }' "$work/patched" -
     require_success
 }
 

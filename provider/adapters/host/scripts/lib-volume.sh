@@ -35,9 +35,9 @@ enter_volume() {
 lock_copy() {
     [ -e "$state/reserved" ] || fail "$DIRECTORY is not reserved for this move"
     exec 9>>"$state/reserved"
-    if ! flock -w 2 9; then
+    if ! await_lock 9 2; then
         kill -TERM "-$(cat "$state/group")" 2>/dev/null || true
-        flock -w 120 9 || fail "an earlier copy into $DIRECTORY is still running"
+        await_lock 9 120 || fail "an earlier copy into $DIRECTORY is still running"
     fi
     cut -d ' ' -f 5 "/proc/$$/stat" >"$state/group"
 }
@@ -62,6 +62,11 @@ join_paths() {
 # Turns lines of encoded paths into NUL-terminated paths.
 decode_paths() {
     tr '\n' '\000' | sed -z '/%/{s/%0A/\n/g;s/%09/\t/g;s/%5C/\\/g;s/%25/%/g}'
+}
+
+# Deletes the NUL-terminated paths on standard input. The rm of uutils 0.8 ignores --one-file-system.
+delete_trees() {
+    sort -z -r -u | xargs -0 -r sh -c 'find "$@" -xdev -delete' sh
 }
 
 # decode_path ENCODED: sets `path`.
@@ -97,10 +102,7 @@ checksums() {
 # add_checksums EARLIER: prints `$work/listed` with checksums. Reuses those of the listing EARLIER for unchanged inodes.
 # shellcheck disable=SC2016 # awk programs
 add_checksums() {
-    block_awk '
-        { print }
-        is_large($2) { for (at = 0; at * block < size; at++) print $1 sprintf("%%B%010d", at), "+", $3, $4 }' "$work/listed" |
-        by_path >"$work/entries"
+    list_blocks | by_path >"$work/entries"
     : >"$work/unknown-files"
     : >"$work/unknown-blocks"
     {

@@ -5,7 +5,7 @@
 
 # Prints the path, type, size or link target, and checksum from each line of a listing.
 contents_of() {
-    awk -F '\t' '{ sub(/ [^ ]+ [^ ]+ [^ ]+ [^ ]+/, "", $2); print $1 "\t" $2 "\t" $5 }' "$1"
+    without_zeros "$1" | awk -F '\t' '{ sub(/ [^ ]+ [^ ]+ [^ ]+ [^ ]+/, "", $2); print $1 "\t" $2 "\t" $5 }'
 }
 
 case $ACTION in
@@ -45,7 +45,7 @@ discard)
     [ -e "$state/reserved" ] || exit 0
     lock_copy
     if [ -d "$DIRECTORY" ]; then
-        find "$DIRECTORY/" -mindepth 1 -maxdepth 1 ! \( -name lost+found -empty \) -exec rm -rf --one-file-system -- {} +
+        find "$DIRECTORY/" -mindepth 1 -maxdepth 1 ! \( -name lost+found -empty \) -print0 | delete_trees
         [ ! -e "$state/created" ] || rmdir "$DIRECTORY"
     fi
     rm -rf "$state"

@@ -7,13 +7,15 @@ while [ ! -e "$existing" ]; do existing=$(dirname "$existing"); done
 printf 'type %s\n' "$(stat -f -c %T "$existing")"
 [ -n "$MEASURE" ] || exit 0
 
+lacking=''
 for tool in tar find sed join sync; do
     case $("$tool" --version 2>/dev/null </dev/null | head -n 1) in
     *'(GNU '* | *'(uutils '*) ;;
-    *) printf 'lacks GNU %s\n' "$tool" ;;
+    *) lacking="$lacking, GNU $tool" ;;
     esac
 done
-for tool in flock gzip b2sum; do have "$tool" || printf 'lacks %s\n' "$tool"; done
+for tool in flock gzip b2sum; do have "$tool" || lacking="$lacking, $tool"; done
+[ -z "$lacking" ] || printf 'lacks %s\n' "${lacking#, }"
 
 if [ ! -e "$DIRECTORY" ] && [ ! -L "$DIRECTORY" ]; then
     content=missing

@@ -17,7 +17,7 @@ directories_in() {
 }
 
 remove_paths() {
-    decode_paths | xargs -0 -r rm -rf --one-file-system --
+    decode_paths | delete_trees
 }
 
 read_copy() {
@@ -56,8 +56,9 @@ remove_extra_attributes() {
 # Lists the paths that differ: `outdated` on the copy, `needed` files, `missing` directories, and `large` files to patch.
 compare_listings() {
     # Fields: 1 to 5 the source, 6 its ctime in the last pass, which reveals new extended attributes, 7 to 9 the copy.
+    without_zeros "$work/index" >"$work/ours"
     join_paths -o 0,1.2,1.3,1.4,1.5,2.3 -a 1 "$work/source" "$state/source" |
-        join_paths -o 0,1.2,1.3,1.4,1.5,1.6,2.2,2.5,2.4 -a 1 -a 2 - "$work/index" >"$work/both"
+        join_paths -o 0,1.2,1.3,1.4,1.5,1.6,2.2,2.5,2.4 -a 1 -a 2 - "$work/ours" >"$work/both"
     touch "$work/outdated" "$work/needed" "$work/missing" "$work/large"
     # All links to a changed inode are copied together.
     block_awk '
@@ -78,7 +79,7 @@ verify_copy() {
     mv "$work/index" "$work/earlier"
     index_copy "$work/earlier"
     cut -f 1,2,5 "$work/source" >"$work/expected"
-    cut -f 1,2,5 "$work/index" >"$work/actual"
+    without_zeros "$work/index" | cut -f 1,2,5 >"$work/actual"
     [ "$(sha256_of "$work/expected")" = "$(sha256_of "$work/actual")" ] ||
         fail "the copy differs from the volume: $(sort "$work/expected" "$work/actual" | uniq -u | cut -f 1 | sed 's/%B.*//' | uniq | head -n 5)"
 }

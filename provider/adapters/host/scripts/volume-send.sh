@@ -45,7 +45,11 @@ send_blocks() {
 enter_volume
 case $PASS in
 live) list_volume | only_tree >"$work/index" ;;
-final) index_volume /dev/null ;;
+final)
+    index_volume /dev/null
+    without_zeros "$work/index" >"$work/data"
+    mv "$work/data" "$work/index"
+    ;;
 *) list_volume >"$work/index" ;;
 esac
 require_complete
@@ -68,7 +72,7 @@ while read -r subject; do
         ;;
     checksums)
         join_paths "$work/request" "$work/index" >"$work/listed"
-        add_checksums /dev/null >"$work/reply"
+        add_checksums /dev/null | without_zeros - >"$work/reply"
         reply
         ;;
     blocks) send_blocks 3<"$work/request" ;;

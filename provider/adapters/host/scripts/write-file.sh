@@ -17,7 +17,7 @@ chown 0:0 "$temporary"
 chmod "$MODE" "$temporary"
 if have flock; then
     exec 9<"$directory"
-    flock -w 20 9 || fail "timed out waiting for another process to unlock $directory"
+    await_lock 9 20 || fail "timed out waiting for another process to unlock $directory"
 fi
 on_machine
 mv -f "$temporary" "$FILE"
