@@ -76,12 +76,19 @@ function isTargetOf({ nodeName, target }: OperationRecord, { name, peerHosts }: 
     return nodeName === name || haveCommonAddress([target], peerHosts);
 }
 
-/** The members that an unfinished join may have added. A record's target need not have its member's name or address. */
+/**
+ * The members that unfinished joins have added. A record's target need not have its member's name or address. Such a
+ * join accounts for one member that is newer than its record, but not for all who joined after it was abandoned.
+ */
 export function findJoiningMembers(cluster: ClusterFacts, unfinishedOperations: readonly OperationRecord[]): Member[] {
     const joins = unfinishedOperations.filter(({ kind }) => kind === "add" || kind === "rebuild");
-    return cluster.members.filter((member) =>
-        joins.some((join) => isTargetOf(join, member) || !join.baseline.includes(memberIdToHex(member.id))),
+    const named = cluster.members.filter((member) => joins.some((join) => isTargetOf(join, member)));
+    const otherJoins = joins.filter((join) => !named.some((member) => isTargetOf(join, member)));
+    const newer = findUnannotatedMembers(cluster).filter(
+        (member) =>
+            !named.includes(member) && otherJoins.some(({ baseline }) => !baseline.includes(memberIdToHex(member.id))),
     );
+    return newer.length <= otherJoins.length ? [...named, ...newer] : named;
 }
 
 function findAnnotatedControllers(cluster: ClusterFacts): RecordedNode[] {

@@ -59,10 +59,12 @@ export const checkReachability = stage(
                 ? controllerPaths(operation, await filterReachableMembers(operation, controllers, deadline))
                 : workerPaths(operation);
         const loadBalancerPaths = paths.filter((path) => leadsToBalancer(path, operation));
-        const pendingPaths = await findPathsAwaitingHook(operation, paths);
-        const directPaths = paths.filter((path) => !loadBalancerPaths.includes(path) && !pendingPaths.includes(path));
+        const directPaths = paths.filter((path) => !loadBalancerPaths.includes(path));
         const failuresByPath = await Promise.all(directPaths.map((path) => describeClosedPaths([path], deadline)));
-        const closedDirectPaths = directPaths.filter((_, index) => failuresByPath[index]?.length !== 0);
+        const failuresOf = (path: NetworkPath): string[] => failuresByPath[directPaths.indexOf(path)] ?? [];
+        const failedPaths = directPaths.filter((path) => failuresOf(path).length > 0);
+        const pendingPaths = await findPathsAwaitingHook(operation, failedPaths);
+        const closedDirectPaths = failedPaths.filter((path) => !pendingPaths.includes(path));
         const areDirectPathsOpen = closedDirectPaths.length === 0;
         const advice = areDirectPathsOpen ? CHECK_BALANCER_ADVICE : adviceForClosedPaths(operation, closedDirectPaths);
         // Direct paths are tested once, but the load balancer is retried until the stage times out. In a dry run, or if
@@ -70,7 +72,7 @@ export const checkReachability = stage(
         const shouldWaitForBalancer = areDirectPathsOpen && operation.isDryRun !== true;
         const balancerDeadline = shouldWaitForBalancer ? stageDeadline : stageDeadline.within(0);
         const balancerFailures = await retryClosedPaths(loadBalancerPaths, balancerDeadline);
-        const failures = [...failuresByPath.flat(), ...balancerFailures];
+        const failures = [...closedDirectPaths.flatMap(failuresOf), ...balancerFailures];
         if (failures.length > 0) {
             throw hostRefusal(operation, { stage: "checking reachability", what: failures.join("; "), advice });
         }
@@ -84,7 +86,7 @@ export const checkReachability = stage(
  */
 async function findPathsAwaitingHook(operation: HostOperation, paths: readonly NetworkPath[]): Promise<NetworkPath[]> {
     const { cluster, clusterFacts, kind } = operation;
-    if (kind === "worker" || !hasHook(operation, "afterStart")) return [];
+    if (paths.length === 0 || kind === "worker" || !hasHook(operation, "afterStart")) return [];
     const records = await readUnfinishedRecords(cluster.kube);
     const peers = findJoiningMembers(clusterFacts, records).flatMap(({ peerHosts }) => peerHosts);
     const { host } = joinServerOf(cluster.config, cluster.helperControllerFacts.address);
