@@ -272,6 +272,9 @@ async function areAllRecordedAsRemoved(
     otherControllers: readonly SkippedCandidate[],
 ): Promise<boolean> {
     if (otherControllers.length === 0) return true;
+    const removed = parseRemovedControllers(await kube.clusterAnnotations());
+    const remaining = otherControllers.filter(({ host }) => !wasRemoved(removed, host, { etcdClusterId, members }));
+    if (remaining.length === 0) return true;
     // A removal that was killed after its member had left is recorded only on the lock. That record has no cluster ID,
     // so it counts only if it lists the remaining member.
     const records = (await request.readUnfinishedRecords?.(kube)) ?? [];
@@ -280,8 +283,7 @@ async function areAllRecordedAsRemoved(
             ? { addresses: [target], memberId, etcdClusterId: memberIdToHex(etcdClusterId) }
             : [],
     );
-    const removed = [...parseRemovedControllers(await kube.clusterAnnotations()), ...unfinished];
-    return otherControllers.every(({ host }) => wasRemoved(removed, host, { etcdClusterId, members }));
+    return remaining.every(({ host }) => wasRemoved([...removed, ...unfinished], host, { etcdClusterId, members }));
 }
 
 function untriedCandidates(

@@ -18,8 +18,8 @@ import { ageInSeconds } from "./acquire-errors";
 import { isSlotLease } from "./slots";
 
 /**
- * Reads a lock's Lease, which records unfinished operations, without taking the lock. The result may be out of date,
- * so never base a final plan on it. Once the lock is held, use `HeldLock.unfinishedOperation`.
+ * Reads a lock's Lease, which records unfinished operations, without taking the lock. Unless the caller holds that
+ * lock, another operation may change the Lease at any time, so the result alone must not justify a destructive step.
  */
 export function readLockLease(kube: Kube, kind: OperationLock): Promise<LeaseObject | undefined> {
     return kube.lease(LOCK_NAMESPACE, leaseNameOf(kind));
