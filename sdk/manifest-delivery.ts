@@ -9,8 +9,8 @@
  * erases w1 although w2 never joined. To prevent that, this module sends the manifest through an extra resource. That
  * resource has no dependencies, so the failure does not make Pulumi skip it.
  */
-import { createHash } from "node:crypto";
 import type * as pulumi from "@pulumi/pulumi";
+import { sha256Hex } from "../provider/basics/hash";
 import type { IntentInputs } from "./intent-inputs";
 import { sdk } from "./program-sdk";
 import { internalsOf, isMocked, rpcKeepAlive } from "./sdk-internals";
@@ -52,7 +52,7 @@ export class ManifestDelivery {
 
     private registerManifestResource(): void {
         const { name, intent } = this.getManifest();
-        const resourceName = `unjoined-nodes-${createHash("sha256").update(name).digest("hex").slice(0, 8)}`;
+        const resourceName = `unjoined-nodes-${sha256Hex(name).slice(0, 8)}`;
         new Manifest(manifestStub, resourceName, { intent }, {}, "mke", "Manifest");
     }
 }

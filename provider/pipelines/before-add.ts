@@ -1,5 +1,5 @@
 import { checkCurrentDropIns, type NextK0s } from "../stages/files/drop-ins";
-import { runBeforeAdd } from "../stages/hooks";
+import { hasHook, runBeforeAdd } from "../stages/hooks";
 import type { InstallContext } from "../stages/operation";
 import { pipeline } from "./pipeline";
 
@@ -18,7 +18,7 @@ export const runBeforeAddAndRecheck = pipeline(
     (host: InstallContext, { k0s, listReplacedPaths, recheckHost, hasUncheckedDropIns }: Installation) => [
         runBeforeAdd,
         recheckHost,
-        (host.inputs.hooks.beforeAdd.length > 0 || hasUncheckedDropIns) &&
+        (hasHook(host, "beforeAdd") || hasUncheckedDropIns) &&
             (async () => checkCurrentDropIns(host, k0s, await listReplacedPaths())),
     ],
 );

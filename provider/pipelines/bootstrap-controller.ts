@@ -20,6 +20,7 @@ import { startService } from "../stages/service/install-service";
 import { stopService } from "../stages/service/reset-host";
 import { runBeforeAddAndRecheck } from "./before-add";
 import { pipeline, StepResult, step } from "./pipeline";
+import { hasHook } from "../stages/hooks";
 
 /** The callbacks are optional because a dry run passes none. */
 interface BootstrapCallbacks {
@@ -44,8 +45,7 @@ export const bootstrapController = pipeline(
         const k0s = { version, flags: inputs.installFlags };
         const replacedPaths = listReplacedPaths(node);
         // `hooks.beforeAdd` may correct the host's drop-ins, which are then checked after the hook.
-        const hasHook = inputs.hooks.beforeAdd.length > 0;
-        const existingPaths = hasHook ? [] : listDropInsExcept(hostFacts, replacedPaths);
+        const existingPaths = hasHook({ inputs }, "beforeAdd") ? [] : listDropInsExcept(hostFacts, replacedPaths);
         // Holds the new cluster's ID once `waitForCluster` has returned.
         const clusterId = new StepResult(NO_CLUSTER_YET);
         return [

@@ -57,6 +57,8 @@ export interface Removal
  */
 type RemovalPhase = "host" | "cluster" | "drain" | "erase";
 
+export const LOSSES_CHECK_NAME = "what would be lost";
+
 /**
  * Each check's `steps` function returns what to run, or a falsy value if the check does not apply. `requiredAccess`
  * says whether the check reads the "host", also reads the "cluster", or must "write" a temporary file on a host.
@@ -119,7 +121,7 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
             runOn(host ?? operation, step(checkExternalAddress, "removal")),
     },
     {
-        name: "what would be lost",
+        name: LOSSES_CHECK_NAME,
         requiredAccess: "cluster",
         phases: ["drain"],
         steps: (_, { node, recordAs }) =>

@@ -15,6 +15,7 @@ import { checkLossesOfRebuild } from "../stages/workloads/check-losses";
 import { overrideCommand } from "../stages/workloads/overrides";
 import { dryRunChecks } from "./checks";
 import { pipeline, step, type Steps } from "./pipeline";
+import { LOSSES_CHECK_NAME } from "./removal-checks";
 
 /**
  * Rolls back an interrupted join of this resource, so that the join can start over (safety.md 11). For example, a
@@ -54,5 +55,5 @@ export async function requireVolumesKept(operation: HostOperation, node: NodeObj
 
 export function dryRunUndo(operation: HostOperation, undo: PartialJoinCleanup | undefined): Promise<Findings> {
     const steps = (): Steps<HostOperation> => undo?.node && step(checkLossesOfRejoin, undo.node);
-    return dryRunChecks([{ name: "what would be lost", requiredAccess: "cluster", steps }], operation, undefined);
+    return dryRunChecks([{ name: LOSSES_CHECK_NAME, requiredAccess: "cluster", steps }], operation, undefined);
 }

@@ -30,6 +30,7 @@ import { dryRunWithoutCluster } from "../create/simulate-join";
 import { probePaths } from "../reconcile/layout";
 import { tryConnectAndProbe } from "../reconcile/other-hosts";
 import { logOf } from "../reconcile/target";
+import { hasHook } from "../../stages/hooks";
 
 const PARALLEL_HOSTS = 64;
 
@@ -93,8 +94,9 @@ export async function refuseUnsuitableJoiners(
         }),
     );
     // Skip the port check if there is a `beforeAdd` hook, which may open the firewall.
-    const portRefusals =
-        inputs.hooks.beforeAdd.length > 0 ? [] : await checkJoinerPorts({ target, inputs, peerAddress }, joiners);
+    const portRefusals = hasHook({ inputs }, "beforeAdd")
+        ? []
+        : await checkJoinerPorts({ target, inputs, peerAddress }, joiners);
     return refuseFutureJoins([
         ...preflightRefusals.flat(),
         ...predictJoinRefusals({ host, inputs }, joiners, version),

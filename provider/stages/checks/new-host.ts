@@ -6,6 +6,7 @@ import type { NodeInputs } from "../../model/inputs";
 import type { HostOperation, InstallContext, HostContext } from "../operation";
 import { stageValue, loggedStage, withWarning } from "../stage";
 import { reprobe } from "../reprobe";
+import { hasHook } from "../hooks";
 
 const CLOUD_INIT_STAGE = "waiting for cloud-init";
 
@@ -40,7 +41,7 @@ export async function replanIfHostRenamed(
     context: HostContext & Pick<HostOperation, "allowsHostRename">,
 ): Promise<void> {
     const { allowsHostRename = false, inputs, hostFacts } = context;
-    if (!allowsHostRename || inputs.hooks.beforeAdd.length === 0) return;
+    if (!allowsHostRename || !hasHook({ inputs }, "beforeAdd")) return;
     const { hostName } = await reprobe(context);
     if (hostName === hostFacts.hostName) return;
     throw new HostChangedError({

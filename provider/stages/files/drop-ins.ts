@@ -22,6 +22,7 @@ import { type HostContext, type HostOperation, runsWorkloads } from "../operatio
 import { onlyIf, stage } from "../stage";
 import { CHECK_SECONDS, commandDeadline } from "../timing";
 import { hostRefusal } from "../refusal";
+import { hasHook } from "../hooks";
 
 const STAGE = "checking containerd drop-ins";
 
@@ -52,7 +53,7 @@ export function dropInsOfInstall({ inputs }: Pick<HostContext, "inputs">, versio
  * The drop-ins that stay on the host whatever pulumi-mke writes or deletes. Empty if `hooks.beforeAdd` may correct them.
  */
 export function listUnmanagedDropIns({ hostFacts, inputs }: Pick<HostContext, "hostFacts" | "inputs">): string[] {
-    if (inputs.hooks.beforeAdd.length > 0) return [];
+    if (hasHook({ inputs }, "beforeAdd")) return [];
     return unmanagedDropInsOf(hostFacts).filter((path) => !(path in inputs.files));
 }
 

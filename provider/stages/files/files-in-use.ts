@@ -19,6 +19,7 @@ import { commandDeadline } from "../timing";
 import { findObsoleteFiles } from "./managed-files";
 import { findFileReferences } from "./referenced-files";
 import { settingsRefusal } from "../service/settings-refusal";
+import { hasHook } from "../hooks";
 
 type Files = NodeInputs["files"];
 /** A file's `path`, and the setting or file that refers to it (`from`). */
@@ -92,7 +93,7 @@ function possiblePathsIn(args: readonly string[]): Reference[] {
  */
 export function requireFlagFilesKept(operation: InstallContext): void {
     const { inputs, cluster, kind } = operation;
-    if (inputs.hooks.beforeAdd.length > 0) return;
+    if (hasHook({ inputs }, "beforeAdd")) return;
     const copied = [
         ...profileReferencesOf(operation, cluster.config, inputs.installFlags),
         ...(kind === "controller" ? controllerReferencesIn(cluster.config) : []),

@@ -8,6 +8,7 @@ import { CHECK_SECONDS } from "../timing";
 import { isManagedFile } from "./copy-files";
 import { findDropInProblems, findHostDropInProblems, listDropInsExcept, readText } from "./drop-ins";
 import { listReplacedPaths } from "./managed-files";
+import { hasHook } from "../hooks";
 
 const STAGE = "checking inherited drop-ins";
 
@@ -73,7 +74,7 @@ async function readCopiedDropIns(
  */
 function listOnHost(operation: HostOperation, { isUpgrade }: Join): string[] {
     const { hostFacts, inputs } = operation;
-    if (inputs.hooks.beforeAdd.length > 0 && !isUpgrade) return [];
+    if (hasHook({ inputs }, "beforeAdd") && !isUpgrade) return [];
     return listDropInsExcept(hostFacts, listReplacedPaths(operation));
 }
 

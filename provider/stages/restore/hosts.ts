@@ -29,6 +29,7 @@ import { runK0sInstall, writeBlankToken, writeJoinGuard } from "../service/insta
 import { loggedStage, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import type { RestoreContext } from "./restore-context";
+import { hasHook } from "../hooks";
 
 const CHECK_FILES_STAGE = "checking the backup's files";
 /** Created in the data directory, whose free space the plan has checked. */
@@ -179,7 +180,7 @@ export const checkArchivedFiles = stage(
     async (restoration: RestoreContext, deadline: Deadline) => {
         const filesToUpload = await findFilesToUpload(restoration, deadline);
         // Skip the owner check if a `beforeAdd` hook may still create the users.
-        if (restoration.inputs.hooks.beforeAdd.length > 0) return;
+        if (hasHook(restoration, "beforeAdd")) return;
         await refuseUnknownOwners(restoration, filesToUpload, CHECK_FILES_STAGE, deadline);
     },
 );

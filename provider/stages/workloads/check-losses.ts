@@ -16,7 +16,6 @@ import {
     type Loss,
     protectsWorkloads,
     type LossKind,
-    type Policy,
     stops,
 } from "../../decide/workloads/protection";
 import { applyMinReadyTime } from "../../decide/workloads/recovery";
@@ -159,7 +158,7 @@ type PolicyChange = Omit<WordedPolicy, "protection">;
 export const checkLossesOfRebuild = lossCheck(async (operation: Subject, node: NodeObject, own?: PolicyChange) => {
     const { inputs, machineFacts, nodeName, log } = operation;
     const isSameMachine = machineFacts !== undefined;
-    const policy: Policy = {
+    const policy: WordedPolicy = {
         protection: isSameMachine && inputs.drain.protection !== "none" ? policyOf(operation).protection : "none",
         kind: "shrink",
         ...own,
