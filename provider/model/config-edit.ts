@@ -45,6 +45,8 @@ export interface ConfigEdit {
     readonly declarer: string;
     /** Do not record what `null` removes, because those values have broken the controller and must not return. */
     readonly isRepair?: boolean;
+    /** Declared fields that keep their current values. */
+    readonly untouched?: readonly FieldPath[];
 }
 
 export interface EditedConfig {
@@ -76,7 +78,8 @@ export function applyEdit(current: RawObject, edit: ConfigEdit, fallback: RawObj
             record !== undefined &&
             isDeepStrictEqual(record.applied, applied) &&
             matches(readField(config, path), applied);
-        if (!isInEffect) config = withField(config, path, applied);
+        const isUntouched = edit.untouched?.some((other) => isDeepStrictEqual(other, path)) === true;
+        if (!isInEffect && !isUntouched) config = withField(config, path, applied);
     }
     return { config: withReplacedValues(config, { declarer: edit.declarer, values }), kept: unrecorded.kept };
 }

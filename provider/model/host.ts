@@ -193,6 +193,11 @@ export interface HostMarker {
     /** The inputs at the time when `flags` was recorded. Absent in markers of release 0.9.0 and older. */
     readonly applied?: AppliedInputs;
     /**
+     * On an adopted node, the names of the declared values that it has never had, such as `--debug` or `spec.api.sans`.
+     * Absent if the program declares none, and in markers of release 0.11.0 and older.
+     */
+    readonly lacking?: readonly string[];
+    /**
      * The files written for the `files` input, by path, as `<sha256> <size> <mtime>`. This saves a probe from hashing
      * unchanged files. An entry is recorded before its file is written, with an mtime of 0.
      */

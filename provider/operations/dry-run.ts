@@ -251,7 +251,11 @@ async function runPlanChecks(
             const clusterFacts = withoutNodes(cluster, plan.blockingDeadNodes ?? []);
             // An upgrade or a maintenance is checked with `requested`, the inputs as the program gives them. While an
             // upgrade is pending, `inputs` has the k0s version that a join would install instead.
-            const overrides = { clusterFacts, inputs: hasUpgradeOrMaintenance(plan) ? requested : inputs };
+            const overrides = {
+                clusterFacts,
+                inputs: hasUpgradeOrMaintenance(plan) ? requested : inputs,
+                valueChanges: plan.repair.values,
+            };
             return dryRunUpdate(hostOperationOf({ ...round, plan }, overrides), plan, unknownInputs);
         }
     }

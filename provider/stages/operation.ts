@@ -5,6 +5,7 @@ import type { NodeInCluster } from "../decide/state/unfinished-update";
 import type { RunBackups } from "../model/backups";
 import type { ClusterFacts, NodeObject } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
+import type { ValueChanges } from "../model/declared-values";
 import type { DrainMemory } from "../model/drain-memory";
 import type { NodeHealth } from "../model/health";
 import type { Directories, HostFacts, HostMarker, Origin } from "../model/host";
@@ -52,6 +53,8 @@ export interface Operation {
      */
     readonly token: string;
     readonly progress: Progress;
+    /** Set for an update. */
+    readonly valueChanges?: ValueChanges | undefined;
     /** The backups that this run has taken of the cluster. Shared by the run's operations. */
     readonly backups: RunBackups;
     /** Shared by the run's drains in this cluster. */
@@ -257,7 +260,7 @@ export interface HostContext extends Pick<
  * too.
  */
 export interface InstallContext
-    extends HostContext, Pick<Operation, "token" | "nodeName" | "peerAddress" | "wasAlreadyChanged"> {
+    extends HostContext, Pick<Operation, "valueChanges" | "token" | "nodeName" | "peerAddress" | "wasAlreadyChanged"> {
     readonly heldLock: Pick<HeldLock, "assertHeld" | "record" | "unfinishedOperation">;
     readonly cluster: { readonly config: unknown; readonly helperControllerFacts: { readonly clusterId: string } };
 }

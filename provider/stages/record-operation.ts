@@ -139,7 +139,7 @@ function buildMarker(operation: InstallContext, record: OperationRecord | undefi
         ...omitUndefined({ baseline: progress.baseline }),
         ...progress.marker,
     };
-    const { flags = [], files = {}, environment, applied, maintenance, baseline } = entries;
+    const { flags = [], files = {}, environment, applied, lacking, maintenance, baseline } = entries;
     return {
         version: 1,
         owner: inputs.owner,
@@ -151,6 +151,7 @@ function buildMarker(operation: InstallContext, record: OperationRecord | undefi
         // The stored field "put" lists the items that pulumi-mke has created on the host.
         ...omitUndefined({ operation: record, put: getCreatedItems(operation), environment, applied, maintenance }),
         ...(record?.kind !== "add" && omitUndefined({ baseline })),
+        ...omitUndefined({ lacking }),
         ...(Object.keys(files).length === 0 ? {} : { files }),
         ...(flags.length === 0 ? {} : { flags }),
     };

@@ -76,7 +76,7 @@ function moveToAddress(helperConfig: RawObject, address: string): RawObject {
 }
 
 /** Sets aside the names that pulumi-mke has added, so that a `sans` list in `k0sConfig` cannot overwrite them. */
-function withoutAddedSans(config: RawObject): RawObject {
+export function withoutAddedSans(config: RawObject): RawObject {
     return withHostSans(withFormerAddresses(config, []), []);
 }
 

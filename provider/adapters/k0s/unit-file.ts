@@ -26,6 +26,34 @@ export function parseServiceArgs(content: string, init: InitSystem): string[] | 
     return init === "systemd" ? args.slice(1) : args;
 }
 
+/**
+ * Why an edit of the file's arguments would be unsafe or have no effect. `effectiveArgs` is the service's command as
+ * the probe reports it.
+ */
+export function findUneditableReason(
+    content: string,
+    init: InitSystem,
+    kind: NodeKind,
+    [, ...effectiveArgs]: readonly string[],
+): string | undefined {
+    const args = parseServiceArgs(content, init) ?? [];
+    // `k0s install` writes all flags as `--name=value`. Other forms could be misparsed.
+    if (args[0] !== kind || !args.slice(1).every((flag) => flag.startsWith("--")))
+        return "is not in the format that `k0s install` writes";
+    // A drop-in may override the command. Compare by prefix, because the probe truncates a flag that contains a secret.
+    const isEffective =
+        args.length === effectiveArgs.length && args.every((arg, index) => arg.startsWith(effectiveArgs[index] ?? " "));
+    return isEffective ? undefined : `does not contain the command that k0s${kind} is started with`;
+}
+
+/** Whether the file sets the variable, as `k0s install --env` does. */
+export function setsVariable(content: string, name: string, value: string): boolean {
+    const assignments = [...content.matchAll(/^(?:Environment=|export )(.*)$/gm)].flatMap(([, line = ""]) =>
+        splitCommandLine(line),
+    );
+    return assignments.findLast((assignment) => assignment.startsWith(`${name}=`)) === `${name}=${value}`;
+}
+
 /** Replaces the service's arguments. The rest of the file, and the quoting of unchanged arguments, are preserved. */
 export function replaceServiceArgs(content: string, init: InitSystem, args: readonly string[]): string {
     const command = findCommand(content, init) ?? "";

@@ -66,6 +66,13 @@ export function taintDrift(
         .map((id) => `taint ${id} of Node ${node.name} differs from the program`);
 }
 
+/** The IDs of the wanted taints that an adopted Node has never had. */
+export function listUnappliedTaints(node: NodeObject | undefined, wanted: readonly string[]): string[] {
+    if (node === undefined) return [];
+    const missing = wanted.map(parseTaint).filter((taint) => !includesTaint(node.taints, taint));
+    return missing.map(taintId).filter((id) => !parseManagedTaintIds(node.annotations).includes(id));
+}
+
 function parseManagedTaintIds(annotations: NodeObject["annotations"]): string[] {
     return annotations[TAINTS_ANNOTATION]?.split(",") ?? [];
 }

@@ -1,6 +1,7 @@
 import type { HostPort } from "../../model/addresses";
 import type { OpenEffect } from "../../model/effects";
 import type { RawObject } from "../../model/raw-object";
+import type { ValueDrift } from "../declared/values";
 import type { ApiAddresses } from "../settings/workers";
 import type { RepairAction } from "../tables/repair-actions";
 import { omitUndefined } from "../../basics/omit-undefined";
@@ -22,6 +23,8 @@ export interface Repair {
     readonly drift: readonly Drift[];
     /** Drift that an update leaves alone, without failing. It has no influence on `action`. */
     readonly reported?: readonly string[];
+    /** How the host's values differ from the declared ones. */
+    readonly values?: ValueDrift;
     /** What an update does about the drift. "fail" means that the user must repair the node. */
     readonly action: RepairAction;
     /**
@@ -84,6 +87,7 @@ export interface RepairSituation extends Omit<ReachableSituation, "inputs" | "is
     readonly defaults?: "v1";
     /** Peer addresses of the controllers that this run is going to remove. */
     readonly departingAddresses?: readonly string[];
+    readonly values?: ValueDrift | undefined;
     readonly hasPartialInputs?: true;
     readonly effects?: readonly OpenEffect[];
 }
@@ -129,6 +133,7 @@ export function mergeRepairs(firstRepair: Repair, secondRepair: Repair): Repair 
         ...primary,
         drift: [...firstRepair.drift, ...secondRepair.drift],
         ...(reported.length > 0 && { reported }),
+        ...(secondary.values && { values: secondary.values }),
         ...(secondary.loadsSettings && { loadsSettings: true }),
         ...(secondary.hasOpenEffects && { hasOpenEffects: true }),
         uncordon: firstRepair.uncordon || secondRepair.uncordon,

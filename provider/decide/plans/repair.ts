@@ -54,6 +54,7 @@ import {
     etcdDrift,
     repairFromRefusal,
     mergeRepairs,
+    reportOnly,
     type Repair,
     type RepairSituation,
     type StaleApiServer,
@@ -77,7 +78,10 @@ export function planNodeRepair(situation: RepairSituation): Repair {
     if (renameFailure !== undefined) return renameFailure;
     const shouldRecheck = scenario.isTransientState || verdict?.isTransientState === true;
     const repairWithRedirect = withApiServerRedirect(situation, scenario.scenario, { ...baseRepair, shouldRecheck });
-    const settingsRepair = planSettingsRepair(situation, scenario.scenario);
+    const settingsRepair = mergeRepairs(
+        planSettingsRepair(situation, scenario.scenario),
+        planValueRepair(situation, scenario.scenario),
+    );
     return mergeRepairs(
         mergeRepairs(mergeRepairs(repairWithRedirect, settingsRepair), planPendingSettings(situation)),
         planMetadataRepair(situation, scenario.scenario),
@@ -128,7 +132,9 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
     const differences = [
         ...driftedFlags.map((name) => `flag ${name} of the k0s service differs from the program`),
         ...(isEnvironmentDrifted ? ["the environment of the k0s service differs from the program"] : []),
-        ...findDriftedFiles(marker, host.files, files).map((path) => `file ${path} differs from the program`),
+        ...findDriftedFiles(marker, host.files, files)
+            .filter((path) => situation.values?.keptFiles.includes(path) !== true)
+            .map((path) => `file ${path} differs from the program`),
     ];
     const isSettled = marker?.operation === undefined && marker?.token === situation.state.token;
     const unapplied = isSettled ? findUnappliedSettings(host, situation).map(unappliedInputDrift) : [];
@@ -142,6 +148,12 @@ function planSettingsRepair(situation: RepairSituation, scenario: Scenario): Rep
     // A process may have only just started.
     if (drift.length === 0) return NO_REPAIR;
     return { ...NO_REPAIR, drift, action: "adopt", shouldRecheck: processes.length > 0 };
+}
+
+function planValueRepair({ values }: RepairSituation, scenario: Scenario): Repair {
+    if (values === undefined || !isInstalledInThisCluster(scenario)) return NO_REPAIR;
+    const drift = values.restored.map(otherDrift);
+    return { ...reportOnly(values.reported), drift, action: drift.length === 0 ? "nothing" : "adopt", values };
 }
 
 /** Finds the controllers' settings that this node has yet to load. */

@@ -1,14 +1,15 @@
 /** Works out the inputs to which each controller returns when an edit has harmed the cluster. */
 import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { readField, withField } from "../../model/config-fields";
+import { formatPath, readField, withField } from "../../model/config-fields";
+import type { ValueChanges } from "../../model/declared-values";
 import type { StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { type RawObject, objectOrEmpty } from "../../model/raw-object";
 import { settingsWithVariables } from "../tasks/changes";
 import { differingNames, settingsOf } from "../host/applied-inputs";
 import { compareSettingValues } from "../../model/settings/changes";
-import { ENCRYPTION, isBelowAny } from "../../model/settings/table";
+import { ENCRYPTION, isBelowAny, isClusterWideField } from "../../model/settings/table";
 import { effectiveValuesOf } from "../../model/settings/values";
 
 const SETTING_INPUTS = ["k0sConfig", "installFlags", "environment"] as const;
@@ -71,14 +72,25 @@ interface EditedController {
  */
 export function inputsBeforeEdit(
     peer: EditedController,
-    failed: EditedController & { readonly previousInputs: NodeInputs },
+    failed: EditedController & {
+        readonly previousInputs: NodeInputs;
+        readonly valueChanges?: ValueChanges | undefined;
+    },
 ): NodeInputs {
     const sharedInputs = SETTING_INPUTS.filter(
         (name) => peer.component === failed.component && isDeepStrictEqual(peer.inputs[name], failed.inputs[name]),
     );
+    // A manual change of a field that only concerns the failed controller is not copied to the others.
+    const k0sConfig = (failed.valueChanges?.restoredFields ?? [])
+        .filter(({ path }) => !isClusterWideField(formatPath(path)))
+        .reduce(
+            (config, { path }) => withField(config ?? {}, path, readField(failed.inputs.k0sConfig, path)),
+            failed.previousInputs.k0sConfig,
+        );
+    const shared = { ...failed.previousInputs, k0sConfig };
     const before: NodeInputs = {
         ...(peer.previousInputs ?? peer.inputs),
-        ...Object.fromEntries(sharedInputs.map((name) => [name, failed.previousInputs[name]])),
+        ...Object.fromEntries(sharedInputs.map((name) => [name, shared[name]])),
     };
     return inputsWithSettings(peer.inputs, settingsWithVariables(before), before.files);
 }

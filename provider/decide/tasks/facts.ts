@@ -5,6 +5,7 @@
  */
 import { firstLine } from "../../basics/text";
 import type { ClusterFacts } from "../../model/cluster";
+import type { ActualValues } from "../../model/declared-values";
 import type { OpenEffect } from "../../model/effects";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
@@ -43,6 +44,8 @@ export interface Situation {
     readonly peerAddress: string;
     /** The node's open effects. Not read for a join or a removal, whose plans do not depend on them. */
     readonly effects?: readonly OpenEffect[];
+    /** Not read for a removal. */
+    readonly actualValues?: ActualValues;
     /** What the host's own etcd reports, or why it could not be queried. */
     readonly targetEtcd?: TargetEtcd | UnresponsiveEtcd | undefined;
 }

@@ -9,6 +9,7 @@ import { memberIdToHex } from "../../model/cluster";
 import { type Drift, otherDrift, summarizeDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import type { ObservedOutputs, KnownNode, NodeStatus } from "../../model/outputs";
+import { lackingValuesWarning } from "../declared/values";
 import { directoriesToStore } from "../host/layout";
 import { differingSharedFlags } from "../host/shared-flags";
 import type { Repair } from "../plans/repair-plan";
@@ -31,7 +32,10 @@ const HOST_KEY_DRIFT = otherDrift("the host shows a different SSH host key than 
  * The drift messages, and the `action` that an update would take. The action "fail" means that the user must repair the
  * node manually. `shouldRecheck` means that the state may be transient, so the caller should observe it again.
  */
-export type DriftDecision = Pick<Repair, "drift" | "reported" | "action" | "shouldRecheck" | "recheckSeconds">;
+export type DriftDecision = Pick<
+    Repair,
+    "drift" | "values" | "reported" | "action" | "shouldRecheck" | "recheckSeconds"
+>;
 
 export function decideDrift(facts: Facts): DriftDecision {
     const repair = decideRepair(facts);
@@ -107,12 +111,19 @@ export function withDrift<T extends ObservedOutputs>(
  * Problems that are reported as warnings rather than drift. No update can repair them, and as drift they would make the
  * preview show a change for a working node.
  */
-export function refreshWarnings(facts: Facts, { action }: DriftDecision): string[] {
+export function refreshWarnings(facts: Facts, { action, values }: DriftDecision): string[] {
     const { host, cluster, state, nodeName } = facts;
     const isManagedHost = host !== undefined && action !== "fail" && !isOtherMachine(host, state);
     const renameRefusal = isManagedHost ? refuseRestartIfRenamed(host, nodeName) : undefined;
     const renameWarnings = renameRefusal ? [`${renameRefusal.what}. ${renameRefusal.advice ?? ""}`] : [];
-    return [...certificateAndEtcdWarnings(host, cluster), ...renameWarnings, ...sharedFlagWarnings(facts)];
+    const lackingWarning =
+        isManagedHost && values ? lackingValuesWarning({ ...facts, host }, values.lacking) : undefined;
+    return [
+        ...certificateAndEtcdWarnings(host, cluster),
+        ...renameWarnings,
+        ...(lackingWarning === undefined ? [] : [lackingWarning]),
+        ...sharedFlagWarnings(facts),
+    ];
 }
 
 /** Compares a controller's flags with those of the helper, the controller through which the cluster is accessed. */

@@ -12,6 +12,8 @@ import type { HostFacts } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
 import { removeUnreachableCommand } from "../../model/intent";
 import { upgradeTarget } from "../../model/upgrade";
+import { withRestoredValues } from "../declared/restore";
+import { decideValueDrift } from "../declared/values";
 import { nodeNameOf } from "../host/names";
 import { findPendingJoinBlocker } from "../plans/pending-joins";
 import type { RemovePlan } from "../plans/plan";
@@ -62,8 +64,11 @@ export type UpdatePlan = Plan &
         | { readonly kind: "rebuild"; readonly removal: RemovePlan }
     );
 
-/** How the node differs from a healthy one, and what an update does about it. Undefined if the host is unreachable. */
-export function decideRepair(facts: Facts): Repair | undefined {
+/**
+ * How the node differs from a healthy one, and what an update does about it. Undefined if the host is unreachable.
+ * `previous` holds the inputs of the last successful run.
+ */
+export function decideRepair(facts: Facts, previous = facts.inputs): Repair | undefined {
     const { host, cluster, inputs, api, run } = facts;
     // If this run removes the controller that a worker uses as its API server, the worker must be pointed at another
     // controller. The user can opt out with `allowStrandedWorkers`, which sets `mayStrandWorkers`.
@@ -71,6 +76,7 @@ export function decideRepair(facts: Facts): Repair | undefined {
     const departing = shouldRedirect ? departingControllers(cluster, inputs.owner, run.departures) : [];
     const departingAddresses = departing.flatMap(({ peerAddress }) => peerAddress ?? []);
     if (host === undefined) return undefined;
+    const values = facts.actualValues && decideValueDrift({ ...facts, host }, previous);
     return planNodeRepair({
         ...inputs,
         ...facts,
@@ -79,6 +85,7 @@ export function decideRepair(facts: Facts): Repair | undefined {
         host,
         mayReclaim: mayReclaim(facts),
         departingAddresses,
+        values,
     });
 }
 
@@ -130,7 +137,7 @@ function deferRestartIfJoinPending(plan: UpdatePlan | Refusal, facts: Facts): Up
 function decideNodeUpdate(facts: Facts, edit?: InputChanges): UpdatePlan | Refusal {
     return decideWithGuards<UpdatePlan>(facts, ({ host }) => {
         if (facts.hasHostKeyMismatch === true) return refuseOtherHostKey(facts);
-        const repair = decideRepair(facts);
+        const repair = decideRepair(facts, edit?.previous);
         if (repair === undefined || host === undefined) return refuseRepair(facts, unreachableDrift(facts));
         if (repair.action === "fail") return refuseRepair(facts, repair);
         if (repair.action === "finish") return { kind: "finish", drift: repair.drift, ...recheckOf(repair) };
@@ -154,7 +161,7 @@ function planUpdateByRebuild(facts: Facts, repair: Repair): UpdatePlan | Refusal
 
 function planUpdateInPlace(facts: Facts, host: HostFacts, repair: Repair, edit?: InputChanges): UpdatePlan | Refusal {
     const { inputs, requested, run } = facts;
-    const edited = computeChanges(inputs, host, edit);
+    const edited = withRestoredValues(computeChanges(inputs, host, edit), inputs, repair.values);
     const changes = { ...edited, restart: edited.restart || repair.loadsSettings === true };
     const wayBack = planRollback(host, requested);
     const rollback = wayBack?.kind === "rollback" ? wayBack : undefined;

@@ -14,6 +14,7 @@
 import { documentPath } from "../../basics/docs-path";
 import { HostChangedError, RefusedError } from "../../basics/errors";
 import { parseRemovedControllers } from "../../cluster/removed-controllers";
+import { lackingValuesWarning, listLackingAtAdoption } from "../../decide/declared/values";
 import { findUnappliedInputs, type UnappliedInputs } from "../../decide/host/applied-inputs";
 import { resourceId } from "../../decide/host/names";
 import { missingTokenFileWarning } from "../../decide/plans/bootstrap";
@@ -25,7 +26,6 @@ import {
 } from "../../decide/plans/predecessors";
 import { type Refusal, refuse, toRefusedError } from "../../decide/plans/refusal";
 import { livenessOf } from "../../decide/state/dead-nodes";
-import { unappliedInputsWarning } from "../../decide/state/moved-node";
 import { unknownTokenWarning } from "../../decide/state/unknown-token";
 import { type AddPlanWithHost, continuesJoin, decideAdd, decideAddReplacingDead, isJoin } from "../../decide/tasks/add";
 import { type Facts, hasPartialChanges } from "../../decide/tasks/facts";
@@ -236,6 +236,7 @@ async function applyAddPlan(options: JoinOptions, round: ReconcileRound<AddPlanW
     const origin = facts.state.origin ?? originOf(plan);
     // If this plan resumes an interrupted operation, the host has already been written to.
     Object.assign(node.progress, { hasStartedChanges: true, hostChanged: plan.resumedOperation !== undefined, origin });
+    if (origin === "adopted") node.progress.marker.lacking = listLackingAtAdoption({ ...facts, host: plan.host });
     try {
         if (options.hasYieldedLock !== true) plan.notes.forEach((note) => log.line(note));
         // Each create writes a random ownership token to its host. Warn if this stack does not know the host's token.
@@ -274,9 +275,7 @@ async function applyAddPlan(options: JoinOptions, round: ReconcileRound<AddPlanW
 async function warnAboutAdoptedNode(operation: HostOperation, round: ReconcileRound<AddPlanWithHost>): Promise<void> {
     const { session, facts, plan } = round;
     await warnOfMissingDefaults({ ...operation, inputs: session.node.inputs });
-    if (plan.ownership.decision !== "take-over") return;
-    // Taking over a node from another resource does not restart k0s, so some inputs may remain unapplied.
-    const inputsWarning = unappliedInputsWarning({ ...facts, host: plan.host });
+    const inputsWarning = lackingValuesWarning({ ...facts, host: plan.host }, operation.progress.marker.lacking);
     if (inputsWarning !== undefined) session.log.warn(inputsWarning);
 }
 

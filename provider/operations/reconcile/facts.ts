@@ -34,6 +34,7 @@ import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { Action } from "../../run/in-flight";
 import type { Run } from "../../run/run";
+import { withActualValues } from "./actual-values";
 import { withResolvedServers } from "./api-servers";
 import { reprobeWithMkePaths, probePaths } from "./layout";
 import { queryTargetEtcd, probeTargetEtcd } from "./probe-etcd";
@@ -231,7 +232,7 @@ async function gatherSituation(
         throw new OwnHelperError(host.address, cluster.helperController.address);
     // The host may have been renamed or replaced. The node is still the one in the state.
     const nodeName = state.nodeName ?? nodeNameOf(host, inputs);
-    return {
+    const situation = {
         // A new node uses the directories that MKE configures, so a host without k0s is probed again at those paths.
         host: action === "add" ? await reprobeWithMkePaths(target, { ...session, clusterFacts: cluster }, host) : host,
         cluster,
@@ -239,6 +240,7 @@ async function gatherSituation(
         peerAddress: requireAddress(inputs, addressOfExistingNode(host, inputs, { ...state, nodeName }, cluster)),
         targetEtcd: await probeTargetEtcd(session, host, pendingEtcdQuery),
     };
+    return action === "remove" ? situation : withActualValues(session, situation);
 }
 
 /**

@@ -131,7 +131,7 @@ export function turnOperationOf(round: TurnRound): HostOperation {
             usesDefaultPool: usesDefaultPool(plan, inputs),
             departingNodeNames: departingNodes(facts).nodeNames,
         },
-        { inputs: { ...inputs, drain: { ...inputs.drain, onFailure: "fail" } } },
+        { inputs: { ...inputs, drain: { ...inputs.drain, onFailure: "fail" } }, valueChanges: plan.repair.values },
     );
 }
 
@@ -148,6 +148,7 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
     // If this function throws, the reconcile loop reads `progress` to decide whether to retry. The node may be changed
     // from here on, which rules out a retry.
     progress.hasStartedChanges = true;
+    if (plan.repair.values?.lacking !== undefined) progress.marker.lacking = plan.repair.values.lacking;
     // The exception is a lost connection, because the controller through which the cluster is accessed may restart.
     progress.isResumable = true;
     // `recheck` is called after this node has waited, for example because of its pool's `maxUnavailable`. If another

@@ -206,9 +206,11 @@ async function keepPreviousBundle(operation: InstallContext, path: string, deadl
 
 /** Compares the `files` input with the host. Reuses the checksums in `hostFacts`, because a file may be several GB. */
 async function planFiles(operation: InstallContext, stageName: string, deadline: Deadline): Promise<FilesPlan> {
-    const { inputs, hostFacts, target } = operation;
+    const { inputs, hostFacts, target, valueChanges } = operation;
     const desiredFiles = await Promise.all(
-        Object.entries(inputs.files).map(([path, file]) => toDesiredFile(path, file)),
+        Object.entries(inputs.files)
+            .filter(([path]) => valueChanges?.keptFiles.includes(path) !== true)
+            .map(([path, file]) => toDesiredFile(path, file)),
     );
     const markerEntries = recordedFiles(operation);
     const isUpToDate = ({ path, sha256 }: DesiredFile): boolean =>

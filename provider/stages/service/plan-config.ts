@@ -36,6 +36,7 @@ export function configEditOf(
         lastGood: lastGood?.k0sConfig,
         attempted: attempted.map(({ k0sConfig }) => k0sConfig),
         declarer: declarerOf(operation),
+        untouched: operation.valueChanges?.keptFields ?? [],
         isRepair: findFailingProcesses(operation.hostFacts).length > 0,
     };
 }

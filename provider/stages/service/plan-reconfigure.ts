@@ -10,7 +10,13 @@
  * for C. Each file may then reflect A or B, so the plan compares C with both.
  */
 import { redactUserValues } from "../../adapters/k0s/redact-values";
-import { parseServiceArgs, type InitSystem, unitPath, replaceServiceArgs } from "../../adapters/k0s/unit-file";
+import {
+    findUneditableReason,
+    parseServiceArgs,
+    type InitSystem,
+    unitPath,
+    replaceServiceArgs,
+} from "../../adapters/k0s/unit-file";
 import { rewriteK0sYaml } from "../../adapters/k0s/yaml";
 import { withEncryptionOf } from "../../decide/settings/revert";
 import { findMemberByAddress } from "../../model/addresses";
@@ -270,19 +276,10 @@ async function planUnitChange(
         throw settingsRefusal(operation, `${immutableFlag} cannot be changed after the service is installed`);
     const init = requireInitSystem(operation);
     const path = unitPath(init, kind);
-    const content = (await operation.target.readFile(path, deadline))?.toString("utf8");
-    const args = content === undefined ? undefined : parseServiceArgs(content, init);
-    if (content === undefined || args === undefined || !hasK0sInstallFormat(args, kind)) {
-        throw settingsRefusal(operation, `${path} is not in the format that \`k0s install\` writes`);
-    }
-    // A drop-in that overrides the command would make an edit of the unit file ineffective.
-    const effectiveArgs = hostFacts.units[kind]?.args.slice(1) ?? [];
-    // Compare by prefix, because the probe truncates a flag that contains a secret to its name.
-    const isEffectiveCommand =
-        args.length === effectiveArgs.length && args.every((arg, index) => arg.startsWith(effectiveArgs[index] ?? " "));
-    if (!isEffectiveCommand) {
-        throw settingsRefusal(operation, `${path} does not contain the command that k0s${kind} is started with`);
-    }
+    const content = (await operation.target.readFile(path, deadline))?.toString("utf8") ?? "";
+    const reason = findUneditableReason(content, init, kind, hostFacts.units[kind]?.args ?? []);
+    if (reason !== undefined) throw settingsRefusal(operation, `${path} ${reason}`);
+    const args = parseServiceArgs(content, init) ?? [];
     const { args: newArgs, needsRestart, retainedFlags } = mergeUnitArgs(args, settingsHistory, desiredSettings);
     const plan = { currentArgs: args, args: newArgs, kept: retainedFlags };
     if (newArgs === args) return { ...plan, change: undefined, rollbackFiles: [], needsRestart: false };
@@ -296,11 +293,6 @@ async function planUnitChange(
         throw settingsRefusal(operation, `a flag cannot be written into ${path}`);
     }
     return { ...plan, change: { path, content: newContent }, rollbackFiles: [{ path, content }], needsRestart };
-}
-
-/** True if all flags have the form `--name=value`, as `k0s install` writes them. Other forms could be misparsed. */
-function hasK0sInstallFormat([command, ...flags]: readonly string[], kind: HostOperation["kind"]): boolean {
-    return command === kind && flags.every((flag) => flag.startsWith("--"));
 }
 
 function requireInitSystem(operation: HostOperation): InitSystem {

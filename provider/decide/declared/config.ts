@@ -1,0 +1,119 @@
+/** Compares the fields of `k0sConfig` with a controller's k0s.yaml and the ClusterConfig object, however they are spelled. */
+import { parseGoDuration } from "../../basics/go-duration";
+import { type Field, type FieldPath, formatPath, isListEntry, readField, withField } from "../../model/config-fields";
+import type { ActualValues } from "../../model/declared-values";
+import { usesDynamicConfig } from "../../model/flags";
+import { listConfiguredReleases, listsChart } from "../../model/helm";
+import { type RawObject, asArray, isList, isMissing, isObject, stringify } from "../../model/raw-object";
+import { compareSettingValues, namesWithEffect } from "../../model/settings/changes";
+import { DEFAULT_VALUES, ENCRYPTION, isClusterWideField, isReadAtStart } from "../../model/settings/table";
+import { effectiveValuesOf } from "../../model/settings/values";
+
+/** `value` is the one in effect, in the notation of `k0sConfig`. */
+export interface DifferingField extends Field {
+    readonly source: "k0s.yaml" | "the ClusterConfig object";
+    /** What restoring the declared value would do, if that rules it out. */
+    readonly risk: RestoreRisk | undefined;
+}
+
+export const FIXED_SETTING_RISK = "change a fixed setting";
+export const ENCRYPTION_RISK = "drop an encryption key";
+const RELEASE_RISK = "uninstall a Helm release";
+type RestoreRisk = typeof FIXED_SETTING_RISK | typeof ENCRYPTION_RISK | typeof RELEASE_RISK;
+
+/** `args` are those of the controller's service. */
+export function findDifferingFields(
+    declared: readonly Field[],
+    { config, clusterConfig }: ActualValues,
+    args: readonly string[],
+): DifferingField[] {
+    return declared.flatMap((field) => {
+        const name = formatPath(field.path);
+        if (field.path[0] !== "spec") return [];
+        const isInObject = usesDynamicConfig(args) && isClusterWideField(name);
+        if (config !== undefined && (!isInObject || isReadAtStart(name)) && !isInFile(field, config))
+            return describeDifference(field, config, "k0s.yaml");
+        if (clusterConfig !== undefined && isInObject && !isInClusterConfig(field, clusterConfig))
+            return describeDifference(field, clusterConfig, "the ClusterConfig object");
+        return [];
+    });
+}
+
+function isInFile({ path, value }: Field, config: RawObject): boolean {
+    const name = formatPath(path);
+    const actual = readField(config, path);
+    // Other tools add names of their own.
+    if (name === "spec.api.sans" && isList(value))
+        return value.every((san) => asArray(actual).some((other) => hasValue(other, san)));
+    return hasValue(actual, value) || (isMissing(actual) && value === DEFAULT_VALUES.get(name));
+}
+
+/**
+ * k0s and the API server add defaults to the object and strip others from it. So a field that is absent there, or
+ * declared as `null`, can be compared only if it has no default, or a known one.
+ */
+function isInClusterConfig(field: Field, object: RawObject): boolean {
+    const { path, value } = field;
+    const actual = readField(object, path);
+    if (isListEntry(path) || path.includes("extraArgs")) return hasValue(actual, value);
+    const defaultValue = DEFAULT_VALUES.get(formatPath(path));
+    if (isMissing(actual) || value === null)
+        return defaultValue === undefined || hasValue(actual ?? defaultValue, value ?? defaultValue);
+    // k0s replaces the registry of each image with `spec.images.repository`.
+    const isRewritten = path.at(-1) === "image" && Boolean(readField(object, ["spec", "images", "repository"]));
+    const baseName = (image: unknown): string => stringify(image).replace(/.*\//, "");
+    return isRewritten ? baseName(actual) === baseName(value) : hasValue(actual, value);
+}
+
+/** An object may have further keys, and Go omits empty values when it writes one. */
+function hasValue(actual: unknown, declared: unknown): boolean {
+    if (isMissing(declared)) return isMissing(actual);
+    if (isObject(declared)) {
+        return (
+            isObject(actual) &&
+            Object.entries(declared).every(
+                ([key, value]) => hasValue(actual[key], value) || (isMissing(actual[key]) && isEmpty(value)),
+            )
+        );
+    }
+    if (isList(declared)) {
+        const entries = asArray(actual);
+        return entries.length === declared.length && declared.every((entry, index) => hasValue(entries[index], entry));
+    }
+    return normalizeScalar(stringify(actual ?? "")) === normalizeScalar(stringify(declared));
+}
+
+function isEmpty(value: unknown): boolean {
+    return isObject(value) ? Object.values(value).every(isEmpty) : !value;
+}
+
+/** Go writes the duration `10m` as `10m0s`, and a YAML block may gain or lose its last line break. */
+export function normalizeScalar(text: string): string {
+    const seconds = /^(\d+[hms])+$/.test(text) ? parseGoDuration(text) : undefined;
+    return seconds === undefined ? text.trim() : `${seconds}s`;
+}
+
+function describeDifference(
+    { path, value }: Field,
+    config: RawObject,
+    source: DifferingField["source"],
+): DifferingField {
+    const restored = withField(config, path, value ?? undefined);
+    return { path, value: readField(config, path) ?? absenceOf(path), source, risk: findRisk(config, restored) };
+}
+
+function absenceOf(path: FieldPath): unknown {
+    return isListEntry(path) ? { name: path.at(-1), $patch: "delete" } : null;
+}
+
+function findRisk(current: RawObject, restored: RawObject): RestoreRisk | undefined {
+    const changes = compareSettingValues({ k0sConfig: current }, { k0sConfig: restored });
+    if (changes.some(({ name }) => name === ENCRYPTION) && encryptionFileOf(current) !== "") return ENCRYPTION_RISK;
+    if (namesWithEffect(changes, "fixed").length > 0) return FIXED_SETTING_RISK;
+    return listConfiguredReleases(current).every((release) => listsChart(restored, release)) ? undefined : RELEASE_RISK;
+}
+
+/** The path of the API server's encryption keys, or "". */
+export function encryptionFileOf(k0sConfig: unknown): string {
+    return stringify(effectiveValuesOf({ k0sConfig }).get(ENCRYPTION) ?? "");
+}
