@@ -68,6 +68,8 @@ function sceneOf(row: DriftRow, role: Role): SceneCase {
         start: { cp: "c1 c2", pools: { pool: "w1" } },
         async play(scene) {
             await scene.up(program);
+            // One of two controllers defers its restart until the third has joined.
+            if (storedDrift(scene).length > 0) await scene.up(program);
             assert.deepEqual(await refreshedDrift(scene), []);
             for (const origin of origins) await playRow(scene, row, role, origin, program);
         },
