@@ -172,8 +172,9 @@ export class InFlightOperations {
         return () => this.timesRemoved(host) !== initialCount;
     }
 
-    isAddingController(inputs: NodeInputs): boolean {
-        return this.otherJoiningControllers(inputs).length > 0;
+    /** The hosts of the other controllers that are being added to this node's cluster. */
+    listJoiningControllers(inputs: NodeInputs): string[] {
+        return this.otherJoiningControllers(inputs).map((node) => node.inputs.host);
     }
 
     /**

@@ -29,7 +29,7 @@ import { installedVersion, isHealthyAndIdle, PLANNING_UPGRADE, planUpgrade, type
 import type { Refusal } from "./refusal";
 import { isNodeWorking, type Repair } from "./repair-plan";
 import { causesDisruption, interruptsHealthyNode, type ChangeSequence, planChangeSequence } from "./change-sequence";
-import { type ApiAccess, describeStrandedWorkers } from "./stranded-workers";
+import { type ApiAccess, findStrandedWorkers } from "./stranded-workers";
 import { failureBlockers, healthBlockers, type RolloutSituation } from "./rollout-blockers";
 
 /** What a turn is planned from: the resource's inputs, and the observed state of the host and the cluster. */
@@ -187,7 +187,7 @@ function controllerRebootWarnings({ inputs, host, cluster, peerAddress, api }: T
         return ["this host holds the only copy of etcd; set `backup.directory` to download a backup before a reboot"];
     }
     // The workers that depend on this controller to reach the API.
-    const stranded = describeStrandedWorkers(cluster, addressesOf(host), api, [peerAddress]);
+    const stranded = findStrandedWorkers(cluster, addressesOf(host), api, [peerAddress]).map(({ reason }) => reason);
     if (stranded.length === 0) return [];
     return [`workers may become NotReady while this controller reboots: ${shortList(stranded)}`];
 }

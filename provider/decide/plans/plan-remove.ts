@@ -47,7 +47,7 @@ import {
 import type { ReachableSituation, SkipDeletePlan, RemovalSituation, RemovePlan } from "./plan-types";
 import { mayRemove } from "./quorum";
 import { DELETE_ORDER_ADVICE, type Refusal, refuse } from "./refusal";
-import { apiAccessAfterRemoval, describeStrandedWorkers } from "./stranded-workers";
+import { apiAccessAfterRemoval, findStrandedWorkers } from "./stranded-workers";
 
 /** Plans a removal, or refuses it. Changes nothing. */
 export function planRemove(situation: RemovalSituation): RemovePlan | SkipDeletePlan | Refusal {
@@ -314,7 +314,7 @@ function refuseStrandingWorkers(situation: RemovalSituation, { verdict }: Remova
     if (verdict?.member?.health !== "healthy" || inputs.allowStrandedWorkers) return undefined;
     // These addresses disappear with the controller. Its other addresses may be floating IPs.
     const fixedAddresses = [peerAddress, inputs.host ?? peerAddress, ...verdict.member.peerHosts];
-    const stranded = describeStrandedWorkers(
+    const stranded = findStrandedWorkers(
         cluster,
         removalTargetAddresses(situation),
         apiAccessAfterRemoval(fixedAddresses, situation),
@@ -322,12 +322,21 @@ function refuseStrandingWorkers(situation: RemovalSituation, { verdict }: Remova
     );
     if (stranded.length === 0) return undefined;
     return {
-        ...refuse("workers would lose API access if this controller were removed", stranded, "stranded-workers"),
+        ...refuse(
+            "workers would lose API access if this controller were removed",
+            stranded.map(({ reason }) => reason),
+            "stranded-workers",
+        ),
+        strandedWorkers: stranded.map(({ node }) => node),
         // Other operations of this run may soon annotate or remove these workers.
         mayResolveInRun: true,
-        advice: DELETE_ORDER_ADVICE,
+        advice: STRANDED_ADVICE,
     };
 }
+
+const STRANDED_ADVICE =
+    "A run redirects its own workers if a controller stays. If `--target` or `--exclude` left them out, run again without it. " +
+    DELETE_ORDER_ADVICE;
 
 /**
  * Returns the etcd steps that clean up after an interrupted operation. Returns undefined if the record does not show

@@ -1,6 +1,7 @@
 import { type Diagnosis, RefusedError, nothingChangedNote } from "../../basics/errors";
 import type { Topic } from "../../basics/topics";
 import { omitUndefined } from "../../basics/omit-undefined";
+import type { NodeObject } from "../../model/cluster";
 
 /**
  * What a planning function returns instead of a plan if the operation must not proceed, for example because etcd would
@@ -22,6 +23,8 @@ export interface Refusal extends Diagnosis {
      * example, a controller cannot leave while a worker depends on it, but the run may delete that worker too.
      */
     readonly mayResolveInRun?: true;
+    /** The workers that would lose the API with this controller. Redirecting them removes the cause. */
+    readonly strandedWorkers?: readonly NodeObject[];
     /** The node is already partly changed, e.g. by an interrupted run, so the error must not imply otherwise. */
     readonly begun?: boolean;
     /** `advice` already says whether anything was changed, so the error omits the standard note about that. */

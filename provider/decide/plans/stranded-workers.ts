@@ -25,25 +25,35 @@ export interface ApiAccess {
     readonly externalAddress?: string;
 }
 
+export interface StrandedWorker {
+    readonly node: NodeObject;
+    readonly reason: string;
+}
+
 /**
- * Returns a message for each worker that the controller's removal would strand, or whose API server is unknown.
+ * Returns each worker that the controller's removal would strand, or whose API server is unknown.
  *
  * `leavingAddresses` are all addresses that the controller has now. They may include a floating IP, which would move to
  * another controller. `fixedAddresses` are the controller's addresses that are known not to move.
  */
-export function describeStrandedWorkers(
+export function findStrandedWorkers(
     cluster: ClusterFacts,
     leavingAddresses: readonly string[],
     access: ApiAccess = {},
     fixedAddresses: readonly string[] = [],
-): string[] {
+): StrandedWorker[] {
     // k0s moves its own virtual IPs to another controller, so workers that use them are safe.
     const nonVirtualAddresses = leavingAddresses.filter(
         (address) => !haveCommonAddress([address], cluster.virtualAddresses ?? []),
     );
     return nodesThatCount(cluster, "cut-off")
         .filter((node) => isWorker(node, cluster))
-        .flatMap((node) => describeApiDependency(node, cluster, nonVirtualAddresses, fixedAddresses, access));
+        .flatMap((node) =>
+            describeApiDependency(node, cluster, nonVirtualAddresses, fixedAddresses, access).map((reason) => ({
+                node,
+                reason,
+            })),
+        );
 }
 
 /** True if the removal of some controller would strand a worker that has joined through this external address. */

@@ -53,10 +53,11 @@ export interface InputChanges {
 /**
  * What an attempt at an update does. Each attempt corrects drift and applies changed inputs.
  * - "repair": nothing else. An upgrade or a maintenance is left to a later attempt.
+ * - "redirect": like "repair", but a controller's delete runs it. Pulumi stores no result, so it only acts in place.
  * - "ordinary": also ends an unfinished maintenance that the state does not record.
  * - "prepared": also runs the upgrade or maintenance for which upgrade/prepare.ts has checked the node and copied k0s.
  */
-export type UpdateWork = "repair" | "ordinary" | "prepared";
+export type UpdateWork = "repair" | "redirect" | "ordinary" | "prepared";
 
 const K0S_SETTINGS = ["installFlags", "taints", "k0sConfig", "environment"];
 

@@ -99,7 +99,7 @@ export class Prefetch {
         const receiver = { ...access, inputs, log, target, hostFacts };
         const wantsBinary = !this.filesOf(inputs).binary && shouldCopyBinaryEarly(hostFacts, inputs, source.version);
         const dependentCount = wantsBinary ? this.copyToDependents(source, access) : 0;
-        const isOtherControllerJoining = run.inFlight.isAddingController(inputs);
+        const isOtherControllerJoining = run.inFlight.listJoiningControllers(inputs).length > 0;
         const isOtherNodeJoining = dependentCount > 0 || isOtherControllerJoining;
         if (wantsBinary && isOtherNodeJoining) await this.copyBinary(receiver, source);
         if (isOtherControllerJoining && allowsEarlyCopy(hostFacts, inputs, inputs.k0s.version ?? source.version))

@@ -51,6 +51,7 @@ import {
 import { withReplacementQueue } from "./delete-before-replace";
 import { deleteContextOf } from "./delete-context";
 import { waitForResumedRemovals, waitUntilNotReady, handoverOf } from "./handover";
+import { redirectAndRetry } from "./redirect-workers";
 import type { Handover } from "../../model/handover";
 
 const ENGINE_HANG_ADVICE =
@@ -58,16 +59,17 @@ const ENGINE_HANG_ADVICE =
 
 type DeletePlan = RemovePlan | DestroyClusterPlan;
 /** `inputs` is writable, because a delete switches to the credentials that work. */
-type NodeToDelete = StoredNode & { inputs: NodeInputs };
+type NodeToDelete = StoredNode & { inputs: NodeInputs; readonly isEarly: boolean };
 
 /**
  * Removes a node from its cluster and resets its host. The delete fails before any change if the cluster would not
- * survive the removal. A failed delete can always be run again.
+ * survive the removal. A failed delete can always be run again. `isEarly`: Pulumi has not reached its deletes, so it
+ * may still be updating the workers.
  */
-export async function remove(run: Run, state: NodeOutputs): Promise<void> {
+export async function remove(run: Run, state: NodeOutputs, { isEarly = false } = {}): Promise<void> {
     run.program.recordDelete(state);
     await requireEngine("delete");
-    const node: NodeToDelete = newNode(run, run.removalInputs(state), state);
+    const node: NodeToDelete = { ...newNode(run, run.removalInputs(state), state), isEarly };
     // A delete-before-replace first waits in a queue with the other replacements. An ordinary delete starts at once.
     await withReplacementQueue(run, state, () => run.inFlight.track(node, "remove", () => deleteNode(node))).catch(
         (error: unknown) => {
@@ -127,6 +129,7 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
             // `recheck` runs after the delete has waited in a queue, because another node may have failed meanwhile.
             node.recheck = () => (plan.kind === "leave-alone" ? undefined : checkDeleteGuards(node, facts));
         },
+        resolveRefusal: (refusal) => (node.isEarly ? undefined : redirectAndRetry(node, refusal)),
         prepare: async ({ plan, ...round }) => {
             if (plan.kind === "remove") await waitUntilNotReady({ ...round, plan });
             await waitForResumedRemovals({ ...round, plan });

@@ -16,8 +16,6 @@ import { requireEngine } from "../../basics/engine";
 import type { Log } from "../../basics/log";
 import type { SkipDeletePlan } from "../../decide/plans/plan-types";
 import { isRefusal, type Refusal, toRefusedError } from "../../decide/plans/refusal";
-import { needsOlderHelper } from "../../decide/plans/upgrade-by-join";
-import { hasHelperBeenUpgraded } from "../../decide/state/controller-versions";
 import { isOtherMachine } from "../../decide/state/identity";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import { isLastController } from "../../decide/tasks/remove";
@@ -30,17 +28,20 @@ import { runCancellable, throwIfStopped } from "./cancellation";
 import { isControlPlaneLocked, shouldReplanUnderLock, readProgressFromLease, withOperationLock } from "./locks";
 import { settleClusterEffects } from "./operation";
 import { deadNodeOf, deadNodeRemovalTask } from "./remove-dead";
-import { type RoundOutcome, RetryTracker, toRetryOrThrow } from "./retry-policy";
+import { type RetryRequest, type RoundOutcome, RetryTracker, toRetryOrThrow } from "./retry-policy";
 import type { DeadNode, ManagedNode, SessionPurpose, Session } from "./session";
 import { type PersistentState, type StablePlan, planUntilStable } from "./plan-until-stable";
 import { logOf } from "./target";
 import type { AbandonClusterHandler, ReconcileRound, Task } from "./task";
+import { avoidDepartingHelper, avoidNewerHelper } from "./unsuitable-helper";
 
 /** Runs a task that changes a node: an add, an update or a removal. */
 export function reconcile<P extends Plan, T>(node: ManagedNode, task: Task<P, T>): Promise<T> {
-    return runCancellable(node, () =>
-        runRounds(node, "change", (session) => runChangeRound(session, task), task.abandon),
-    );
+    const round = async (session: Session): Promise<RoundOutcome<T>> => {
+        const outcome = await runChangeRound(session, task);
+        return ("refused" in outcome ? task.resolveRefusal?.(outcome.refused) : undefined) ?? outcome;
+    };
+    return runCancellable(node, () => runRounds(node, "change", round, task.abandon));
 }
 
 /** Inspects a node and changes nothing. */
@@ -122,7 +123,8 @@ async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P,
 
     const preliminary = await gatherAndPlan(session, task, { record });
     const { facts, plan } = preliminary;
-    if (mayJoin(task) && avoidNewerHelper(node, facts)) return { retryReason: "helper-newer" };
+    const helperRetry = requestOtherHelper(session, task, facts);
+    if (helperRetry !== undefined) return helperRetry;
     if (isSkipDeletePlan(plan)) return skipDelete(plan, log);
     const earlyResult = isRefusal(plan) ? undefined : task.resultWithoutLock?.({ session, facts, plan, held: NO_LOCK });
     if (earlyResult !== undefined) return { done: earlyResult };
@@ -160,7 +162,8 @@ async function replanAndApply<P extends Plan, T>(
     const occasion = task.action === "remove" ? "locked-to-remove" : "locked";
     await settleClusterEffects({ session, facts: preliminary.facts, held }, occasion);
     const { facts, plan } = await gatherAndPlan(session, task, { held }, preliminary.persistentState);
-    if (mayJoin(task) && avoidNewerHelper(node, facts)) return { retryReason: "helper-newer" };
+    const helperRetry = requestOtherHelper(session, task, facts);
+    if (helperRetry !== undefined) return helperRetry;
     if (isSkipDeletePlan(plan)) return skipDelete<T>(plan, log);
     if (isRefusal(plan)) {
         if (plan.mayResolveInRun !== true || hasNoOperationsAhead()) return { refused: plan };
@@ -213,16 +216,14 @@ function mayJoin({ action }: { readonly action: Action }): boolean {
     return action === "add" || action === "update";
 }
 
-/**
- * Returns true if the operation should retry with another helper, and adds the current helper to `avoidedHelpers`. That
- * happens if the helper's k0s is too new for the join, or was upgraded after the session opened. Each controller causes
- * at most one such retry.
- */
-function avoidNewerHelper({ inputs, avoidedHelpers }: ManagedNode, { cluster }: Facts): boolean {
-    const isUnsuitable = needsOlderHelper(inputs, cluster) || hasHelperBeenUpgraded(cluster);
-    if (!isUnsuitable || avoidedHelpers.includes(cluster.helperController.address)) return false;
-    avoidedHelpers.push(cluster.helperController.address);
-    return true;
+function requestOtherHelper<P extends Plan, T>(
+    session: Session,
+    task: Task<P, T>,
+    facts: Facts,
+): RetryRequest | undefined {
+    if (!mayJoin(task)) return undefined;
+    const newerHelperRetry = task.acceptsNewerHelper === true ? undefined : avoidNewerHelper(session, facts);
+    return newerHelperRetry ?? avoidDepartingHelper(session, facts);
 }
 
 /** True if a delete must do nothing, because a resource that this run created has taken the node over. */

@@ -49,6 +49,10 @@ const RETRY_POLICIES = {
      * each controller is skipped at most once.
      */
     "helper-newer": { maxRetries: UNLIMITED },
+    /** This run removes the helper, which the worker would keep as its API server. Also skipped at most once. */
+    "helper-departs": { maxRetries: UNLIMITED },
+    /** The controller's delete has pointed the workers that used it at another controller. */
+    "workers-redirected": { maxRetries: ONCE },
     /**
      * A controller rejected the SSH credentials from the Pulumi state, so try the program's current credentials. This
      * happens if one edit both drops a controller and rotates the SSH key: a delete receives only the stored inputs.

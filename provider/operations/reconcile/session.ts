@@ -56,6 +56,8 @@ export interface ManagedNode extends TrackedNode {
     readonly isNew?: true;
     /** Addresses of the controllers to try last as the helper, for example because their k0s is too new for a join. */
     readonly avoidedHelpers: string[];
+    /** Addresses of the controllers that this run removes. A worker tries them after the controllers that stay. */
+    departingHelpers?: readonly string[];
     /**
      * Set after a controller has rejected the SSH credentials from the Pulumi state. Controllers that this node's
      * inputs do not list are then contacted with the credentials of the first listed controller.
@@ -281,10 +283,11 @@ export async function connectViaOtherHelper(
 
 /**
  * Lists the possible helpers in order of preference: the node's `cluster.controllers` input, then controllers known
- * from other resources. `avoidedHelpers` move to the end, followed by the controllers that this run is removing.
+ * from other resources. `departingHelpers` move to the end, followed by `avoidedHelpers` and the controllers whose
+ * removal is running.
  */
 export function listHelperCandidates(node: ManagedNode, clusterId: string | undefined): ControllerAddress[] {
-    const { inputs, run, avoidedHelpers, usesCurrentCredentials = false } = node;
+    const { inputs, run, avoidedHelpers, departingHelpers = [], usesCurrentCredentials = false } = node;
     const listedControllers = inputs.cluster.controllers;
     const currentConnection = usesCurrentCredentials ? listedControllers[0]?.connection : undefined;
     const unlistedControllers = run.controllers.findLinked(clusterId, [
@@ -292,8 +295,9 @@ export function listHelperCandidates(node: ManagedNode, clusterId: string | unde
         ...listedControllers.map(({ host }) => host),
     ]);
     const rank = ({ host }: ControllerAddress): number => {
-        if (run.inFlight.isRemovingController(host)) return 2;
-        return avoidedHelpers.includes(host) ? 1 : 0;
+        if (run.inFlight.isRemovingController(host)) return 3;
+        if (avoidedHelpers.includes(host)) return 2;
+        return departingHelpers.includes(host) ? 1 : 0;
     };
     return [
         ...listedControllers,

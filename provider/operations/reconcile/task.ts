@@ -9,6 +9,7 @@ import type { Refusal } from "../../decide/plans/refusal";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import type { HeldLock } from "../../lock";
 import type { Action } from "../../run/in-flight";
+import type { RetryRequest } from "./retry-policy";
 import type { Session } from "./session";
 
 /** The connections, facts, plan and locks of the current round. */
@@ -40,6 +41,8 @@ export type AbandonClusterHandler<T> = (refusal: MkeError) => T | Promise<T>;
 /** The callbacks of an add, update or removal. `P` is the type of its plan, and `T` the type of its result. */
 export interface Task<P extends Plan, T> {
     readonly action: Action;
+    /** The task never joins its node, so the helper's k0s may be newer than the node's. */
+    readonly acceptsNewerHelper?: boolean;
     /**
      * Decides what to do, or returns a `Refusal` with the reason not to proceed. Must have no side effects, because it
      * is called both before and after the lock is taken (safety.md 7).
@@ -50,6 +53,8 @@ export interface Task<P extends Plan, T> {
     readonly plan: (facts: Facts) => P | Refusal | (undefined extends T ? SkipDeletePlan : never);
     /** Called after planning, to share findings with the other operations of the Pulumi run. */
     readonly onPlanned?: (facts: Facts, plan: P | Refusal | SkipDeletePlan) => void;
+    /** Called before a refusal fails the task. May request a retry whose `beforeRetry` removes the cause. */
+    readonly resolveRefusal?: (refusal: Refusal) => RetryRequest | undefined;
     /** Called after the first plan. If it returns a value, the task ends with that value and takes no lock. */
     readonly resultWithoutLock?: (round: ReconcileRound<P>) => T | undefined;
     /** Slow preparation before the lock. It must not change the node or the cluster. */

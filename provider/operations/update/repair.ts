@@ -106,6 +106,7 @@ export function repairTask(
     };
     return {
         action: attempt.work === "prepared" ? "upgrade" : "update",
+        acceptsNewerHelper: attempt.work === "redirect",
         plan: (facts) => planAttempt(node, facts, attempt),
         onPlanned: (_, plan) => {
             // A rebuild deletes the Node, so `mayRebuild` makes the health checks of concurrent operations ignore this
@@ -153,6 +154,7 @@ function planAttempt(
     { work, hasTurn }: UpdateAttempt,
 ): RepairPlan | Refusal {
     const inputChanges = { ...inputChangesOf(state, facts.inputs), work };
+    if (work === "redirect") return planRedirect(facts, inputChanges);
     const runsPreparedWork = work === "prepared";
     if (!runsPreparedWork && canUpdateWithoutHost(facts, inputChanges, progress.hasStartedChanges))
         return { kind: "store", shouldRecheck: false };
@@ -165,6 +167,14 @@ function planAttempt(
     // was queued. The caller would take a successful attempt to mean that the work is done, so defer instead.
     const reason = summarizeDrift(plan.drift) || "the node changed while it was queued";
     return runsPreparedWork ? { kind: "blocked", what: reason, shouldRecheck: true } : plan;
+}
+
+/** A worker that cannot be updated in place is left as it is. The controller's delete is then refused. */
+function planRedirect(facts: Facts, inputChanges: InputChanges): RepairPlan {
+    const plan = decideUpdate(facts, { ...inputChanges, work: "repair" });
+    if (plan.kind === "update-in-place") return blockedTurnOf(facts, plan) ?? plan;
+    const what = plan.kind === "refuse" ? plan.what : summarizeDrift(plan.drift);
+    return { kind: "blocked", what, shouldRecheck: plan.shouldRecheck };
 }
 
 /** Compares the new inputs with the inputs in the Pulumi state. */

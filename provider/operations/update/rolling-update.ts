@@ -21,6 +21,7 @@ import { isOlder } from "../../model/k0s-version";
 import { requestsMaintenance } from "../../model/maintenance";
 import { isContainerdDropIn, movesToContainerd2, upgradeTarget } from "../../model/upgrade";
 import type { Participant, Rollout } from "../../run/rollout";
+import type { Run } from "../../run/run";
 import { revertUnappliedInputs } from "../../state/deferred-update";
 import { isStateOnlyChange } from "../../state/diff";
 import { inputsFromOutputs, type NodeOutputs, withDriftOnce } from "../../state/outputs";
@@ -54,21 +55,35 @@ interface RollingUpdate extends UpdateRequest {
 
 /** Runs any update that contacts the host. */
 export async function runUpdate(request: UpdateRequest): Promise<UpdateResult> {
-    const { run, olds, newInputs } = request;
-    const rollout = run.rolloutOf(olds.clusterId);
-    const participant = {
-        nodeName: olds.nodeName,
-        kind: nodeKindOf(newInputs.role),
-        log: logOf(expandControllers(newInputs)),
-        hasFailed: hasDrift(olds.drift, ...FAILURE_DRIFT),
-    };
-    const update = { ...request, rollout, participant };
+    const { olds, newInputs } = request;
+    const update = rollingUpdateOf(request);
+    const { rollout, participant } = update;
     const apply = (): Promise<UpdateResult> =>
         needsPreparation(olds, newInputs)
             ? stopRolloutOnFailure(update, upgradeOrMaintain(update))
             : updateOrDefer(update, "ordinary");
     // An interrupted join is ordered with the other joins, so it is not queued in the rolling update.
     return olds.status === "joining" ? apply() : rollout.participate(participant, apply);
+}
+
+/** Updates a worker with its stored inputs, which points it at a controller that stays. */
+export async function redirectWorker(run: Run, olds: NodeOutputs): Promise<void> {
+    const update = rollingUpdateOf({ run, id: "", olds, newInputs: inputsFromOutputs(olds) });
+    const result = await update.rollout.participate(update.participant, async () =>
+        takeTurn(update, "redirect", await updateOnHost(update, { work: "redirect", hasTurn: false })),
+    );
+    if (result.kind === "blocked") update.participant.log.warn(`it cannot be redirected: ${result.what}`);
+}
+
+function rollingUpdateOf(request: UpdateRequest): RollingUpdate {
+    const { run, olds, newInputs } = request;
+    const participant = {
+        nodeName: olds.nodeName,
+        kind: nodeKindOf(newInputs.role),
+        log: logOf(expandControllers(newInputs)),
+        hasFailed: hasDrift(olds.drift, ...FAILURE_DRIFT),
+    };
+    return { ...request, rollout: run.rolloutOf(olds.clusterId), participant };
 }
 
 /** True if an upgrade or a maintenance is due. */

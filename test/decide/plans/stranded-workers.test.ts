@@ -5,12 +5,14 @@ import { planRemove } from "../../../provider/decide/plans/plan";
 import {
     apiAccessAfterRemoval,
     apiServerNamesToResolve,
-    describeStrandedWorkers,
+    findStrandedWorkers,
 } from "../../../provider/decide/plans/stranded-workers";
 import type { ClusterFacts, WorkerServer } from "../../../provider/model/cluster";
 import { cluster, node } from "../build";
 import { leaving, refused, removed } from "../situations";
 
+const describeStrandedWorkers = (...args: Parameters<typeof findStrandedWorkers>): string[] =>
+    findStrandedWorkers(...args).map(({ reason }) => reason);
 const LEAVING = ["10.0.0.3", "fd00::3"];
 
 /** w1, marked with that server, beside the controllers. */

@@ -1,0 +1,75 @@
+/**
+ * A worker's own update normally points it at a controller that stays. But plain resources do not depend on each other,
+ * so Pulumi may update a worker before any new controller exists, or delete a departing worker after its controller.
+ * The controller's delete then runs that update itself (safety.md 20).
+ */
+import { readEngineArguments } from "../../adapters/local/engine-arguments";
+import { settleAll } from "../../basics/settle-all";
+import { TOKEN_ANNOTATION } from "../../decide/host/names";
+import { type Refusal, toRefusedError } from "../../decide/plans/refusal";
+import type { NodeObject } from "../../model/cluster";
+import { containsMatch, isObject } from "../../model/raw-object";
+import { parseSelection, selectsNode } from "../../model/selection";
+import { guessConnection } from "../../run/sibling-connection";
+import { SECRET_SIGNATURE } from "../../state/failed-update";
+import { type NodeOutputs, readNodeOutputs } from "../../state/outputs";
+import type { RetryRequest } from "../reconcile/retry-policy";
+import type { StoredNode } from "../reconcile/session";
+import { readStoredOutputs } from "../reconcile/stored-outputs";
+import { redirectWorker } from "../update/rolling-update";
+
+/** If the refusal is over stranded workers, requests a retry after redirecting those that this run may change. */
+export function redirectAndRetry(controller: StoredNode, refusal: Refusal): RetryRequest | undefined {
+    const { run, state, inputs } = controller;
+    const { strandedWorkers } = refusal;
+    // No controller stays in a `destroy`. A delete-first replacement runs beside the workers' own updates.
+    const isFinalDelete = run.program.nodes().length > 0 && run.program.findDeleteBeforeReplace(state) === undefined;
+    if (strandedWorkers === undefined || !isFinalDelete) return undefined;
+    return {
+        retryReason: "workers-redirected",
+        error: toRefusedError(refusal, inputs.host),
+        beforeRetry: () => redirectWorkers(controller, strandedWorkers),
+    };
+}
+
+async function redirectWorkers(controller: StoredNode, workers: readonly NodeObject[]): Promise<undefined> {
+    const { run, state } = controller;
+    await settleAll(
+        ...workers.map(async (node) => {
+            const worker = run.outputs.findNode(state.clusterId ?? "", node) ?? (await readUnseen(controller, node));
+            if (worker !== undefined && isInRun(controller, worker) && !hasUnreadableSecret(worker))
+                await redirectWorker(run, worker);
+        }),
+    );
+}
+
+/** False if the worker has not joined, or if `--target`, `--exclude` or a failure keeps the run away from it. */
+function isInRun({ run }: StoredNode, worker: NodeOutputs): boolean {
+    if (worker.status === "joining") return false;
+    const resource = run.program.resourceOf(worker);
+    if (resource !== undefined) return resource.progress === "joined";
+    return selectsNode(parseSelection(readEngineArguments() ?? [], process.env), "worker", worker.owner);
+}
+
+/**
+ * Pulumi shows a departing worker only to its delete, so its outputs come from the stack's export. The credentials are
+ * encrypted there. Those of the program's other nodes are sent only to a host that presents the stored host key.
+ */
+async function readUnseen(
+    { run, inputs, state }: StoredNode,
+    { annotations }: NodeObject,
+): Promise<NodeOutputs | undefined> {
+    const resources = await readStoredOutputs(run, inputs.owner, state.clusterId);
+    const token = annotations[TOKEN_ANNOTATION];
+    const stored = resources?.find((outputs) => token !== undefined && outputs["token"] === token);
+    if (stored?.["role"] !== "worker" || typeof stored["hostKey"] !== "string") return undefined;
+    const connection = hasUnreadableSecret(stored["connection"])
+        ? guessConnection({ role: "worker", owner: String(stored["owner"]) }, run.program.checkedInputs())
+        : stored["connection"];
+    return connection === undefined ? undefined : readNodeOutputs({ ...stored, connection, cluster: inputs.cluster });
+}
+
+function hasUnreadableSecret(outputs: unknown): boolean {
+    const keys = ["ciphertext", ...Object.keys(SECRET_SIGNATURE)];
+    return containsMatch(outputs, (value) => isObject(value) && keys.some((key) => key in value));
+}

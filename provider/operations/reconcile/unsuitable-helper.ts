@@ -1,0 +1,46 @@
+/** The helper is chosen before any fact is known. The facts can show that a join or an update needs another one. */
+import { needsOlderHelper } from "../../decide/plans/upgrade-by-join";
+import { hasHelperBeenUpgraded } from "../../decide/state/controller-versions";
+import { departingControllers } from "../../decide/state/departing-nodes";
+import type { Facts } from "../../decide/tasks/facts";
+import { haveCommonAddress } from "../../model/addresses";
+import { findNodeByName } from "../../model/node-lookup";
+import { waitForOtherOperations } from "../../run/in-flight";
+import type { RetryRequest } from "./retry-policy";
+import type { Session } from "./session";
+
+/** Requests a retry if the helper's k0s is too new for a join, or was upgraded after the session opened. */
+export function avoidNewerHelper({ node }: Session, { cluster }: Facts): RetryRequest | undefined {
+    const { inputs, avoidedHelpers } = node;
+    const isUnsuitable = needsOlderHelper(inputs, cluster) || hasHelperBeenUpgraded(cluster);
+    if (!isUnsuitable || avoidedHelpers.includes(cluster.helperController.address)) return undefined;
+    avoidedHelpers.push(cluster.helperController.address);
+    return { retryReason: "helper-newer" };
+}
+
+/**
+ * Without a load balancer, a worker that joins or is redirected keeps its helper as its API server. So it needs a
+ * controller that stays, and waits for this run's joins if there is none yet (safety.md 20).
+ *
+ * It cannot wait for a join that Pulumi has not started: with `--parallel 1`, that would never end. It then uses the
+ * departing helper, whose delete redirects it.
+ */
+export function avoidDepartingHelper({ node, run, log }: Session, facts: Facts): RetryRequest | undefined {
+    const { inputs, cluster, api, nodeName } = facts;
+    if (inputs.role !== "worker" || api.apiAccess !== "controllers") return undefined;
+    const departing = departingControllers(cluster, inputs.owner, facts.run.departures);
+    if (departing.length === 0) return undefined;
+    const { address, addresses } = cluster.helperController;
+    const departingAddresses = departing.flatMap(({ host, peerAddress = host }) => [host, peerAddress]);
+    const isDeparting = haveCommonAddress([address, ...addresses], departingAddresses);
+    if (isDeparting && node.departingHelpers?.includes(address) !== true) {
+        node.departingHelpers = [...(node.departingHelpers ?? []), address, ...departingAddresses];
+        return { retryReason: "helper-departs" };
+    }
+    const listJoining = (): string[] => run.inFlight.listJoiningControllers(inputs);
+    // A join that fails is undone, so a joining helper may not stay either.
+    const isUnsuitable = isDeparting ? listJoining().length > 0 : listJoining().includes(address);
+    // A NotReady Node can block those joins, so its repair goes first.
+    if (!isUnsuitable || findNodeByName(cluster.nodes, nodeName)?.ready === false) return undefined;
+    return { retryReason: "others-first", beforeRetry: () => waitForOtherOperations(listJoining, log) };
+}
