@@ -131,6 +131,8 @@ export function severityOf(refusal: Refusal, context: ForecastContext): Severity
     if (stage === "pre-flight") return highestSeverity;
     if (isClusterAssumed === true) return unpredictable("its `cluster` is not known yet");
     if (shouldRecheck) return unpredictable("this state may be transient");
+    if (refusal.strandedWorkers !== undefined)
+        return unpredictable("this run redirects or removes its own workers first");
     if (mayResolveInRun === true) return unpredictable("this run may remove the affected nodes first");
     if (isHostUnreachable === true) return { level: "warning" };
     if (HOST_TOPICS.includes(topic)) return highestSeverity;

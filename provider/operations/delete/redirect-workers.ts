@@ -3,16 +3,16 @@
  * so Pulumi may update a worker before any new controller exists, or delete a departing worker after its controller.
  * The controller's delete then runs that update itself (safety.md 20).
  */
-import { readEngineArguments } from "../../adapters/local/engine-arguments";
 import { settleAll } from "../../basics/settle-all";
 import { TOKEN_ANNOTATION } from "../../decide/host/names";
 import { type Refusal, toRefusedError } from "../../decide/plans/refusal";
 import type { NodeObject } from "../../model/cluster";
 import { containsMatch, isObject } from "../../model/raw-object";
-import { parseSelection, selectsNode } from "../../model/selection";
+import { selectsNode } from "../../model/selection";
 import { guessConnection } from "../../run/sibling-connection";
 import { SECRET_SIGNATURE } from "../../state/failed-update";
 import { type NodeOutputs, readNodeOutputs } from "../../state/outputs";
+import { readPulumiCommand } from "../reconcile/pulumi-command";
 import type { RetryRequest } from "../reconcile/retry-policy";
 import type { StoredNode } from "../reconcile/session";
 import { readStoredOutputs } from "../reconcile/stored-outputs";
@@ -48,7 +48,7 @@ function isInRun({ run }: StoredNode, worker: NodeOutputs): boolean {
     if (worker.status === "joining") return false;
     const resource = run.program.resourceOf(worker);
     if (resource !== undefined) return resource.progress === "joined";
-    return selectsNode(parseSelection(readEngineArguments() ?? [], process.env), "worker", worker.owner);
+    return selectsNode(readPulumiCommand(), "worker", worker.owner);
 }
 
 /**

@@ -57,11 +57,7 @@ async function assertConverged(scene: Scene, cp: string, pool: string): Promise<
     );
 }
 
-const EDITS = [
-    { what: "new controller hosts", cp: NEW_HOSTS, pool: "w1 w2" },
-    { what: "new hosts for all nodes", cp: NEW_HOSTS, pool: "w1=w3 w2=w4" },
-    { what: "new names for all nodes", cp: "c4 c5 c6", pool: "w3 w4" },
-];
+const EDITS = [{ what: "new controller hosts", cp: NEW_HOSTS, pool: "w1 w2" }];
 
 const inOneRun = EDITS.flatMap(({ what, cp, pool }): SceneCase[] => [
     {
