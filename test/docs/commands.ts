@@ -122,10 +122,11 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["npm ci", ci("npm ci")],
         ["pulumi refresh --yes --non-interactive --expect-no-changes || status=$?", DRIFT],
         [
-            `pulumi stack export | jq -r '.deployment.resources[] | select((.outputs.drift // []) | length > 0)
-    | "\\(.outputs.nodeName): \\(.outputs.drift | join("; "))"'`,
+            `pulumi stack export | jq -er '[.deployment.resources[] | select(.custom and (.outputs.drift | length > 0))
+    | "\\(.outputs.nodeName // .urn): \\(.outputs.drift | join("; "))"] | .[], length == 0' || status=$?`,
             DRIFT,
         ],
+        ["pulumi preview --non-interactive --expect-no-changes || status=$?", DRIFT],
         ["exit ${status:-0}", DRIFT],
         [
             `pulumi stack export | jq -e '[.deployment.resources[] | select((.outputs.state // "") | startswith("rebuild: "))] == []'`,

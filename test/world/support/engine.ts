@@ -113,8 +113,9 @@ export class Engine {
         return this.stack.workspace.stackOutputs(this.stack.name);
     }
 
-    async preview(program: PulumiFn): Promise<ChangeCounts> {
-        return (await this.withProgram(program, () => this.stack.preview(this.runOptions()))).changeSummary;
+    async preview(program: PulumiFn, options: { expectNoChanges?: boolean } = {}): Promise<ChangeCounts> {
+        const preview = () => this.stack.preview({ ...this.runOptions(), ...options });
+        return (await this.withProgram(program, preview)).changeSummary;
     }
 
     async refresh(options: { clearPendingCreates?: boolean } = {}): Promise<ChangeCounts> {
