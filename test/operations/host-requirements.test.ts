@@ -5,7 +5,12 @@ import { checkAndCreate, nodeInputsFor } from "../world/sim/node-inputs";
 import { controller, newRun, worker } from "../world/support/provider";
 
 const CASES = [
-    { role: "worker", host: { selinux: "enforcing" }, version: K0S_VERSION, refusal: /pre-flight.*lacks semanage/ },
+    {
+        role: "worker",
+        host: { selinux: "enforcing" },
+        version: K0S_VERSION,
+        refusal: /pre-flight.*lacks semanage[^]*`hooks.beforeAdd` is too late/,
+    },
     { role: "worker", host: { selinux: "permissive" }, version: K0S_VERSION, refusal: undefined },
     { role: "controller", host: { selinux: "enforcing" }, version: K0S_VERSION, refusal: undefined },
     { role: "worker", host: { cgroup: 1 }, version: "v1.35.4+k0s.0", refusal: /pre-flight.*cgroup v2/ },

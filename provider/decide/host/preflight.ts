@@ -82,7 +82,9 @@ export function preflightFor(
  */
 function selinuxProblems({ selinux, missingSelinuxTools: missing }: HostFacts, role: Role): string[] {
     if (selinux !== "enforcing" || role === "controller" || missing === undefined) return [];
-    return [`SELinux is enforcing, but the host lacks ${missing.join(" and ")}: install policycoreutils-python-utils`];
+    return [
+        `SELinux is enforcing, but the host lacks ${missing.join(" and ")}: install policycoreutils-python-utils and container-selinux`,
+    ];
 }
 
 function osProblems(host: HostFacts, { os }: Preflight): string[] {

@@ -48,7 +48,9 @@ export const preflight = stage("pre-flight", CHECK_SECONDS, async (operation: Pr
             stage: "pre-flight",
             host: host.address,
             what: problems.join("; "),
-            advice: "Use a host that meets the requirements, or change the thresholds in `preflight`.",
+            advice:
+                "Correct the host, or its image or user data: `hooks.beforeAdd` is too late, because it runs after this check. " +
+                "The thresholds are set in `preflight`.",
         });
     }
 });
