@@ -12,6 +12,10 @@ import {
     listConfiguredReleases,
     listsChart,
 } from "../../model/helm";
+import { isOlder } from "../../model/k0s-version";
+
+/** An older k0s only installs a chart, which Helm refuses while a release has its name. */
+export const FIRST_VERSION_WITH_TAKEOVERS = "v1.35.2";
 
 /** k0s uninstalls a release in one of these states instead of taking it over (extensions_controller.go). */
 const REINSTALLED_STATES = ["failed", "pending-install", "uninstalling"];
@@ -64,13 +68,16 @@ export interface TakeoverPlan {
     /** An earlier takeover's Chart object would make k0s upgrade a release that is gone, or is in another namespace. */
     readonly deletesChart: boolean;
     readonly action: "none" | "protect" | "refuse";
+    /** This k0s would leave the release as it is, and keep failing to install the chart. */
+    readonly isUnsupported?: true;
 }
 
-/** `history` lists the release's revisions, oldest first. */
+/** `history` lists the release's revisions, oldest first. `k0sVersions` are those that may apply the chart. */
 export function planTakeover(
     { release, kind }: ChartEdit,
     history: readonly ReleaseRevision[],
     chart: ChartObject | undefined,
+    k0sVersions: readonly string[],
 ): TakeoverPlan {
     const { status = "uninstalled" } = history.at(-1) ?? {};
     const exists = status !== "uninstalled";
@@ -83,7 +90,11 @@ export function planTakeover(
     if (chart?.isProtected === false)
         return protectIf(kind === "added" && history.some((revision) => INSTALLED_STATES.includes(revision.status)));
     const deletesChart = chart?.isEmpty === true && (!exists || chart.release.namespace !== release.namespace);
-    const isReinstalled = REINSTALLED_STATES.includes(status) && (deletesChart || chart?.isBound !== true);
+    const isUnbound = deletesChart || chart?.isBound !== true;
+    // A chart that the cluster has already is no reason to refuse a controller.
+    if (exists && isUnbound && k0sVersions.every((version) => isOlder(version, FIRST_VERSION_WITH_TAKEOVERS)))
+        return { deletesChart, action: kind === "added" ? "refuse" : "protect", isUnsupported: true };
+    const isReinstalled = REINSTALLED_STATES.includes(status) && isUnbound;
     return { deletesChart, action: isReinstalled ? "refuse" : protectIf(true).action };
 }
 

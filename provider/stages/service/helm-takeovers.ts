@@ -2,7 +2,13 @@
 import { bestEffort } from "../../basics/best-effort";
 import { shellQuoteIfNeeded } from "../../basics/shell";
 import { readStartupConfig } from "../../cluster/startup-config";
-import { type ChartEdit, type TakeoverPlan, decideTakeoverEnd, planTakeover } from "../../decide/settings/takeovers";
+import {
+    type ChartEdit,
+    type TakeoverPlan,
+    decideTakeoverEnd,
+    FIRST_VERSION_WITH_TAKEOVERS,
+    planTakeover,
+} from "../../decide/settings/takeovers";
 import { ownershipMarkerOf } from "../../decide/state/identity";
 import { usesDynamicConfig } from "../../model/flags";
 import { type ChartObject, type ReleaseId, listConfiguredReleases, listsChart } from "../../model/helm";
@@ -18,11 +24,13 @@ interface Takeover extends ChartEdit, TakeoverPlan {
     readonly chart: ChartObject | undefined;
 }
 
-/** Throws if k0s would uninstall a release in order to take it over. */
+/** Throws if k0s cannot take a release over, or would uninstall it in order to. */
 async function planTakeovers(operation: HostOperation, edits: readonly ChartEdit[]): Promise<Takeover[]> {
     const { helm } = operation.cluster.kube;
     const charts = edits.length === 0 ? undefined : await helm.charts();
     if (charts === undefined) return [];
+    const { k0sVersion } = operation.cluster.helperControllerFacts;
+    const versions = [k0sVersion, operation.inputs.k0s.version ?? k0sVersion];
     const takeovers: Takeover[] = [];
     for (const { release, kind } of edits) {
         const edit: ChartEdit = {
@@ -31,7 +39,11 @@ async function planTakeovers(operation: HostOperation, edits: readonly ChartEdit
         };
         const chart = charts.find((object) => object.release.name === release.name);
         const history = await helm.history(chart?.isEmpty === false ? chart.release : release);
-        const plan = planTakeover(edit, history, chart);
+        const plan = planTakeover(edit, history, chart, versions);
+        if (plan.action === "refuse" && plan.isUnsupported) {
+            const advice = `Upgrade k0s first, or run \`${helmCommand("uninstall", release)}\` if the release's data may go.`;
+            throw settingsRefusal(operation, describeUnsupportedTakeover(release), { advice });
+        }
         if (plan.action === "refuse") {
             const what = `the Helm release ${qualifiedName(release)} has the status ${history.at(-1)?.status ?? ""}, so k0s would UNINSTALL it instead of taking it over`;
             const advice = `Repair it with \`helm upgrade\` or \`${helmCommand("rollback", release)}\`, or uninstall it if its data may go.`;
@@ -40,6 +52,10 @@ async function planTakeovers(operation: HostOperation, edits: readonly ChartEdit
         takeovers.push({ ...edit, ...plan, chart });
     }
     return takeovers;
+}
+
+function describeUnsupportedTakeover(release: ReleaseId): string {
+    return `chart ${release.name} cannot be installed: the Helm release ${qualifiedName(release)} exists, and k0s takes over a release only from ${FIRST_VERSION_WITH_TAKEOVERS}`;
 }
 
 function isAddedByPeer({ peers }: HostOperation, release: ReleaseId): boolean {
@@ -62,8 +78,9 @@ export function chartEditsOfJoiner({ inputs }: HostOperation): ChartEdit[] {
 
 /** Changes nothing, so the live preview runs it too. */
 export async function checkTakeovers(operation: HostOperation, edits: readonly ChartEdit[]): Promise<void> {
-    for (const { release, kind, action, chart } of await planTakeovers(operation, edits)) {
-        if (action !== "protect" || (kind === "spread" && chart !== undefined)) continue;
+    for (const { release, kind, action, chart, isUnsupported } of await planTakeovers(operation, edits)) {
+        if (isUnsupported) operation.log.warn(describeUnsupportedTakeover(release));
+        if (isUnsupported || action !== "protect" || (kind === "spread" && chart !== undefined)) continue;
         operation.log.warn(
             kind === "added" || kind === "spread"
                 ? `chart ${release.name} takes over the existing Helm release ${qualifiedName(release)}, and replaces its values. If that fails, the release stays; after it has succeeded, dropping the chart UNINSTALLS the release`

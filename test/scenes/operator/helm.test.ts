@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { atNth, serviceActionOf } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";
 import { controllersOf, holdersOf, withSpec } from "../../world/engine/settings";
-import type { SimEvent } from "../../world/sim";
+import type { SimEvent, Simulation } from "../../world/sim";
 import { Manifests } from "../../world/sim/k0s/manifests";
+import { installK0sBinary } from "../../world/sim/model/k0s-binary";
 import { helmChart, patchCoreDns, withCharts } from "../../world/support/k0s-config";
 import { describeScenes } from "./scenes";
 
@@ -27,6 +28,12 @@ async function deploy(scene: Scene) {
     await scene.wait(5);
     return { helm, configs, listCharts: () => cluster.store.list(charts).map(({ metadata }) => metadata.name) };
 }
+
+/** Installs this k0s before the cluster starts, and returns the address of its only controller. */
+const withK0s = (version: string) => (sim: Simulation) => {
+    for (const name of ["c1", "w1"]) installK0sBinary(sim.getHost(name).files, version);
+    return sim.getHost("c1").address;
+};
 
 async function passLeadershipAround(scene: Scene): Promise<void> {
     for (const controller of [...controllersOf(scene), ...controllersOf(scene)]) {
@@ -99,6 +106,18 @@ describeScenes("undoing an edit of k0s's settings", __filename, [
             assert.deepEqual([helm.uninstalled, holdersOf(scene, "example/db")], [[], []]);
         },
     },
+    ...["deployed", "failed"].map((status) => ({
+        title: `a takeover of a ${status} release is refused before k0s 1.35.2, and a new chart is installed`,
+        start: { ...ONE, balancer: withK0s("v1.35.1+k0s.1") },
+        async play(scene: Scene) {
+            const { helm, listCharts } = await deploy(scene);
+            helm.install("db", { status });
+            assert.match(await scene.tryUp(withSpec(DB)), /takes over a release only from v1\.35\.2/);
+            assert.deepEqual([holdersOf(scene, "example/db"), listCharts()], [[], []]);
+            await scene.up(withSpec(withCharts(helmChart("web"))));
+            assert.deepEqual([helm.uninstalled, helm.history("web").length], [[], 1]);
+        },
+    })),
     {
         title: "a corrected takeover upgrades the release, and dropping the chart afterwards uninstalls it",
         start: THREE,

@@ -33,6 +33,7 @@ export class Helm {
     constructor(
         private readonly store: ObjectStore,
         private readonly charts: Resource,
+        private readonly takesOver: () => boolean,
     ) {}
 
     /** Adds a revision, as `helm install` and `helm upgrade` do. */
@@ -109,6 +110,7 @@ export class Helm {
         const state = this.history(releaseName, namespace).at(-1)?.metadata.labels?.["status"];
         if (isBound && state === undefined) return { error: "has no deployed releases" };
         if (!isBound && state !== undefined) {
+            if (!this.takesOver()) return { error: "cannot re-use a name that is still in use" };
             if (!["failed", "pending-install", "uninstalling"].includes(state))
                 return { releaseName, namespace, error: `unsupported status ${state}` };
             this.uninstall(releaseName, namespace);

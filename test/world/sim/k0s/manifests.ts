@@ -50,7 +50,11 @@ export class Manifests {
         const { store, world } = cluster;
         cluster.manifests = this;
         this.charts = defineResource(store, { apiVersion: "helm.k0sproject.io/v1beta1", kind: "Chart" });
-        this.helm = new Helm(store, this.charts);
+        this.helm = new Helm(
+            store,
+            this.charts,
+            () => !/^v1\.(3[0-4]\.|35\.[01]\b)/.test(cluster.leader.holder?.config.version ?? ""),
+        );
         this.configs = defineResource(store, { apiVersion: "k0s.k0sproject.io/v1beta1", kind: "ClusterConfig" });
         store.create(RESOURCES.services, {
             metadata: { name: "kube-dns", namespace: SYSTEM },
