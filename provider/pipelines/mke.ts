@@ -5,8 +5,10 @@
  *
  * Throughout this file, `membershipChanged` is true if etcd has gained or lost a member.
  */
-import { planHostAddition, type HostsChangePlanner, planHostRemoval } from "../decide/mke/mke-hosts";
-import { updateMkeConfig } from "../stages/mke/update-mke-config";
+import { planFlagsChange, planHostAddition, type HostsChangePlanner, planHostRemoval } from "../decide/mke/mke-hosts";
+import { kubeletLabels } from "../model/flags";
+import type { NodeInputs } from "../model/inputs";
+import { updateMkeConfig, updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import { redistributeWorkloads, waitForAddons, waitForRelease } from "../stages/mke/scale-mke";
 import { hasMke, type HostOperation, type Operation } from "../stages/operation";
 import { pipeline, StepResult, step } from "./pipeline";
@@ -25,6 +27,17 @@ export const registerWithMke = pipeline((_: HostOperation, { membershipChanged }
 export const deregisterFromMke = pipeline((_: Operation, { membershipChanged }: MkeUpdateOptions) =>
     step(updateMke, planHostRemoval, membershipChanged),
 );
+
+/** Applies an edit of `labels` to the node's entry. Taints change with the other settings of the k0s service. */
+export const updateLabelsInMke = pipeline((operation: HostOperation, previous: NodeInputs["labels"]) => {
+    const settingsOf = (labels: NodeInputs["labels"]) => ({
+        installFlags: [],
+        taints: [],
+        labels: kubeletLabels(labels),
+    });
+    const planHostsChange = planFlagsChange([settingsOf(previous)], settingsOf(operation.inputs.labels));
+    return hasMke(operation) && step(updateMkeHostFlags, planHostsChange);
+});
 
 /** `decideHosts` computes the change to `spec.hosts`. */
 const updateMke = pipeline((operation: Operation, decideHosts: HostsChangePlanner, membershipChanged: boolean) => {

@@ -35,6 +35,7 @@ import { changesControllerSettings, spreadToKubelets } from "./cluster-settings"
 import { type UpdateContext, withComparedSettings } from "./update-checks";
 import { changeNode } from "./change-node";
 import { drainInSlot } from "./drain";
+import { updateLabelsInMke } from "./mke";
 import { pipeline, step } from "./pipeline";
 import { startsK0s } from "./reconcile-node";
 import { awaitWorkloadsAfterStart } from "../stages/workloads/recovery";
@@ -165,7 +166,7 @@ const relabelAndUncordon = pipeline((operation: HostOperation, context: UpdateCo
     const wasInterrupted = context.isResumed || ownershipMarkerOf(hostFacts)?.operation !== undefined;
     const { previous, labels, taints } = context.changes;
     return [
-        labels && step(reconcileLabels, previous.labels),
+        labels && [step(reconcileLabels, previous.labels), step(updateLabelsInMke, previous.labels)],
         taints && step(reconcileTaints, previous.taints),
         context.changes.settings && step(reconcileControlPlaneTaint, context.changes.settings),
         step(returnToService, {

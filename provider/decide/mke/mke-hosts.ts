@@ -16,7 +16,8 @@ import {
     normalizeAddress,
     isSameAddress,
 } from "../../model/addresses";
-import { mergeUnitArgs } from "../host/unit-flags";
+import type { UnitSettings } from "../host/unit-flags";
+import { type KubeletInputs, mergeEntryFlags, withKubeletFlags } from "./entry-flags";
 import { isStringArray } from "../../model/raw-object";
 
 /** How an add or a removal changes `spec.hosts` of the cluster's MkeConfig object. */
@@ -32,9 +33,12 @@ export type HostsChangePlanner = (hosts: readonly unknown[] | undefined, inputs:
 type Addresses = Pick<NodeInputs, "host"> & Partial<KnownAddresses> & { readonly peerAddress?: string };
 
 export type HostInputs = Addresses &
+    KubeletInputs &
     Pick<NodeInputs, "host" | "role" | "connection" | "mke" | "nodeName" | "privateAddress" | "installFlags"> & {
         /** pulumi-mke has just installed the node, so mkectl cannot have listed it under an unknown address. */
         readonly isNew?: boolean;
+        /** The arguments of its k0s service, unless pulumi-mke has just installed that. */
+        readonly serviceArgs?: readonly string[] | undefined;
     };
 
 export interface KnownAddresses {
@@ -84,15 +88,17 @@ const EDIT_COMMAND = "kubectl -n mke edit mkeconfig";
 const NOT_LISTED: HostsChange = { kind: "nothing", reason: "not listed" };
 
 /**
- * Appends the host unless an entry has its address and role, whatever its other fields are. Refuses if the address is
- * listed with another role. An existing node is not appended while an entry of its role matches no Node, because that
- * entry may be its own.
+ * Appends the host unless an entry has its address and role. Such an entry only gets the labels and taints that it lacks.
+ * Refuses if the address is listed with another role. An existing node is not appended while an entry of its role matches
+ * no Node, because that entry may be its own.
  */
 export function planHostAddition(hosts: readonly unknown[] | undefined, inputs: HostInputs): HostsChange {
     if (inputs.role === "controller") return SKIP_WITHOUT_KUBELET;
     // A new node may have taken over its predecessor's public address, whose entry is removed with the predecessor.
     const identity = inputs.isNew === true ? { ...inputs, aliases: [] } : inputs;
-    if (findOwnEntries(hosts, identity).length > 0) return { kind: "nothing", reason: "listed already" };
+    const ownEntries = findOwnEntries(hosts, identity);
+    if (ownEntries.length > 0)
+        return editFlags(ownEntries, (flags) => withKubeletFlags(flags, inputs, inputs.serviceArgs));
     const [otherRoleEntry] = findEntriesByAddress(hosts, [inputs.host, inputs.peerAddress ?? inputs.host]);
     if (otherRoleEntry !== undefined) {
         const role = JSON.stringify(otherRoleEntry.entry.role);
@@ -138,43 +144,30 @@ export function planHostRemoval(
     return { kind: "patch", operations };
 }
 
-/**
- * Returns a planner that updates `installFlags` in the entries with the node's address and role. No other field can
- * change in place.
- *
- * `previousFlagLists` holds each flag list that pulumi-mke may have written before. There can be several after an
- * interrupted update. If an entry has exactly such a list, the whole list is replaced. Otherwise someone else has
- * edited the entry, and the flags that they added are kept. A malformed value is left alone.
- */
-export function planFlagsChange(previousFlagLists: readonly (readonly string[])[]): HostsChangePlanner {
-    return (hosts, { role, installFlags, ...addresses }) => {
-        if (role === "controller") return SKIP_WITHOUT_KUBELET;
-        const matchingEntries = findOwnEntries(hosts, { ...addresses, role });
-        if (matchingEntries.length === 0) return NOT_LISTED;
-        const operations = matchingEntries.flatMap(({ entry, index }): PatchOperation[] => {
-            const flags = mergeInstallFlags(entry.installFlags ?? [], previousFlagLists, installFlags);
-            const path = `/spec/hosts/${index}/installFlags`;
-            if (flags === undefined) return [];
-            return [flags.length === 0 ? { op: "remove", path } : { op: "add", path, value: flags }];
-        });
-        return operations.length === 0
-            ? { kind: "nothing", reason: "its flags are listed already" }
-            : { kind: "patch", operations };
+/** Returns a planner that applies an edit to the entries with the node's address and role. Only their flags can change. */
+export function planFlagsChange(before: readonly UnitSettings[], after: UnitSettings): HostsChangePlanner {
+    return (hosts, inputs) => {
+        if (inputs.role === "controller") return SKIP_WITHOUT_KUBELET;
+        const ownEntries = findOwnEntries(hosts, inputs);
+        if (ownEntries.length === 0) return NOT_LISTED;
+        return editFlags(ownEntries, (flags) => mergeEntryFlags(flags, before, after));
     };
 }
 
-/** The entry's new `installFlags`, or undefined if they need no change. */
-function mergeInstallFlags(
-    currentFlags: unknown,
-    previousFlagLists: readonly (readonly string[])[],
-    desiredFlags: readonly string[],
-): readonly string[] | undefined {
-    if (!isStringArray(currentFlags) || areFlagsEquivalent(currentFlags, desiredFlags)) return undefined;
-    if (previousFlagLists.some((flags) => areFlagsEquivalent(currentFlags, flags))) return [...desiredFlags];
-    // Use the same merge as for the arguments of the host's k0s service. It returns the same array if nothing changes.
-    const settingsOf = (installFlags: readonly string[]) => ({ installFlags, taints: [] });
-    const { args } = mergeUnitArgs(currentFlags, previousFlagLists.map(settingsOf), settingsOf(desiredFlags));
-    return args === currentFlags ? undefined : args;
+/** A malformed value is left alone. */
+function editFlags(
+    entries: readonly { entry: HostEntry; index: number }[],
+    edit: (flags: readonly string[]) => readonly string[],
+): HostsChange {
+    const operations = entries.flatMap(({ entry, index }): PatchOperation[] => {
+        const currentFlags = entry.installFlags ?? [];
+        if (!isStringArray(currentFlags)) return [];
+        const flags = edit(currentFlags);
+        if (areFlagsEquivalent(currentFlags, flags)) return [];
+        const path = `/spec/hosts/${index}/installFlags`;
+        return [flags.length === 0 ? { op: "remove", path } : { op: "add", path, value: flags }];
+    });
+    return operations.length === 0 ? { kind: "nothing", reason: "listed already" } : { kind: "patch", operations };
 }
 
 function findOwnEntries(
@@ -229,7 +222,8 @@ function keyPathFor(hosts: readonly unknown[], { mke, role }: HostInputs): strin
 
 /** Builds an entry with MKE's field names and order (observed.md 13). It contains key paths, never private keys. */
 function newEntry(hosts: readonly unknown[], inputs: HostInputs, keyPath: string): object {
-    const { host, role, connection, nodeName, privateAddress, installFlags } = inputs;
+    const { host, role, connection, nodeName, privateAddress } = inputs;
+    const installFlags = withKubeletFlags(inputs.installFlags, inputs, inputs.serviceArgs);
     const { user, port, proxy } = connection;
     const keyPathField = (path: string): object => (path === "" ? {} : { keyPath: path });
     const bastion = proxy && {
@@ -242,7 +236,7 @@ function newEntry(hosts: readonly unknown[], inputs: HostInputs, keyPath: string
         // A dual-stack node has two comma-separated addresses, with the primary address first.
         ...(privateAddress !== undefined && { privateAddress: privateAddress.split(",", 1)[0] }),
         ...(nodeName !== undefined && { hostname: nodeName }),
-        ...(installFlags.length > 0 && { installFlags: [...installFlags] }),
+        ...(installFlags.length > 0 && { installFlags }),
     };
 }
 

@@ -1,9 +1,17 @@
 import { type HostInputs, knownAddressesOf } from "../../decide/mke/mke-hosts";
+import { k0sUnitOf } from "../../decide/state/scenario";
 import type { HostOperation, Operation } from "../operation";
 
 /** What identifies and describes the node in MkeConfig's `spec.hosts`. */
 export function mkeHostInputsOf(operation: Operation & Partial<Pick<HostOperation, "hostFacts">>): HostInputs {
     const { inputs, peerAddress, clusterFacts, machineFacts, hostFacts = machineFacts, progress } = operation;
     const isNew = progress.origin === "joined" || progress.origin === "rebuilt";
-    return { ...inputs, peerAddress, isNew, ...knownAddressesOf(operation, clusterFacts.nodes, hostFacts) };
+    const serviceArgs = isNew ? undefined : ((hostFacts && k0sUnitOf(hostFacts)?.args) ?? []);
+    return {
+        ...inputs,
+        peerAddress,
+        isNew,
+        serviceArgs,
+        ...knownAddressesOf(operation, clusterFacts.nodes, hostFacts),
+    };
 }

@@ -25,6 +25,7 @@ import { isReadAtStart, ENCRYPTION } from "../../model/settings/table";
 import type { SettingSources } from "../../model/settings/values";
 import { type ChartEdit, listChartEdits } from "../../decide/settings/takeovers";
 import { ownershipMarkerOf } from "../../decide/state/identity";
+import { changesEntryFlags } from "../../decide/mke/entry-flags";
 import { planFlagsChange, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
 import { lastGoodSettingsOf } from "../../decide/tasks/changes";
 import { isJoinRestartTriggered, joinSettingsOf } from "../../decide/tasks/join-attempts";
@@ -33,7 +34,7 @@ import { unchangeableFlags, mergeUnitArgs } from "../../decide/host/unit-flags";
 import type { Deadline } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import { type StoredNodeSettings, type NodeSettings, RECONFIGURE } from "../../model/host";
-import { normalizeFlags, areFlagsEquivalent, usesDynamicConfig } from "../../model/flags";
+import { normalizeFlags, usesDynamicConfig } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { RawObject } from "../../model/raw-object";
 import { mkeHostInputsOf } from "../mke/host-inputs";
@@ -105,7 +106,7 @@ export async function planReconfigure(
     const config = await planConfigChange(operation, edit, unit.args, deadline);
     const dynamic = await planDynamicConfig(operation, edit, unit.args);
     const environment = await planEnvironmentChange(operation, settingsHistory, operation.inputs, deadline);
-    const mkeHostChange = await planMkeHostChange(operation, settingsHistory);
+    const mkeHostChange = await planMkeHostChange(operation, settingsHistory, desiredSettings);
     const changesEnvironment = environment.changedFiles.length > 0;
     const hasOtherWork = [
         unit.change,
@@ -246,12 +247,11 @@ async function planEnvironmentChange(
 async function planMkeHostChange(
     operation: HostOperation,
     settingsHistory: readonly NodeSettings[],
+    desiredSettings: NodeSettings,
 ): Promise<HostsChangePlanner | undefined> {
-    const { cluster, clusterFacts, inputs } = operation;
-    const flags = settingsHistory.map(({ installFlags }) => installFlags);
-    if (!clusterFacts.mke || flags.every((previousFlags) => areFlagsEquivalent(previousFlags, inputs.installFlags)))
-        return undefined;
-    const planHostsChange = planFlagsChange(flags);
+    const { cluster, clusterFacts } = operation;
+    if (!clusterFacts.mke || !changesEntryFlags(settingsHistory, desiredSettings)) return undefined;
+    const planHostsChange = planFlagsChange(settingsHistory, desiredSettings);
     const config = await cluster.kube.mke.config();
     if (config === undefined) return undefined;
     const needsPatch = planHostsChange(config.hosts, mkeHostInputsOf(operation)).kind === "patch";

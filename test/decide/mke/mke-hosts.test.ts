@@ -19,6 +19,10 @@ const entry = (address: string, role = "controller+worker", ssh: object = { keyP
 });
 const OTHERS = [entry("10.0.0.1"), entry("10.0.0.11", "worker", { keyPath: "/w" })];
 
+const settingsOf = (installFlags: readonly string[]) => ({ installFlags, taints: [] });
+const planEdit = (before: readonly (readonly string[])[], after: readonly string[]) =>
+    planFlagsChange(before.map(settingsOf), settingsOf(after));
+
 /** The entry that would be appended. */
 function appended(hosts: readonly unknown[] | undefined, given: NodeInputs): unknown {
     const change = planHostAddition(hosts, given);
@@ -155,7 +159,7 @@ describe("flags of a host in MkeConfig, after the program changed them", () => {
     const after = ["--profile=b", "--debug"];
     const withFlags = (installFlags: unknown): object => ({ ...entry("10.0.0.3"), noTaints: true, installFlags });
     const change = (hosts: readonly unknown[] | undefined, installFlags = after, earlier = [before]): unknown => {
-        const decided = planFlagsChange(earlier)(hosts, inputs({ installFlags }));
+        const decided = planEdit(earlier, installFlags)(hosts, inputs());
         return decided.kind === "patch" ? decided.operations : decided;
     };
     const path = "/spec/hosts/1/installFlags";
@@ -196,13 +200,13 @@ describe("flags of a host in MkeConfig, after the program changed them", () => {
     ];
     for (const [what, hosts, why] of untouched) {
         it(`are not touched where ${what}`, () => {
-            const decided = planFlagsChange([before])(hosts, inputs({ installFlags: after }));
+            const decided = planEdit([before], after)(hosts, inputs());
             assert.match("reason" in decided ? decided.reason : "", why);
         });
     }
 
     it("are skipped for a plain controller, which has no entry", () => {
-        const decided = planFlagsChange([before])(
+        const decided = planEdit([before], after)(
             [withFlags(before)],
             inputs({ role: "controller", installFlags: after }),
         );
@@ -226,7 +230,7 @@ describe("an entry in MkeConfig with a public address", () => {
     it("is matched through the Node's addresses or those of the cloud", () => {
         for (const given of [known([PUBLIC]), known([], [PUBLIC])]) {
             assert.deepEqual(planHostAddition(hosts, given), { kind: "nothing", reason: "listed already" });
-            assert.equal(planFlagsChange([[]])(hosts, { ...given, installFlags: ["--debug"] }).kind, "patch");
+            assert.equal(planEdit([[]], ["--debug"])(hosts, given).kind, "patch");
         }
     });
 
