@@ -17,6 +17,7 @@ import { type Problem, type ReportProblem, type Shape, ignoreProblems } from "./
 import { type RawObject, objectOrEmpty, containsUnknown, isObject, UNKNOWN } from "../model/raw-object";
 import { CASCADE_LIMIT_INPUT } from "../model/cascade";
 import { parseIntent, parseLifecycle } from "../model/intent";
+import { withoutHiddenInputs } from "../model/hidden-inputs";
 import { MANIFEST_INPUT } from "../model/manifest";
 import { describeIncompleteVersion } from "../model/k0s-version";
 
@@ -36,13 +37,11 @@ export function check(kind: NodeKind, news: RawObject): CheckResult {
         __provider: _,
         // Describes the rest of the program, because Pulumi shows a provider only one resource at a time.
         intent,
-        // An earlier `check` may have added these two properties. Their current values come from `intent`.
-        [MANIFEST_INPUT]: _manifest,
-        [CASCADE_LIMIT_INPUT]: _limit,
         // Resource options, such as `protect`.
         lifecycle: rawLifecycle,
         ...rawInputs
-    } = news;
+        // An earlier `check` may have added the hidden inputs.
+    } = withoutHiddenInputs(news);
     const lifecycle = rawLifecycle === undefined ? undefined : parseLifecycle(rawLifecycle);
     // These two values are returned with the inputs, so that Pulumi stores them. `manifest` lists the nodes that the
     // program declares. `cascadeLimit` specifies how many nodes must remain while Pulumi replaces their VMs.

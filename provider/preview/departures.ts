@@ -1,65 +1,106 @@
 /**
- * Finds the nodes that were removed from the program ("departures"). Pulumi does not call the provider when it previews
- * a delete, so the provider must detect deletes itself. Each `pulumi up` stores the list of declared nodes, and the
- * next run compares the stored list with the current one.
- *
- * The list consists of groups. A group is a control plane, a worker pool or a standalone node. Each node resource has
- * an ID, called `owner`: the group's `prefix` followed by the node's `key` in the group.
+ * Groups the nodes that `pulumi up` will delete ("departures"), for the preview. Pulumi does not call the provider when
+ * it previews a delete, so they come from the inventory. A group is a control plane, a worker pool or a standalone node.
  */
+import type { Declared, Inventory } from "../decide/inventory/inventory";
+import type { StoredNode } from "../decide/inventory/stored-nodes";
 import { normalizeAddress } from "../model/addresses";
-import { type DeclaredGroup, ownersOf } from "../model/manifest";
+import { findKeyInComponent, parseLifecycle } from "../model/intent";
+import { type DeclaredGroup, parseManifest } from "../model/manifest";
 import { nodeKey } from "../model/owner";
-import type { RawObject } from "../model/raw-object";
-import { hostsToNodes, DeclaredNodeIndex } from "../model/declared-node-index";
+import { isObject, type RawObject } from "../model/raw-object";
 
 export interface Departure {
     /** Identifies the node's Pulumi resource and its stack. */
     readonly owner: string;
     readonly host: string | undefined;
-    /** The `drain` output in the state, if the preview could read it. */
+    /** Undefined if the preview could not read the state. Secrets are encrypted. */
+    readonly storedOutputs?: RawObject | undefined;
+    /** The `drain` output, unless it is secret. */
     readonly storedDrain?: RawObject | undefined;
 }
 
-export interface GroupChange {
-    readonly storedGroup: DeclaredGroup;
-    /** Undefined if the program no longer declares the group. */
-    readonly currentGroup: DeclaredGroup | undefined;
-    readonly departures: readonly Departure[];
+/** A group with the hosts that the state has. */
+export interface StoredGroup extends DeclaredGroup {
+    readonly nodes: readonly StoredNode[];
 }
 
-/**
- * Finds the departures from each stored group. A host that is now listed under another resource name is not a
- * departure: either a Pulumi alias renames the resource, or the run is refused.
- */
-export function compareGroups(stored: readonly DeclaredGroup[], current: readonly DeclaredGroup[]): GroupChange[] {
-    const currentGroupsByKey = new Map(current.map((group) => [nodeKey(group.kind, group.prefix), group]));
-    const declaredNodes = new DeclaredNodeIndex(
-        current.flatMap((group) => hostsToNodes(group.kind, group).map((node) => ({ ...node, group }))),
+export interface GroupChange {
+    readonly storedGroup: StoredGroup;
+    /** Undefined if the program no longer declares the group. It includes the retained hosts, which keep running. */
+    readonly currentGroup: DeclaredGroup | undefined;
+    /** The hosts that are erased. */
+    readonly departures: readonly Departure[];
+    /** The hosts that Pulumi forgets, because their resources have `retainOnDelete`. */
+    readonly retained: readonly Departure[];
+}
+
+/** `current` identifies the components of a state that is too old to record them. */
+export function groupStoredNodes(nodes: readonly StoredNode[], current: readonly DeclaredGroup[]): StoredGroup[] {
+    const manifests = new Set(nodes.map(({ manifest }) => manifest));
+    const components = [...[...manifests].flatMap(parseManifest), ...current].filter(({ isComponent }) => isComponent);
+    const groups = new Map<string, DeclaredGroup & { readonly nodes: StoredNode[] }>();
+    for (const node of nodes.filter(({ resource }) => resource?.isPendingReplacement !== true)) {
+        const group = groupOf(node, components);
+        const key = nodeKey(group.kind, group.prefix);
+        const entry = groups.get(key) ?? { ...group, nodes: [] };
+        entry.nodes.push(node);
+        groups.set(key, entry);
+    }
+    return [...groups.values()].map((group) => ({
+        ...group,
+        hosts: group.nodes.map(({ owner, host }) => ({ key: owner.slice(group.prefix.length), host })),
+    }));
+}
+
+function groupOf(node: StoredNode, components: readonly DeclaredGroup[]): DeclaredGroup {
+    const { kind, owner, host = "", nodeName = "", resource } = node;
+    const lifecycle = parseLifecycle(resource?.inputs["lifecycle"]);
+    const isOwnGroup = ({ prefix, hosts }: DeclaredGroup): boolean =>
+        findKeyInComponent(prefix, { owner, host, nodeName, lifecycle }) !== undefined ||
+        hosts.some(({ key }) => prefix + key === owner);
+    const { component: prefix = owner } = lifecycle;
+    return (
+        components.find((group) => group.kind === kind && isOwnGroup(group)) ?? {
+            kind,
+            prefix,
+            hosts: [],
+            ...(prefix !== owner && { isComponent: true }),
+        }
     );
-    const storedPrefixes = new Set(stored.map(({ prefix }) => prefix));
-    const kindsWithNewGroup = new Set(
-        current.filter(({ prefix }) => !storedPrefixes.has(prefix)).map(({ kind }) => kind),
-    );
-    return stored.map((storedGroup) => {
-        // Look up each stored node in the current program. `resource` is the node's own resource, if still declared.
-        // `otherResources` are the resources that list the node's address under another name.
-        const matchedNodes = hostsToNodes(storedGroup.kind, storedGroup).map((node) => ({
-            ...node,
-            ...declaredNodes.match(storedGroup.kind, node),
-        }));
-        const renamedNode = matchedNodes
-            .flatMap(({ otherResources }) => otherResources)
-            .find(({ kind }) => kind === storedGroup.kind);
-        const currentGroup =
-            currentGroupsByKey.get(nodeKey(storedGroup.kind, storedGroup.prefix)) ?? renamedNode?.group;
-        // If the addresses are unknown, a renamed group looks the same as a deleted group plus a new one.
-        const mayBeRenamed = currentGroup === undefined && kindsWithNewGroup.has(storedGroup.kind);
-        const departures = matchedNodes
-            .filter(({ resource, otherResources }) => resource === undefined && otherResources.length === 0)
-            .filter(({ host }) => host !== undefined || !mayBeRenamed)
-            .map(({ owner, host }) => ({ owner, host }));
-        return { storedGroup, currentGroup, departures };
-    });
+}
+
+/** Undefined while the standing of one of its nodes is undecided. */
+export function compareGroup(
+    storedGroup: StoredGroup,
+    { groups, index }: Declared,
+    { standingOfStored }: Inventory,
+): GroupChange | undefined {
+    const { kind, prefix, nodes } = storedGroup;
+    const standings = nodes.map(standingOfStored);
+    if (standings.includes("undecided")) return undefined;
+    const departing = nodes.filter((_, position) => standings[position] === "departing");
+    const retained = departing.filter(({ resource }) => resource?.retainOnDelete === true);
+    const findGroup = (wanted: string | undefined): DeclaredGroup | undefined =>
+        groups.find((group) => group.kind === kind && group.prefix === wanted);
+    const findRenamedGroup = (): DeclaredGroup | undefined => {
+        const matches = nodes.map((node) => index.match(kind, node));
+        const [renamed] = matches.flatMap(({ resource, otherResources }) => resource ?? otherResources);
+        return findGroup(renamed?.component ?? renamed?.owner);
+    };
+    const group = findGroup(prefix) ?? findRenamedGroup();
+    return {
+        storedGroup,
+        currentGroup: group && { ...group, hosts: [...group.hosts, ...retained.map(({ owner }) => ({ key: owner }))] },
+        departures: departing.filter((node) => !retained.includes(node)).map(toDeparture),
+        retained: retained.map(toDeparture),
+    };
+}
+
+function toDeparture({ owner, host, resource }: StoredNode): Departure {
+    const drain = resource?.outputs["drain"];
+    const storedDrain = isObject(drain) && "enabled" in drain ? drain : undefined;
+    return { owner, host, storedOutputs: resource?.outputs, storedDrain };
 }
 
 /** True for a shrink in which `drain.protection: "strict"` is not known to apply to every departure. */
@@ -71,25 +112,15 @@ export function hasUnprotectedVolumes(
     const sameKind = current.filter(({ kind }) => kind === storedGroup.kind);
     const isNewGroup = ({ prefix }: DeclaredGroup): boolean => !stored.some((group) => group.prefix === prefix);
     const hasNewHost = currentGroup?.hosts.some(({ key }) => !storedGroup.hosts.some((host) => host.key === key));
-    const isReplacement = hasNewHost === true || sameKind.some((group) => group !== currentGroup && isNewGroup(group));
+    const isReplacement =
+        hasNewHost === true ||
+        storedGroup.nodes.some(({ resource }) => resource?.isPendingDelete) ||
+        sameKind.some((group) => group !== currentGroup && isNewGroup(group));
     const isStrict =
         (currentGroup ? [currentGroup] : [storedGroup, ...sameKind]).some((group) => group.isStrict) ||
         departures.every(({ storedDrain }) => storedDrain?.["protection"] === "strict");
     const destroysCluster = storedGroup.isWholeCluster === true && currentGroup === undefined;
     return !isReplacement && !isStrict && !destroysCluster;
-}
-
-/** The address and `owner` (resource identity) of each node resource that the program no longer declares. */
-export function findFormerOwners(
-    stored: readonly DeclaredGroup[],
-    current: readonly DeclaredGroup[],
-): [string, string][] {
-    const currentOwners = new Set(current.flatMap(ownersOf));
-    return stored
-        .flatMap((group) => hostsToNodes(group.kind, group))
-        .flatMap(({ host, owner }) =>
-            host === undefined || currentOwners.has(owner) ? [] : [[normalizeAddress(host), owner]],
-        );
 }
 
 /**

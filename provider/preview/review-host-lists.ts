@@ -1,12 +1,12 @@
 /**
  * Tells the user what will happen to the hosts that were removed from the program. Suppose that a worker pool shrinks
  * from [w1, w2] to [w1]. Pulumi does not call the provider when it previews the delete of w2. The provider therefore
- * detects the delete during the `check` of another node, such as w1, by comparing the old and the new host lists.
+ * detects the delete during the `check` of another node, such as w1, by comparing the state with the program.
  *
  * - A "group" is a component resource (a control plane or a worker pool), or a single standalone node.
  * - The "manifest" is a hidden input that lists the groups and their hosts. Pulumi stores it with the other inputs.
  * - An "owner" is the ID of a node's resource: the group's `prefix` followed by the node's `key` in the group.
- * - A "departure" is a node that the stored manifest lists, but the program no longer does (w2 above).
+ * - A "departure" is a stored node that Pulumi will delete (w2 above), perhaps because an earlier run failed to.
  * - A group `isWholeCluster` if it is a control plane whose `cluster` input lists no controllers outside the group.
  */
 import { rowLog } from "../basics/diagnostics";
@@ -14,31 +14,39 @@ import { type Log, prefixedLog } from "../basics/log";
 import { formatCount, shortList } from "../basics/text";
 import { listedHostsOf } from "../inputs/controllers";
 import { normalizeAddress } from "../model/addresses";
-import { type RawObject, containsUnknown, stringify } from "../model/raw-object";
-import { nodeKindOf } from "../model/inputs";
+import { type RawObject, asString, containsUnknown, stringify } from "../model/raw-object";
+import { takeInventory } from "../decide/inventory/inventory";
+import type { StoredNode } from "../decide/inventory/stored-nodes";
+import { hostsToNodes } from "../model/declared-node-index";
 import { type DeclaredGroup, parseManifest, MANIFEST_INPUT } from "../model/manifest";
-import { parseOwner, buildUrn } from "../model/owner";
+import { parseOwner, buildUrn, nodeKey } from "../model/owner";
+import { declaredOf, readStoredNodes } from "../operations/inventory/lists";
 import { parseResourceId } from "../run/program";
 import type { Run } from "../run/run";
 import { diagnosticRowOf } from "../state/outputs";
 import {
-    compareGroups,
+    compareGroup,
     type Departure,
-    findFormerOwners,
+    groupStoredNodes,
     hasUnprotectedVolumes,
     type GroupChange,
     countStandaloneControllers,
+    type StoredGroup,
 } from "./departures";
 import { describeVoterChange, LOST_HOST_EFFECT, describeRemoval, RETAINED_EFFECT } from "./effects";
 import type { PlannedChange } from "./planned-change";
 import { refuseShrinking, describeTooFewControllers } from "./refusals";
-import { type DepartureOutcome, type OutcomeLookup, readDepartureOutcomes } from "./stored-nodes";
 
 const UNPROTECTED_NOTE = '; persistent volumes there are not protected unless `drain.protection` is "strict"';
 
-/** The review for one Pulumi run. Several nodes store the same manifest, so findings are deduplicated. */
+/** The review for one Pulumi run. */
 export class HostListReview {
-    private readonly comparedManifests = new Set<unknown>();
+    private readonly knownLists = new Set<unknown>();
+    private readonly storedNodes: StoredNode[] = [];
+    /** By kind and prefix. */
+    private readonly storedGroups = new Map<string, StoredGroup>();
+    /** The stored groups that have not been compared, because the program may yet declare one of their nodes. */
+    private readonly undecidedGroups = new Set<StoredGroup>();
     private readonly reportedFindings = new Set<string>();
     /** The groups with departures that `afterCheck` has not returned yet. */
     private readonly pendingChanges = new Set<GroupChange>();
@@ -48,8 +56,7 @@ export class HostListReview {
     private readonly formerOwnerByHost = new Map<string, string>();
     /** The inputs of new resources. A host that is also in `formerOwnerByHost` has moved between resources. */
     private readonly newInputsByHost = new Map<string, RawObject>();
-    /** Tells what Pulumi will do with each departure. Read from the stack's state on first use. */
-    private departureOutcomes: Promise<OutcomeLookup> | undefined;
+    private hasRetainedHosts = false;
 
     constructor(private readonly run: Run) {}
 
@@ -64,10 +71,16 @@ export class HostListReview {
         // Stored inputs always include `owner`.
         const isNewResource = !("owner" in olds);
         if (isNewResource) this.newInputsByHost.set(host, inputs);
-        const hostsOfDroppedResources =
-            !isNewResource && MANIFEST_INPUT in inputs ? await this.compareManifests(olds, inputs) : [];
-        for (const address of [host, ...hostsOfDroppedResources]) this.warnOfRename(address);
+        const decidedHosts = await this.compareWithState(olds, inputs);
+        for (const address of [host, ...decidedHosts]) this.warnOfRename(address);
+        if (!isNewResource) this.reportStandaloneControllers(olds, inputs);
         return [...this.pendingChanges].flatMap((change) => this.takePendingDeletes(change, inputs));
+    }
+
+    /** The owners of the stored nodes that the manifests have dropped. */
+    listUnlistedOwners(): string[] {
+        const { isUnlisted } = takeInventory(declaredOf(this.run), this.storedNodes);
+        return [...new Set(this.storedNodes.filter(isUnlisted).map(({ owner }) => owner))].sort();
     }
 
     /**
@@ -93,11 +106,10 @@ export class HostListReview {
      * never have been created.
      */
     private warnOfRename(host: string): void {
-        const formerOwner = this.formerOwnerByHost.get(host);
         const inputs = this.newInputsByHost.get(host);
-        const hasMoved = formerOwner !== undefined && inputs !== undefined;
-        if (!hasMoved || inputs["adopt"] === "takeOver") return;
-        if (!this.markReportedIfNew(host)) return;
+        if (inputs === undefined || inputs["adopt"] === "takeOver") return;
+        const formerOwner = this.formerOwnerByHost.get(host);
+        if (formerOwner === undefined || !this.markReportedIfNew(host)) return;
         rowLog(diagnosticRowOf(inputs), "info").warn(
             `${host} was last declared as ${JSON.stringify(parseOwner(formerOwner).name)}, and no alias links the two: ` +
                 'while that node exists, this one is refused. Add an alias, which also applies the new settings, or move the node as it is with `adopt: "takeOver"`.',
@@ -108,56 +120,56 @@ export class HostListReview {
      * Reports the departures, and adds them to `pendingChanges`. Returns the host addresses of all resources that the
      * program no longer declares, even if another resource now lists the address.
      */
-    private async compareManifests(olds: RawObject, inputs: RawObject): Promise<string[]> {
-        const storedManifest = olds[MANIFEST_INPUT];
-        if (storedManifest === inputs[MANIFEST_INPUT]) return [];
-        if (storedManifest !== undefined && this.comparedManifests.has(storedManifest)) return [];
-        this.comparedManifests.add(storedManifest);
-        const current = this.run.program.groups();
-        const stored =
-            storedManifest === undefined ? this.reconstructManifest(olds, current) : parseManifest(storedManifest);
-        let hasSurvivingHosts = false;
-        for (const change of compareGroups(stored, current)) {
-            if (!this.markReportedIfNew(JSON.stringify(change.storedGroup))) continue;
-            const erasedOnly = await this.keepErasedDepartures(change, olds);
-            hasSurvivingHosts ||= erasedOnly.departures.length < change.departures.length;
-            this.reportGroupChange(erasedOnly, hasUnprotectedVolumes(erasedOnly, stored, current));
-            if (erasedOnly.departures.length > 0) this.pendingChanges.add(erasedOnly);
+    private async compareWithState(olds: RawObject, inputs: RawObject): Promise<string[]> {
+        // Only a new manifest or a rename can decide a node's standing, or a `check` that shows that there is no rename.
+        const isNews = MANIFEST_INPUT in inputs || olds["owner"] !== inputs["owner"];
+        if (!isNews || this.run.program.batchCount === 0) return [];
+        await this.addStoredGroups(olds, inputs);
+        if (this.undecidedGroups.size === 0) return [];
+        const declared = declaredOf(this.run);
+        const inventory = takeInventory(declared, this.storedNodes);
+        const changes = [...this.undecidedGroups].flatMap((group) => compareGroup(group, declared, inventory) ?? []);
+        for (const change of changes) {
+            this.undecidedGroups.delete(change.storedGroup);
+            const hasDepartures = change.departures.length > 0;
+            this.reportGroupChange(
+                change,
+                hasDepartures && hasUnprotectedVolumes(change, [...this.storedGroups.values()], declared.groups),
+            );
+            if (hasDepartures) this.pendingChanges.add(change);
         }
-        // The controllers are counted from the manifests, so the count may be wrong if an unlisted host keeps running.
-        if (!hasSurvivingHosts) this.reportStandaloneControllers(stored, current, olds, inputs);
-        const formerOwners = findFormerOwners(stored, current);
-        for (const [host, owner] of formerOwners) this.formerOwnerByHost.set(host, owner);
-        return formerOwners.map(([host]) => host);
+        return changes
+            .flatMap(({ storedGroup }) => storedGroup.nodes)
+            .flatMap(({ kind, owner, host }) => {
+                if (host === undefined || declared.index.match(kind, { owner }).resource !== undefined) return [];
+                this.formerOwnerByHost.set(normalizeAddress(host), owner);
+                return normalizeAddress(host);
+            });
     }
 
-    /**
-     * Keeps only the departures whose hosts Pulumi's delete will erase. A host keeps running if its resource has
-     * `retainOnDelete` or is no longer in the state. Such "surviving" hosts are added back to `currentGroup`, so that
-     * they still count towards the group's size.
-     */
-    private async keepErasedDepartures(change: GroupChange, olds: RawObject): Promise<GroupChange> {
-        const { storedGroup, currentGroup, departures } = change;
-        if (departures.length === 0) return change;
-        this.departureOutcomes ??= readDepartureOutcomes(this.run, nodeKindOf(olds["role"]), stringify(olds["owner"]));
-        const outcomeOf = await this.departureOutcomes;
-        const withOutcome = (outcome: DepartureOutcome): Departure[] =>
-            departures.filter((entry) => outcomeOf(storedGroup.kind, entry).outcome === outcome);
-        const erased = withOutcome("erased");
-        const retained = withOutcome("retained");
-        if (retained.length > 0)
-            this.logOnce(storedGroup, `no longer listed: ${formatDepartures(retained)} will be ${RETAINED_EFFECT}`);
-        const survivingHosts = departures
-            .filter((entry) => !erased.includes(entry))
-            .map(({ owner }) => ({ key: owner }));
-        return {
-            storedGroup,
-            currentGroup: currentGroup && { ...currentGroup, hosts: [...currentGroup.hosts, ...survivingHosts] },
-            departures: erased.map((entry) => ({
-                ...entry,
-                storedDrain: outcomeOf(storedGroup.kind, entry).storedDrain,
-            })),
-        };
+    /** If the state cannot be read, the node's stored manifest is second best: it misses what a failed run has left. */
+    private async addStoredGroups(olds: RawObject, inputs: RawObject): Promise<void> {
+        const stored = await readStoredNodes(this.run, stringify(inputs["owner"]));
+        const manifest = asString(olds[MANIFEST_INPUT]);
+        const list = "nodes" in stored ? stored : manifest;
+        if (this.knownLists.has(list) || !("nodes" in stored || "owner" in olds)) return;
+        const current = this.run.program.groups();
+        const listedNodes = (groups: readonly DeclaredGroup[]): StoredNode[] =>
+            groups.flatMap((group) => hostsToNodes(group.kind, group)).map((node) => ({ ...node, manifest }));
+        if (list !== undefined) this.knownLists.add(list);
+        const nodes =
+            "nodes" in stored
+                ? stored.nodes
+                : listedNodes(
+                      manifest === undefined ? this.reconstructManifest(olds, current) : parseManifest(manifest),
+                  );
+        this.storedNodes.push(...nodes);
+        for (const group of groupStoredNodes(nodes, current)) {
+            const key = nodeKey(group.kind, group.prefix);
+            if (this.storedGroups.has(key)) continue;
+            this.storedGroups.set(key, group);
+            this.undecidedGroups.add(group);
+        }
     }
 
     /**
@@ -179,9 +191,12 @@ export class HostListReview {
     }
 
     private reportGroupChange(
-        { storedGroup, currentGroup, departures: allDepartures }: GroupChange,
+        { storedGroup, currentGroup, departures: allDepartures, retained }: GroupChange,
         isUnprotected: boolean,
     ): void {
+        this.hasRetainedHosts ||= retained.length > 0;
+        if (retained.length > 0)
+            this.logOnce(storedGroup, `no longer listed: ${formatDepartures(retained)} will be ${RETAINED_EFFECT}`);
         // A host is "lost" if it was declared permanently gone when the cluster was restored from a backup.
         const lostHosts = allDepartures
             .map(({ host }) => host)
@@ -209,13 +224,11 @@ export class HostListReview {
     }
 
     /** Reports a change in the number of standalone controllers, which belong to no component. */
-    private reportStandaloneControllers(
-        stored: readonly DeclaredGroup[],
-        current: readonly DeclaredGroup[],
-        olds: RawObject,
-        inputs: RawObject,
-    ): void {
-        const before = countStandaloneControllers(stored, listedControllerHosts(olds));
+    private reportStandaloneControllers(olds: RawObject, inputs: RawObject): void {
+        // The controllers are counted from the program, so the count may be wrong if an unlisted host keeps running.
+        if (!(MANIFEST_INPUT in inputs) || this.hasRetainedHosts || this.undecidedGroups.size > 0) return;
+        const current = this.run.program.groups();
+        const before = countStandaloneControllers([...this.storedGroups.values()], listedControllerHosts(olds));
         const after = current.filter(({ kind, isComponent }) => kind === "controller" && isComponent !== true).length;
         if (before === undefined || before === after || containsUnknown(inputs["cluster"])) return;
         const line = describeVoterChange(before, after);

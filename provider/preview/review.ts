@@ -17,10 +17,12 @@ import { isDeepStrictEqual } from "node:util";
 import { rowLog } from "../basics/diagnostics";
 import type { Log } from "../basics/log";
 import { normalizeAddress } from "../model/addresses";
-import { isLivePreviewEnabled } from "../model/preview-mode";
+import { isLivePreviewEnabled, previewsLive } from "../model/preview-mode";
 import { type RawObject, objectOrEmpty, containsUnknown } from "../model/raw-object";
 import { nodeKindOf, type NodeKind } from "../model/inputs";
 import type { NodeIntent } from "../model/intent";
+import { DEPARTING_INPUT } from "../model/hidden-inputs";
+import { MANIFEST_INPUT } from "../model/manifest";
 import { parseOwner } from "../model/owner";
 import { KEEP_KEYS_ADVICE } from "../model/refusals";
 import { resourceKeyOf, parseResourceId } from "../run/program";
@@ -40,6 +42,7 @@ import {
     RETAINED_EFFECT,
     type ReplacementOrder,
 } from "./effects";
+import { describeDroppedCreates } from "./pending-creates";
 import type { PlannedChange } from "./planned-change";
 import { recallPreviousControllers } from "./previous-controllers";
 import {
@@ -75,6 +78,7 @@ class ChangeReview {
      * `owner`, the input that holds the resource's stack and name.
      */
     private readonly deleteFirstOwners = new Map<string | undefined, Set<string>>();
+    private readonly droppedCreates = new Set<string>();
     private hasWarnedOfWaiver = false;
 
     constructor(private readonly run: Run) {
@@ -89,10 +93,10 @@ class ChangeReview {
         this.reviewedResources.add(key);
         this.warnOfWaiver(inputs);
         if (kind === "controller" && !("owner" in olds)) await recallPreviousControllers(this.run, inputs);
-        // Pulumi does not call a provider to preview deletes, so they are found by comparing the old and new host
-        // lists.
+        // Pulumi does not call a provider to preview deletes, so they are found by comparing the state with the program.
         for (const change of await this.hostListReview.afterCheck(olds, inputs))
             await this.runLivePreview(change, inputs);
+        await this.warnOfDroppedCreates(inputs);
         const cascade = this.cascadeDeletes.get(key);
         // Validate a cascade only in a preview. In `pulumi up`, the old node has already been deleted by now.
         if (cascade !== undefined && this.intentOf(inputs)?.phase === "preview") {
@@ -103,6 +107,20 @@ class ChangeReview {
             // Stored inputs always include `owner`, so this resource is new.
             for (const warning of directoryWarnings(inputs)) logOf(inputs).warn(warning);
             await this.runLivePreview({ action: "create", kind, inputs }, inputs);
+        }
+    }
+
+    /** The hidden inputs that let the next preview find what this run fails to delete. */
+    notesForLaterRuns(inputs: RawObject): RawObject {
+        const departing = MANIFEST_INPUT in inputs ? this.hostListReview.listUnlistedOwners() : [];
+        return departing.length > 0 ? { [DEPARTING_INPUT]: departing } : {};
+    }
+
+    private async warnOfDroppedCreates(inputs: RawObject): Promise<void> {
+        if (this.intentOf(inputs)?.phase !== "preview" || previewsLive(inputs)) return;
+        for (const warning of await describeDroppedCreates(this.run, String(inputs["owner"]))) {
+            if (!this.droppedCreates.has(warning)) logOf(inputs).warn(warning);
+            this.droppedCreates.add(warning);
         }
     }
 

@@ -108,6 +108,12 @@ export class Program {
     readonly replacements = new Replacements();
     /** The nodes that Pulumi deletes because a dependency, such as their VM, is replaced with `deleteBeforeReplace`. */
     readonly cascades = new CascadingDeletes();
+    /** The number of manifests received. Nodes that are declared after an `await` have a manifest of their own. */
+    batchCount = 0;
+    /** Pulumi has begun its final deletes, so the program declares nothing more. */
+    isComplete = false;
+    /** Pulumi has checked a resource that is in the state. */
+    hasStoredNodes = false;
     private readonly entries = new Map<string, ResourceEntry>();
     /** The resources that a Pulumi alias renames, indexed by their old `owner`. */
     private readonly byFormerOwner = new Map<string, ResourceEntry>();
@@ -128,6 +134,7 @@ export class Program {
         const intent = parseIntent(rawInputs["intent"]);
         this.recordGroups(intent);
         const entry = this.getOrCreateEntry(kind, owner, { isDeclared: isObject(rawInputs["intent"]) });
+        this.hasStoredNodes ||= "owner" in olds;
         const storedLifecycle = "owner" in olds ? parseLifecycle(olds["lifecycle"]) : undefined;
         const usesDefaultMaxControllers = isMissing(objectOrEmpty(rawInputs["cluster"])["maxControllers"]);
         entry.checked = {
@@ -161,7 +168,9 @@ export class Program {
         if (this.recordedManifests.has(manifest)) return;
         this.recordedManifests.add(manifest);
         const clusterLinksByGroup = parseClusterLinks(links);
-        for (const [groupIndex, group] of parseManifest(manifest).entries()) {
+        const groups = parseManifest(manifest);
+        if (groups.length > 0) this.batchCount += 1;
+        for (const [groupIndex, group] of groups.entries()) {
             const { kind, prefix, hosts, isComponent } = group;
             this.groupsByKey.set(nodeKey(kind, prefix), group);
             for (const { key, host, isReplacedWith } of hosts) {

@@ -7,11 +7,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { rowLog } from "../basics/diagnostics";
 import { normalizeAddress } from "../model/addresses";
-import { CASCADE_LIMIT_INPUT } from "../model/cascade";
 import { summarizeDrift } from "../model/drift";
 import { areFlagsEquivalent } from "../model/flags";
 import { nodeKindOf } from "../model/inputs";
-import { MANIFEST_INPUT } from "../model/manifest";
+import { HIDDEN_INPUTS } from "../model/hidden-inputs";
 import { type Log, silentLog } from "../basics/log";
 import { shortList } from "../basics/text";
 import { completeInputs } from "../inputs/check";
@@ -134,8 +133,7 @@ function buildComparison(storedOutputs: RawObject, newInputs: RawObject): Compar
 function findChangedProperties({ olds, oldInputs, news }: Comparison): string[] {
     const names = new Set([...Object.keys(oldInputs), ...Object.keys(news)]);
     // Pulumi and this package's SDK add these properties; they are not inputs that the user sets.
-    for (const internal of ["__provider", "intent", "lifecycle", MANIFEST_INPUT, CASCADE_LIMIT_INPUT])
-        names.delete(internal);
+    for (const internal of ["__provider", "intent", "lifecycle", ...HIDDEN_INPUTS]) names.delete(internal);
     const changed = [...names].filter((name) => !isSameInput(name, oldInputs[name], news[name]));
     return hasLifecycleChanged(olds, news) ? [...changed, "lifecycle"] : changed;
 }

@@ -1,7 +1,7 @@
 import { exportStack } from "../../adapters/local/stack-state";
 import { rowLog } from "../../basics/diagnostics";
 import type { NodeInputs, NodeKind } from "../../model/inputs";
-import { stackOfOwner, buildNodeUrn } from "../../model/owner";
+import { stackOfOwner, buildNodeUrn, buildUrn } from "../../model/owner";
 import type { RawObject } from "../../model/raw-object";
 import type { StackState, StoredResource, UnreadableState } from "../../model/stack-state";
 import type { Run } from "../../run/run";
@@ -18,8 +18,9 @@ export function readStackState(run: Run, owner: string): Promise<StackState | Un
 async function exportOrWarn(stack: string): Promise<StackState | UnreadableState> {
     const state = await exportStack(stack);
     if (state === undefined) return { unreadable: "Pulumi did not start this process" };
+    const rootName = stack.split("/").slice(1).join("-");
     if ("unreadable" in state)
-        rowLog({ name: "pulumi-mke", urn: undefined }, "info").warn(
+        rowLog({ name: "pulumi-mke", urn: buildUrn(stack, "pulumi:pulumi:Stack", rootName) }, "info").warn(
             `the stack's state cannot be read, so this run may overlook nodes that the program does not declare: ${state.unreadable}`,
         );
     return state;

@@ -1,0 +1,22 @@
+/**
+ * A program declares its nodes in batches: a new batch begins after each `await`, and has a manifest of its own. So a
+ * node that no manifest lists is dropped only if its batch has arrived. The stored manifests tell what its batch was.
+ */
+import { ownersOf, parseManifest } from "../../model/manifest";
+import type { StoredNode } from "./stored-nodes";
+
+/** The owners of nodes that were declared together. */
+export type Batch = ReadonlySet<string>;
+
+/** Manifests that share a node are versions of one batch from different runs. */
+export function listBatches(stored: readonly StoredNode[]): Batch[] {
+    const versions = new Map(stored.map((node) => [[node.manifest, node.departing].join(), node]));
+    let batches: Batch[] = [];
+    for (const { manifest, departing = [] } of versions.values()) {
+        const owners = [...parseManifest(manifest).flatMap(ownersOf), ...departing];
+        const earlier = batches.filter((batch) => owners.some((owner) => batch.has(owner)));
+        const merged = new Set([...owners, ...earlier.flatMap((batch) => [...batch])]);
+        if (merged.size > 0) batches = [...batches.filter((batch) => !earlier.includes(batch)), merged];
+    }
+    return batches;
+}

@@ -1,0 +1,155 @@
+/**
+ * Finds the nodes that this stack has joined, or begun to join, but that Pulumi never stored because the CLI was killed.
+ * A node that was stored and then released, with `pulumi state delete` or `retainOnDelete`, is not among them. Neither
+ * is a node that was in the cluster before: an adoption writes no record, and does not use its create's token.
+ */
+import { haveCommonAddress } from "../../model/addresses";
+import { type ClusterFacts, memberIdToHex, type NodeObject } from "../../model/cluster";
+import type { LockTrace } from "../../model/effects";
+import type { NodeKind } from "../../model/inputs";
+import type { JoinRecord } from "../../model/join-record";
+import { hasControllerKubelet, OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../../model/node-identity";
+import { findNodeByName } from "../../model/node-lookup";
+import { areInSameStack, parseOwner } from "../../model/owner";
+import { asString } from "../../model/raw-object";
+import type { UnreadableState } from "../../model/stack-state";
+import { parseResourceAnnotation } from "../state/recorded-nodes";
+import type { StoredNode, StoredNodes } from "./stored-nodes";
+
+export interface Running extends Pick<ClusterFacts, "nodes" | "etcdMembers"> {
+    readonly locks: readonly LockTrace[];
+}
+
+/** A node as the cluster records it. A join annotates its node last, so an unfinished one has only a `record`. */
+interface RunningNode {
+    readonly kind: NodeKind;
+    readonly owner: string;
+    readonly host: string;
+    readonly nodeName: string;
+    readonly peerAddress?: string | undefined;
+    readonly memberId?: string | undefined;
+    readonly token?: string | undefined;
+    readonly isAnnotated: boolean;
+    /** The unfinished join, or the unfinished removal of an abandoned one. */
+    readonly record?: JoinRecord;
+}
+
+export interface UnstoredJoin extends RunningNode {
+    /** It has a Node or an EtcdMember. */
+    readonly isInCluster: boolean;
+    readonly hasNode: boolean;
+    readonly isReady: boolean;
+    readonly pendingCreate?: StoredNode | undefined;
+    /** Why it must not be removed, even if the program has dropped it. */
+    readonly obstacle?: { readonly what: string; readonly advice: string };
+}
+
+/** False if there can be no unstored join, whatever the Nodes and EtcdMembers are. */
+export function mayHaveUnstoredJoins(locks: readonly LockTrace[], stored: StoredNodes | UnreadableState): boolean {
+    return locks.some(({ record }) => isJoinRecord(record)) || ("nodes" in stored && stored.pendingCreates.length > 0);
+}
+
+/** `stackOwner` is any owner in the stack. */
+export function findUnstoredJoins(
+    running: Running,
+    stored: StoredNodes | UnreadableState,
+    { stackOwner, clusterId }: { readonly stackOwner: string; readonly clusterId: string | undefined },
+): UnstoredJoin[] {
+    const ownNodes = listRunningNodes(running).filter(({ owner }) => areInSameStack(owner, stackOwner));
+    if ("unreadable" in stored) {
+        const what = `the stack's state, which would show whether Pulumi knows it, cannot be read: ${stored.unreadable}`;
+        const obstacle = { what, advice: "Make `pulumi stack export` work in this directory, then run again." };
+        return ownNodes
+            .filter(({ record }) => record !== undefined && record.storedToken === undefined)
+            .map((node) => ({ ...withCondition(node, running), obstacle }));
+    }
+    const storedNodes = stored.nodes.filter(
+        (node) => (node.clusterId ?? clusterId) === clusterId && node.resource?.isPendingReplacement !== true,
+    );
+    return ownNodes
+        .filter((node) => node.record !== undefined || stored.pendingCreates.some(({ owner }) => owner === node.owner))
+        .filter((node) => !storedNodes.some((storedNode) => mayBeSameNode(storedNode, node)))
+        .flatMap((node) => toUnstoredJoin(withCondition(node, running), stored.pendingCreates) ?? []);
+}
+
+function withCondition(node: RunningNode, { nodes, etcdMembers }: Running): UnstoredJoin {
+    const kubeNode = findNodeByName(nodes, node.nodeName);
+    const hasNode = kubeNode !== undefined;
+    const hasObject = node.memberId !== undefined || etcdMembers.some(({ name }) => name === node.nodeName);
+    return { ...node, hasNode, isInCluster: hasNode || hasObject, isReady: kubeNode?.ready ?? hasObject };
+}
+
+function toUnstoredJoin(node: UnstoredJoin, allCreates: readonly StoredNode[]): UnstoredJoin | undefined {
+    const { kind, owner, record, token = record?.storedToken } = node;
+    const creates = allCreates.filter((create) => create.kind === kind && create.owner === owner);
+    const ownCreate = creates.find((create) => token !== undefined && create.token === token);
+    // The cluster does not record the `host` input of a worker whose join has finished.
+    const isHostKnown = kind === "controller" || record !== undefined;
+    const pendingCreate =
+        ownCreate ?? creates.findLast(({ host = node.host }) => !isHostKnown || haveCommonAddress([host], [node.host]));
+    if (pendingCreate?.resource?.retainOnDelete === true) return undefined;
+    const join = { ...node, host: record?.target ?? ownCreate?.host ?? node.host, pendingCreate };
+    const isLegacyCreate = pendingCreate !== undefined && pendingCreate.token === undefined;
+    // The record of a finished join also remains if the lock could not be released.
+    const isUnfinished =
+        record !== undefined && record.storedToken === undefined && (!node.isAnnotated || isLegacyCreate);
+    if (ownCreate !== undefined || isUnfinished || record?.isAbandoned === true)
+        return pendingCreate?.resource?.protect === true ? { ...join, obstacle: PROTECTED } : join;
+    return record === undefined && isLegacyCreate ? { ...join, obstacle: WITHOUT_TOKEN } : undefined;
+}
+
+const PROTECTED = { what: "it was created with `protect`", advice: "" };
+const WITHOUT_TOKEN = {
+    what: "a pending create of release 0.11.0 or older does not show whether the node was stored later",
+    advice: "If you have released the node from the state, run `pulumi refresh --clear-pending-creates`.",
+};
+
+/** Errs towards true, which leaves the node to Pulumi. */
+function mayBeSameNode(stored: StoredNode, node: RunningNode): boolean {
+    const isSame = (key: "nodeName" | "token" | "memberId"): boolean =>
+        stored[key] !== undefined && stored[key] === node[key];
+    const isSameHost = stored.host !== undefined && haveCommonAddress([stored.host], [node.host]);
+    const isHidden = stored.nodeName === undefined && stored.host === undefined && stored.owner === node.owner;
+    return isSame("nodeName") || isSame("token") || isSame("memberId") || isSameHost || isHidden;
+}
+
+function listRunningNodes({ nodes, etcdMembers, locks }: Running): RunningNode[] {
+    // A controller's EtcdMember knows more than its Node, so it comes last.
+    const annotated = new Map(nodes.flatMap(toAnnotatedNode).map((node) => [node.nodeName, node]));
+    for (const etcdMember of etcdMembers) {
+        const { name, peerAddress, memberId: id } = etcdMember;
+        const { owner, host, token } = parseResourceAnnotation(etcdMember);
+        if (typeof owner !== "string" || typeof host !== "string" || id === undefined) continue;
+        const node = [...annotated.values()].find((other) => other.owner === owner && other.host === peerAddress);
+        const { nodeName = name, token: nodeToken } = node ?? {};
+        const identity = { nodeName, peerAddress, memberId: memberIdToHex(id), token: asString(token) ?? nodeToken };
+        annotated.set(nodeName, { ...identity, kind: "controller", owner, host, isAnnotated: true });
+    }
+    const recorded = locks.flatMap(({ record, nodeName: workerName }): RunningNode[] => {
+        if (!isJoinRecord(record)) return [];
+        const { owner, target: host, nodeName = workerName ?? host } = record;
+        const node = annotated.get(nodeName);
+        // Another resource has taken the node over.
+        if (node !== undefined && node.owner !== owner) return [];
+        annotated.delete(nodeName);
+        const kind = workerName === undefined ? "controller" : "worker";
+        return [{ isAnnotated: false, ...node, kind, owner, host, nodeName, record }];
+    });
+    return [...recorded, ...annotated.values()];
+}
+
+function toAnnotatedNode(node: NodeObject): RunningNode[] {
+    const { name: nodeName, addresses, annotations } = node;
+    const [owner, token, host] = [annotations[OWNER_ANNOTATION], annotations[TOKEN_ANNOTATION], addresses[0]];
+    if (owner === undefined || host === undefined) return [];
+    const kind = hasControllerKubelet(node) ? "controller" : "worker";
+    return [{ kind, owner, host, nodeName, peerAddress: host, token, isAnnotated: true }];
+}
+
+function isJoinRecord(record: JoinRecord | undefined): record is JoinRecord {
+    return record?.kind === "add" || record?.isAbandoned === true;
+}
+
+export function describeUnstoredJoin({ kind, owner, host, nodeName }: UnstoredJoin): string {
+    return `the ${kind} ${nodeName} (${host}), whose join as ${JSON.stringify(parseOwner(owner).name)} was interrupted before Pulumi stored it`;
+}
