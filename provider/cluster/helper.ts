@@ -24,6 +24,7 @@ import {
     LoneControllerError,
     noHelperError,
     OtherClusterError,
+    type PreviousControllers,
     type SkippedCandidate,
     toSkippedCandidate,
 } from "./no-helper";
@@ -52,6 +53,8 @@ export interface HelperRequest extends CandidateRequest {
         deadline: Deadline,
         onProbed: (facts: HostFacts) => void,
     ) => Promise<readonly ControllerAddress[]>;
+    /** Called last. Its candidates are not reported if they fail, because the user has not listed them. */
+    readonly readPreviousControllers?: () => Promise<PreviousControllers>;
 }
 
 /**
@@ -83,16 +86,21 @@ export async function connectCluster(request: HelperRequest, deadline: Deadline)
         (await retrySkipped(request, skipped, ({ condition }) => condition === "lost", deadline));
     if (connection !== undefined) return connection;
     if (hostKeyMismatch.error !== undefined) throw hostKeyMismatch.error;
-    throw searchFailedError(request, search);
+    // 6. The controllers in the stack's state.
+    const { candidates = [], stack } = (await request.readPreviousControllers?.()) ?? {};
+    const previous = await findHelperAmong(request, untriedCandidates(candidates, skipped), [], deadline);
+    if (previous !== undefined) return previous;
+    throw searchFailedError(request, { ...search, stack });
 }
 
-function searchFailedError(request: HelperRequest, { skipped, targetState }: HelperSearch): MkeError {
+function searchFailedError(request: HelperRequest, { skipped, targetState, stack }: HelperSearch): MkeError {
     const { target, expectedCluster, targetAsHelper } = request;
     const searchContext = {
         target,
         mayBeLastController: targetAsHelper !== undefined,
         isClusterKnown: expectedCluster.clusterId !== undefined,
         targetState,
+        stack,
     };
     // The run may have learnt that a host is lost only after the connection attempt failed. The error should still
     // describe that host as lost.
@@ -124,6 +132,7 @@ interface HelperSearch {
      * skipped candidates, so both have the same type.
      */
     targetState?: SkippedCandidate;
+    readonly stack?: PreviousControllers["stack"] | undefined;
 }
 
 /** The skipped candidates that might belong to a cluster. */

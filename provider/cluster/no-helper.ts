@@ -9,6 +9,7 @@ import { certificateValidityAdvice } from "../basics/certificate-dates";
 import { documentPath } from "../basics/docs-path";
 import { ConnectionError, MkeError, reasonOf, RefusedError, TimeoutError } from "../basics/errors";
 import type { HostFacts } from "../model/host";
+import type { ControllerAddress } from "../model/inputs";
 import { RESTORE_ADVICE, START_SOLE_CONTROLLER_ADVICE } from "../model/start-advice";
 import { FIND_HELPER_STAGE } from "./same-cluster";
 import { hostOf } from "./cluster-view";
@@ -121,8 +122,17 @@ function conditionFromError(error: unknown): ControllerCondition | undefined {
     return error instanceof ConnectionError && error.retryable ? "unreachable" : undefined;
 }
 
+/** What the stack's state adds to a search in which no listed controller can be used. */
+export interface PreviousControllers {
+    readonly candidates: readonly ControllerAddress[];
+    /** `unknown`: the state cannot be read. */
+    readonly stack: "new" | "has-nodes" | "unknown";
+}
+
 /** The operation that needed a helper. */
 interface SearchContext {
+    /** Undefined outside a Pulumi run. */
+    readonly stack?: PreviousControllers["stack"] | undefined;
     readonly target: string | undefined;
     /** The target may be the last controller of its cluster. */
     readonly mayBeLastController: boolean;
@@ -149,7 +159,7 @@ export function noHelperError(context: SearchContext, candidates: readonly Skipp
     const outage = mayBeOutage ? describeOutage(possibleMembers) : undefined;
 
     let advice: string;
-    if (isNewCluster) advice = firstControllerAdvice();
+    if (isNewCluster) advice = missingClusterAdvice(context);
     else if (hasNoController) advice = CONTROLLERS_CHANGED_ADVICE;
     else advice = certificateValidityAdvice(output) ?? otherControllerAdvice(context, reportedCandidates);
 
@@ -192,15 +202,15 @@ const CONTROLLERS_CHANGED_ADVICE =
     "The cluster's controllers have changed: list the current ones in `cluster.controllers` and run `pulumi up` again. If this resource " +
     "was deleted from the program, restore it with the new list, run `pulumi up`, and then remove it.";
 
-/** For the common first mistake of declaring a cluster that consists only of machines without k0s. */
-function firstControllerAdvice(): string {
-    return (
-        "If there is a cluster, name a running controller of it. If you replaced every host of an MkeControlPlane, `pulumi stack export` " +
-        "did not show its previous hosts: list the old and the new controllers in `cluster.controllers` for one run. The rest applies only to a new cluster. " +
-        "The first controller must exist: create it with k0sctl or mkectl, list it in `cluster.controllers` and run `pulumi up` again, " +
-        `which adopts it if it is also declared as a resource (${documentPath("guides/first-controller.md")}). ` +
-        "For plain k0s, `MkeControlPlane` with `bootstrap: true` creates it; MKE clusters are installed by mkectl."
-    );
+/** No listed host runs k0s. In a new stack, that is the common mistake of declaring a cluster that does not exist yet. */
+function missingClusterAdvice({ stack = "new" }: SearchContext): string {
+    const listRunning = "add a running controller to `cluster.controllers`";
+    const createFirst =
+        "The first controller must exist: create it with k0sctl or mkectl, list it in `cluster.controllers` and run `pulumi up` again " +
+        `(${documentPath("guides/first-controller.md")}). For plain k0s, \`MkeControlPlane\` with \`bootstrap: true\` creates it.`;
+    if (stack === "new") return `${createFirst} If the cluster exists already, ${listRunning}.`;
+    if (stack === "has-nodes") return `The stack's state leads to no cluster for this node: ${listRunning}.`;
+    return `The stack's state cannot be read. If you replaced all controllers, list the old and the new ones in \`cluster.controllers\` for one run. ${createFirst}`;
 }
 
 function otherControllerAdvice(

@@ -21,6 +21,7 @@ import { connectCluster, type HelperRequest } from "../../cluster/helper";
 import { failFastIfHostLost } from "../../cluster/lost-hosts";
 import { discoverControllersVia } from "../../cluster/discover-controllers";
 import { probeShared } from "../../cluster/shared-controller";
+import type { ClusterRequest } from "../../cluster/with-cluster";
 import type { Refusal } from "../../decide/plans/refusal";
 import type { Facts } from "../../decide/tasks/facts";
 import { readUnfinishedRecords } from "../../lock/read-locks";
@@ -36,6 +37,7 @@ import { withCredentials } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import { newProgress, type Progress } from "../../stages/operation";
 import type { NodeOutputs } from "../../state/outputs";
+import { readPreviousControllers } from "../inventory/previous-controllers";
 import { expectedPaths, reprobeWithActualPaths, probePaths } from "./layout";
 import { shortTimeoutSeconds, logOf, openTarget } from "./target";
 
@@ -163,6 +165,7 @@ export async function openSession(
         targetAliases: ownAddresses,
         ...(isController && { targetAsHelper: { host: inputs.host, connection: inputs.connection } }),
         readUnfinishedRecords,
+        readPreviousControllers: () => readPreviousControllers(run, inputs, expectedCluster.clusterId),
         isReadOnlyCaller: purpose === "read",
         targetAddresses: async (deadline: Deadline) => addressesOf(await probeForHelperSearch(deadline)),
         discoverControllers: async (deadline: Deadline, onProbed: (facts: HostFacts) => void) => {
@@ -279,6 +282,20 @@ export async function connectViaOtherHelper(
         excludedHelper: helperController.address,
     });
     return { ...cluster, close };
+}
+
+/** Describes how to read the node's cluster without a session, which would also connect to the node's host. */
+export function readOnlyRequestOf(node: ManagedNode): ClusterRequest {
+    const { run, inputs } = node;
+    const expectedCluster = clusterPinsOf(node);
+    return {
+        candidates: listHelperCandidates(node, expectedCluster.clusterId),
+        readPreviousControllers: () => readPreviousControllers(run, inputs, expectedCluster.clusterId),
+        expectedCluster,
+        isReadOnlyCaller: true,
+        dataDir: inputs.dataDir,
+        k0sPath: inputs.k0s.installPath,
+    };
 }
 
 /**

@@ -1,0 +1,40 @@
+/**
+ * If the program's controllers change from c1, c2, c3 to c4, c5, c6, Pulumi may create c4 before it shows the provider any
+ * stored resource. Only the state then leads to c1. The same goes for c4 if that run erased c1, and the edit is reverted.
+ */
+import type { PreviousControllers } from "../../cluster/no-helper";
+import { takeInventory } from "../../decide/inventory/inventory";
+import { selectPreviousControllers } from "../../decide/inventory/previous-controllers";
+import type { StoredNode } from "../../decide/inventory/stored-nodes";
+import { omitUndefined } from "../../basics/omit-undefined";
+import type { Connection, ControllerAddress, NodeInputs } from "../../model/inputs";
+import { asNonEmptyString } from "../../model/raw-object";
+import type { Run } from "../../run/run";
+import { declaredOf, readStoredNodes } from "./lists";
+
+/** The helpers of last resort, for a node none of whose listed controllers can be used. */
+export async function readPreviousControllers(
+    run: Run,
+    inputs: NodeInputs,
+    clusterId: string | undefined,
+): Promise<PreviousControllers> {
+    const stored = await readStoredNodes(run, inputs.owner);
+    if ("unreadable" in stored) return { candidates: [], stack: "unknown" };
+    const declared = declaredOf(run);
+    const isComponentController = inputs.role !== "worker" && run.program.lifecycleOf(inputs).component !== undefined;
+    const lists = { stored: stored.nodes, declared, inventory: takeInventory(declared, stored.nodes) };
+    // A control plane has looked for its own controllers already, and must not join those of another.
+    const controllers =
+        clusterId === undefined && isComponentController ? [] : selectPreviousControllers(lists, clusterId);
+    const { hostKey: _, ...connection } = inputs.cluster.controllers[0]?.connection ?? inputs.connection;
+    return {
+        candidates: controllers.flatMap((controller) => addressOf(controller, connection) ?? []),
+        stack: stored.nodes.length > 0 ? "has-nodes" : "new",
+    };
+}
+
+/** The stored credentials are encrypted. The current ones are offered only to a host that has the stored host key. */
+export function addressOf({ host, resource }: StoredNode, connection: Connection): ControllerAddress | undefined {
+    const hostKey = asNonEmptyString(resource?.outputs["hostKey"]);
+    return host === undefined ? undefined : { host, connection: { ...connection, ...omitUndefined({ hostKey }) } };
+}
