@@ -40,4 +40,5 @@ export const TOPIC_TITLES: Readonly<Record<Topic, string>> = {
     "still-declared": "A delete would destroy something that the program still declares",
     "replacement-refused": "A replacement that must erase the node first was refused",
     "other-cluster": "The cluster input now leads to a different cluster",
+    "abandoned-join": "An interrupted join left a node that Pulumi does not know",
 };

@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import { rowLog } from "./basics/diagnostics";
 import { trackOperation } from "./basics/engine";
 import { type Log, silentLog } from "./basics/log";
@@ -10,9 +11,8 @@ import { nodeKey } from "./model/owner";
 import { previewsLive } from "./model/preview-mode";
 import { parseResourceId } from "./run/program";
 import type { DiffResult } from "./state/diff";
-import type { RawObject } from "./model/raw-object";
-import { CASCADE_LIMIT_INPUT } from "./model/cascade";
-import { MANIFEST_INPUT } from "./model/manifest";
+import { asKnownString, type RawObject, UNKNOWN } from "./model/raw-object";
+import { TOKEN_INPUT, withoutHiddenInputs } from "./model/hidden-inputs";
 import type { NodeOutputs } from "./state/outputs";
 import { withoutDuplicateError } from "./basics/duplicate-error";
 import type { UpdateResult } from "./operations/update/update-attempt";
@@ -39,7 +39,7 @@ export interface NodeProvider {
 export function createNodeProvider(kind: NodeKind, run: Run): NodeProvider {
     return {
         check: (olds, programInputs) => check(kind, run, olds, programInputs),
-        diff: (id, stored, news) =>
+        diff: (id, stored, { [TOKEN_INPUT]: _, ...news }) =>
             withoutDuplicateError(resourceNameOf(news), () => diff(kind, run, id, stored, news)),
         create: (inputs) => create(kind, run, inputs),
         read: (id, outs) => read(run, id, outs),
@@ -60,11 +60,21 @@ async function check(kind: NodeKind, run: Run, olds: RawObject, programInputs: R
     if (awaitsMachine(news)) run.awaitedMachines.add(nodeKey(kind, news["owner"]));
     const failures = [...inputFailures, ...versionFailures(olds, inputs)];
     // The "review" compares a resource with the rest of the program, so that an unsafe change already fails the preview.
-    if (failures.length === 0)
-        await withoutDuplicateError(resourceNameOf(news), () =>
-            load.review().reviewOf(run).afterCheck(kind, olds, inputs),
-        );
-    return { inputs, failures };
+    if (failures.length > 0) return { inputs, failures };
+    const review = load.review().reviewOf(run);
+    await withoutDuplicateError(resourceNameOf(news), () => review.afterCheck(kind, olds, inputs));
+    return {
+        inputs: { ...inputs, ...review.notesForLaterRuns(inputs), ...pendingTokenOf(run, olds, inputs) },
+        failures,
+    };
+}
+
+/** Pulumi passes no stored inputs to the `check` that precedes a create. An update plan permits an unknown value to change. */
+function pendingTokenOf(run: Run, olds: RawObject, inputs: RawObject): RawObject {
+    const phase = run.program.intentOf(parseResourceId(inputs))?.phase;
+    return "owner" in olds || phase === undefined
+        ? {}
+        : { [TOKEN_INPUT]: phase === "preview" ? UNKNOWN : randomUUID() };
 }
 
 async function diff(kind: NodeKind, run: Run, id: string, stored: RawObject, news: RawObject): Promise<DiffResult> {
@@ -97,13 +107,17 @@ async function create(kind: NodeKind, run: Run, inputs: RawObject): Promise<{ id
         // A queue limits how many `deleteBeforeReplace` replacements run at once. If this create completes such a
         // replacement, the queue admits the next node when the create ends.
         action: () =>
-            run.replacementTurns.join({ ...checkedInputs, clusterId }, () => load.create().create(run, checkedInputs)),
+            run.replacementTurns.join({ ...checkedInputs, clusterId }, () =>
+                load.create().create(run, checkedInputs, asKnownString(inputs[TOKEN_INPUT])),
+            ),
         // `origin` states how the resource got its node, for example "adopted".
         verbFor: ({ outs: { origin = "created" } }) => origin,
     });
     const created = { ...outs, workerSettings: run.outputs.controllers.revisionOf(outs.clusterId) };
     run.outputs.controllers.recordApplied(created);
-    return { id, outs: recordAndEncodeOutputs(run, created) };
+    const result = { id, outs: recordAndEncodeOutputs(run, created) };
+    await retryAbandonedJoins(run, { id, inputs, outs: created });
+    return result;
 }
 
 async function read(run: Run, id: string, outs: RawObject): Promise<{ id?: string; props?: RawObject }> {
@@ -138,16 +152,32 @@ async function update(
         // A resumed join that fails counts as a failed join.
         isUpdate: !resumesJoin,
     });
-    return { outs: recordAndEncodeOutputs(run, outs) };
+    const result = { outs: recordAndEncodeOutputs(run, outs) };
+    await retryAbandonedJoins(run, { id, inputs: news, outs });
+    return result;
 }
 
-function remove(kind: NodeKind, run: Run, outs: RawObject): Promise<void> {
-    return runChange(run, {
-        kind,
-        properties: outs,
-        action: () => load.delete().remove(run, migrate(run, outs)),
-        verbFor: () => "deleted",
-    });
+async function remove(kind: NodeKind, run: Run, outs: RawObject): Promise<void> {
+    const action = (): Promise<void> => {
+        const node = migrate(run, outs);
+        run.program.isComplete ||= run.program.findDeleteBeforeReplace(node) === undefined;
+        return load.delete().remove(run, node);
+    };
+    await runChange(run, { kind, properties: outs, action, verbFor: () => "deleted" });
+    await retryAbandonedJoins(run);
+}
+
+/** The call that ends last fails if an abandoned join cannot be removed. Pulumi still stores that call's `result`. */
+async function retryAbandonedJoins(
+    run: Run,
+    result?: { id: string; inputs: RawObject; outs: NodeOutputs },
+): Promise<void> {
+    if (run.inFlight.openCalls > 0) return;
+    try {
+        await trackOperation(() => load.abandoned().retryAbandonedJoins(run));
+    } catch (error) {
+        throw result === undefined ? error : new (load.state().InitFailure)({ ...result, error });
+    }
 }
 
 async function refresh(run: Run, id: string, outs: RawObject): Promise<{ id?: string; props?: RawObject }> {
@@ -290,6 +320,8 @@ const load = {
     create: () => require("./operations/create/create") as typeof import("./operations/create/create"),
     deleteFirst: () =>
         require("./operations/delete/delete-before-replace") as typeof import("./operations/delete/delete-before-replace"),
+    abandoned: () =>
+        require("./operations/inventory/abandoned-joins") as typeof import("./operations/inventory/abandoned-joins"),
     settle: () => require("./operations/settle-run") as typeof import("./operations/settle-run"),
     unfinished: () => require("./operations/find-unfinished") as typeof import("./operations/find-unfinished"),
     read: () => require("./operations/read") as typeof import("./operations/read"),
@@ -301,8 +333,8 @@ const load = {
  * Drops pulumi-mke's internal `__` inputs, which must not become outputs. Pulumi's own `__provider` field stays. The
  * cast is safe because Pulumi passes on what `check` returned.
  */
-function stripHiddenInputs({ [MANIFEST_INPUT]: _, [CASCADE_LIMIT_INPUT]: _limit, ...inputs }: RawObject): StoredInputs {
-    return inputs as unknown as StoredInputs;
+function stripHiddenInputs(inputs: RawObject): StoredInputs {
+    return withoutHiddenInputs(inputs) as unknown as StoredInputs;
 }
 
 function skipNewerState(id: string, outs: RawObject): { id: string; props: RawObject } {

@@ -38,6 +38,7 @@ export const TOPICS = [
     "still-declared",
     "replacement-refused",
     "other-cluster",
+    "abandoned-join",
 ] as const;
 
 export type Topic = (typeof TOPICS)[number];

@@ -33,6 +33,18 @@ export function withoutRecord(lease: LeaseObject, subject: RecordSubject): Lease
     return replaceRecords(lease, recordsExcept(lease, subject));
 }
 
+/** Undefined if the subject has no record. */
+export function mapRecord(
+    lease: LeaseObject,
+    subject: RecordSubject,
+    change: (record: OperationRecord) => OperationRecord,
+): LeaseObject | undefined {
+    const records = parseAllRecords(lease);
+    const index = records.findIndex((record) => matchesSubject(record, subject));
+    const found = records[index];
+    return found && replaceRecords(lease, records.with(index, change(found)));
+}
+
 function recordsExcept(lease: LeaseObject, subject: RecordSubject): OperationRecord[] {
     return parseAllRecords(lease).filter((record) => !matchesSubject(record, subject));
 }

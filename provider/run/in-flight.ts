@@ -77,6 +77,17 @@ export class InFlightOperations {
         }
     }
 
+    /** Runs `action` while the other operations ignore this one, so that `action` may wait for them. */
+    async untracked<T>(node: TrackedNode, action: () => Promise<T>): Promise<T> {
+        const tracked = this.actions.get(node);
+        this.actions.delete(node);
+        try {
+            return await action();
+        } finally {
+            if (tracked !== undefined) this.actions.set(node, tracked);
+        }
+    }
+
     /**
      * Names of the operations that must finish before this node's operation changes anything:
      * - Removing or upgrading a controller waits for the workers that may be using it.

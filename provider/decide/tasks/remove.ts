@@ -80,17 +80,22 @@ function decideDestroyCluster(facts: Facts): DestroyClusterPlan | SkipDeletePlan
  * dead controller c1 with c4, its "successor". Pulumi creates c4 before it deletes c1, but etcd accepts no new member
  * while c1 is down. The create of c4 must therefore remove c1 first.
  */
-export function decideDeadRemoval(observed: Facts, deadNode: DepartingNode): RemovalDecision {
-    const facts = withoutWorkerAtAddress(observed, deadNode);
+export function decideDeadRemoval(facts: Facts, deadNode: DepartingNode): RemovalDecision {
     const { cluster, record } = facts;
-    const skip = (why: string): SkipDeletePlan => ({ kind: "leave-alone", why, shouldRecheck: false });
     const interruptedOperations = record === undefined ? [] : [record];
     // Given the dead node's own name, `blocksJoin` tests whether that node is still wholly or partly in the cluster.
     const isStillInCluster = blocksJoin(deadNode, deadNode.nodeName, cluster, interruptedOperations);
-    if (!isStillInCluster) return skip(`${deadNode.host} is already out of the cluster`);
+    return isStillInCluster
+        ? decideRemovalIfDead(facts, deadNode)
+        : skip(`${deadNode.host} is already out of the cluster`);
+}
+
+/** Plans the removal of a node from the cluster only if it is proven dead. */
+export function decideRemovalIfDead(observed: Facts, deadNode: DepartingNode): RemovalDecision {
+    const facts = withoutWorkerAtAddress(observed, deadNode);
     if (respondsToSsh(facts, deadNode))
         return skip(`${deadNode.host} responds to SSH, so its successor does not remove it`);
-    const { livenessState, why } = livenessOf(deadNode, cluster);
+    const { livenessState, why } = livenessOf(deadNode, facts.cluster);
     if (livenessState === "dead") return decideRemoveFromCluster(facts);
     return {
         // "living-node" is the runbook section.
@@ -99,6 +104,10 @@ export function decideDeadRemoval(observed: Facts, deadNode: DepartingNode): Rem
         recheckSeconds: WAIT_UNTIL_DEAD_SECONDS,
         advice: "Repair the machine, or power it off and wait a minute. Then run `pulumi up` again.",
     };
+}
+
+function skip(why: string): SkipDeletePlan {
+    return { kind: "leave-alone", why, shouldRecheck: false };
 }
 
 /** If a worker of this cluster has the dead node's address now, its response to SSH says nothing about the dead node. */

@@ -11,8 +11,9 @@ import type { KnownNode } from "../../model/outputs";
 import { resourceKeyOf } from "../../run/program";
 import type { Run } from "../../run/run";
 import type { HostOperation } from "../../stages/operation";
-import { InitFailure, type NodeOutputs, buildNodeOutputs } from "../../state/outputs";
+import { InitFailure, type NodeOutputs, buildNodeOutputs, readNodeOutputs } from "../../state/outputs";
 import { bootstrapIfTicketMatches } from "../bootstrap/first-controller";
+import { recordAsStored } from "../inventory/join-evidence";
 import { outputsOfPartialJoin } from "../observed-outputs";
 import { newNode, type ManagedNode } from "../reconcile/session";
 import { logOf } from "../reconcile/target";
@@ -31,7 +32,11 @@ const ALREADY_REMOVED_ADVICE =
  * node that it already runs. If the operation fails after changing the host, the resource stays in the state, so that
  * the next update resumes the join.
  */
-export async function create(run: Run, checkedInputs: StoredInputs): Promise<{ id: string; outs: NodeOutputs }> {
+export async function create(
+    run: Run,
+    checkedInputs: StoredInputs,
+    pendingToken?: string,
+): Promise<{ id: string; outs: NodeOutputs }> {
     // In a replacement, new controllers join before old ones leave, so raise the default `cluster.maxControllers`.
     const surgeInputs = run.program.withSurgeLimit(expandControllers(checkedInputs));
     const inputs = run.awaitedMachines.has(resourceKeyOf(surgeInputs)) ? withUnlimitedDials(surgeInputs) : surgeInputs;
@@ -42,9 +47,12 @@ export async function create(run: Run, checkedInputs: StoredInputs): Promise<{ i
     // binary and image bundles to hosts before their joins take the lock.
     const { id, outputs, unapplied } = await run.inFlight
         .track(node, "add", () =>
-            Prefetch.runWithCleanup(node, (prefetch) => bootstrapOrJoin(node, checkedInputs, prefetch)),
+            Prefetch.runWithCleanup(node, (prefetch) =>
+                bootstrapOrJoin(node, checkedInputs, { prefetch, pendingToken }),
+            ),
         )
-        .catch((error: unknown) => {
+        .catch(async (error: unknown) => {
+            if (error instanceof InitFailure) await recordAsStored(run, inputs, readNodeOutputs(error.properties));
             // If this create is the second half of a delete-before-replace, tell the user that the old node is gone.
             throw error instanceof MkeError && run.replacementTurns.hasRemoved(checkedInputs)
                 ? error.withAddedAdvice(ALREADY_REMOVED_ADVICE)
@@ -56,14 +64,18 @@ export async function create(run: Run, checkedInputs: StoredInputs): Promise<{ i
 
 type NewNode = ManagedNode & { state: KnownNode };
 
-async function bootstrapOrJoin(node: NewNode, checkedInputs: StoredInputs, prefetch: Prefetch): Promise<JoinResult> {
+async function bootstrapOrJoin(
+    node: NewNode,
+    checkedInputs: StoredInputs,
+    { prefetch, pendingToken }: { readonly prefetch: Prefetch; readonly pendingToken: string | undefined },
+): Promise<JoinResult> {
     const { inputs, run } = node;
     // A ticket is the random ID that permits a stack to bootstrap a new cluster once (safety.md 27). It is written to
     // one host in advance, and only that host bootstraps.
     const ticket = run.program.ticketOf(inputs);
     const bootstrappedState = ticket && (await bootstrapIfTicketMatches(ticket, node, prefetch));
     // Any other node starts with only a new `token`, the random ID that marks the node as owned by this resource.
-    node.state = bootstrappedState ?? { token: randomUUID() };
+    node.state = bootstrappedState ?? { token: pendingToken ?? randomUUID() };
     // Let the run's other operations recognise the token.
     run.remember(node.state);
     const wrapError = (operation: HostOperation, error: unknown): unknown => {
@@ -74,7 +86,8 @@ async function bootstrapOrJoin(node: NewNode, checkedInputs: StoredInputs, prefe
     };
     // The join also finishes setting up a node that has just bootstrapped. Joins may overlap: the next controller can
     // start joining while this controller waits for its Node to become Ready.
-    return joinWithOverlap(node, { wrapError, prefetch }).catch((error: unknown) => {
+    const hasPendingToken = node.state.token === pendingToken;
+    return joinWithOverlap(node, { wrapError, prefetch, hasPendingToken }).catch((error: unknown) => {
         throw ticket === undefined ? error : explainNotBootstrapped(ticket, inputs, error);
     });
 }

@@ -41,6 +41,8 @@ import { refuseDuringVersionChange } from "../../stages/checks/check-versions";
 import { waitForCloudInit } from "../../stages/checks/new-host";
 import { warnOfMissingDefaults } from "../../stages/mke/node-defaults";
 import type { HostOperation } from "../../stages/operation";
+import { removeAbandonedFirst } from "../inventory/abandoned-joins";
+import { joinEvidenceOf } from "../inventory/join-evidence";
 import { finishOperation, outputsOfPartialJoin } from "../observed-outputs";
 import { replan } from "../reconcile/loop";
 import { openOtherControllers, hostOperationOf } from "../reconcile/operation";
@@ -70,6 +72,8 @@ export interface JoinOptions {
     readonly shouldReleaseLockEarly?: (operation: HostOperation) => boolean;
     /** This call completes a join that released the lock early (see `shouldReleaseLockEarly`). */
     readonly hasYieldedLock?: true;
+    /** The node's token is that of Pulumi's pending create (`TOKEN_INPUT`). */
+    readonly hasPendingToken?: boolean;
 }
 
 export interface JoinResult {
@@ -84,6 +88,7 @@ export interface JoinResult {
 export function joinTask(run: Run, options: JoinOptions): Task<AddPlanWithHost, JoinResult> {
     return {
         action: "add",
+        runsFirst: removeAbandonedFirst,
         plan: (facts) => decideAddReplacingDead(facts, replacementContextOf(run, facts)),
         onPlanned: (facts, plan) => recordJoiningMachine(run, facts, plan),
         // Always lock the host's machine ID in addition to the node.
@@ -211,7 +216,9 @@ async function applyAddPlan(options: JoinOptions, round: ReconcileRound<AddPlanW
     const { session, facts, plan } = round;
     const { node, run, log } = session;
     const isForDeadNode = options.isForDeadNode === true;
-    let operation = hostOperationOf(round, { isForDeadNode });
+    const isAdoption = options.hasPendingToken === true && facts.isNew === true && originOf(plan) === "adopted";
+    const overrides = { isForDeadNode, ...(await joinEvidenceOf(round, isAdoption)) };
+    let operation = hostOperationOf(round, overrides);
     // Remember whether the pipeline paused to release the lock, because the join is then incomplete.
     const lockState = { isYielded: false };
     const shouldReleaseLockEarly = (): boolean => {
@@ -251,7 +258,7 @@ async function applyAddPlan(options: JoinOptions, round: ReconcileRound<AddPlanW
             await undoJoin(operation, plan.undo);
             const replanned = await replanJoin(options, round);
             if (replanned.plan.undo !== undefined) throw notRolledBackError(node);
-            operation = hostOperationOf(replanned, { isForDeadNode });
+            operation = hostOperationOf(replanned, overrides);
             await runPipeline(operation, replanned.plan);
         }
         if (lockState.isYielded) return { id: resourceIdOf(operation), outputs: outputsOfPartialJoin(operation) };

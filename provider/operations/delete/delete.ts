@@ -35,6 +35,7 @@ import { guessConnection } from "../../run/sibling-connection";
 import { refuseDuringVersionChange } from "../../stages/checks/check-versions";
 import { describeSkippedHooks } from "../../stages/hooks";
 import type { NodeOutputs } from "../../state/outputs";
+import { removeAbandonedFirst } from "../inventory/abandoned-joins";
 import { reconcile } from "../reconcile/loop";
 import { hostOperationOf } from "../reconcile/operation";
 import { replacementContextOf } from "../reconcile/remove-dead";
@@ -122,6 +123,7 @@ function deleteTask(node: NodeToDelete): Task<DeletePlan, void> {
     const { run, state } = node;
     return {
         action: "remove",
+        runsFirst: removeAbandonedFirst,
         plan: (facts) => planDelete(node, facts),
         onPlanned: (facts, plan) => {
             // The unhealthy etcd members that prevent this controller from leaving.

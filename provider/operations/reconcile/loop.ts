@@ -98,6 +98,8 @@ async function runRoundAndCloseSession<T>(
 
 async function runChangeRound<P extends Plan, T>(session: Session, task: Task<P, T>): Promise<RoundOutcome<T>> {
     const { node, run, log, cluster } = session;
+    const earlierTask = await task.runsFirst?.(session, task.action);
+    if (earlierTask !== undefined) return earlierTask;
     const helper = { host: cluster.helperController.address, clusterId: cluster.helperControllerFacts.clusterId };
     // If worker w1 joins through helper c1, w1 may keep using c1 as its API server. So w1 must not join through c1
     // while c1 is being removed. Conversely, setting `node.helper` makes a later removal of c1 wait for w1.

@@ -43,6 +43,8 @@ export interface Task<P extends Plan, T> {
     readonly action: Action;
     /** The task never joins its node, so the helper's k0s may be newer than the node's. */
     readonly acceptsNewerHelper?: boolean;
+    /** Called at the start of each round. May request a retry whose `beforeRetry` runs another node's task first. */
+    readonly runsFirst?: (session: Session, action: Action) => Promise<RetryRequest | undefined>;
     /**
      * Decides what to do, or returns a `Refusal` with the reason not to proceed. Must have no side effects, because it
      * is called both before and after the lock is taken (safety.md 7).

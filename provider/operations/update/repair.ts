@@ -36,6 +36,7 @@ import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { predictRebuildJoin } from "../create/simulate-join";
 import { addUnderHeldLock, replanAfterCloudInit, type JoinOptions } from "../create/join";
 import { pickObservedOutputs } from "../observed-outputs";
+import { removeAbandonedFirst } from "../inventory/abandoned-joins";
 import { operationOf, withPoolSlot } from "../reconcile/operation";
 import { replacementContextOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
@@ -107,6 +108,7 @@ export function repairTask(
     return {
         action: attempt.work === "prepared" ? "upgrade" : "update",
         acceptsNewerHelper: attempt.work === "redirect",
+        runsFirst: removeAbandonedFirst,
         plan: (facts) => planAttempt(node, facts, attempt),
         onPlanned: (_, plan) => {
             // A rebuild deletes the Node, so `mayRebuild` makes the health checks of concurrent operations ignore this

@@ -56,7 +56,7 @@ async function publishStoredInputs(run: Run, olds: NodeOutputs, inputs: NodeInpu
         await observe(newNode(run, inputs, olds), async ({ cluster }) => {
             const clusterFacts = { etcdMembers: await cluster.kube.etcdMembers() };
             // No other resource writes this annotation, so it needs no lock.
-            const context = { cluster, clusterFacts, inputs, heldLock: MARKER_ONLY_LOCK };
+            const context = { cluster, clusterFacts, inputs, token: olds.token, heldLock: MARKER_ONLY_LOCK };
             await recordResourceOptions(context, olds.memberId, lifecycle);
         });
     } catch (error) {

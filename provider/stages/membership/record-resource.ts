@@ -3,8 +3,9 @@ import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import type { Lifecycle } from "../../model/intent";
 import type { Operation } from "../operation";
 
-interface Context extends Pick<Operation, "cluster" | "inputs"> {
+interface Context extends Pick<Operation, "cluster" | "inputs" | "token"> {
     readonly clusterFacts: Pick<ClusterFacts, "etcdMembers">;
+    readonly progress?: Pick<Operation["progress"], "origin">;
     readonly heldLock: Pick<Operation["heldLock"], "assertHeld">;
 }
 
@@ -17,9 +18,10 @@ interface Context extends Pick<Operation, "cluster" | "inputs"> {
  *
  * `owner` identifies the controller's resource. `lifecycle` holds those two resource options, and identifies the
  * control plane component that lists the controller. Workers of other stacks read `defaults`.
+ * `token` shows which create joined the controller.
  */
 export async function recordResourceOptions(
-    { cluster, clusterFacts, heldLock, inputs }: Context,
+    { cluster, clusterFacts, heldLock, inputs, token, progress }: Context,
     memberId: string | undefined,
     lifecycle: Lifecycle,
 ): Promise<void> {
@@ -28,9 +30,9 @@ export async function recordResourceOptions(
     const cachedEtcdMember = clusterFacts.etcdMembers.find((candidate) => candidate.memberId === id);
     const existingRecord = cachedEtcdMember?.annotations[RESOURCE_ANNOTATION];
     const { owner, host, defaults } = inputs;
-    const record = JSON.stringify({ owner, host, memberId, lifecycle, defaults });
-    // A controller without a component, an option or `defaults` needs no annotation, but an outdated one is corrected.
-    const isNeeded = Object.keys(lifecycle).length > 0 || defaults !== undefined;
+    const record = JSON.stringify({ owner, host, memberId, lifecycle, defaults, token });
+    // An adopted controller without a component, an option or `defaults` needs no annotation, but an outdated one is corrected.
+    const isNeeded = Object.keys(lifecycle).length > 0 || defaults !== undefined || progress?.origin === "joined";
     if (existingRecord === record || (existingRecord === undefined && !isNeeded)) return;
     const etcdMember =
         cachedEtcdMember ?? (await cluster.kube.etcdMembers()).find((candidate) => candidate.memberId === id);

@@ -1,0 +1,132 @@
+/** Decides what a run does about the joins that Pulumi never stored (safety.md 41). */
+import { haveCommonAddress } from "../../model/addresses";
+import { type Member, memberIdToHex, tryParseMemberId } from "../../model/cluster";
+import type { DepartingNode } from "../../model/intent";
+import { findNodeByName } from "../../model/node-lookup";
+import { parseOwner } from "../../model/owner";
+import type { PulumiCommand } from "../../model/pulumi-command";
+import type { RemovePlan } from "../plans/plan-types";
+import { type Refusal, refuse } from "../plans/refusal";
+import { findNodeAndMember } from "../state/dead-nodes";
+import { findHostMember } from "../state/host-member";
+import { ownershipMarkerOf } from "../state/identity";
+import type { Facts, Plan } from "../tasks/facts";
+import { decideRemovalIfDead, decideRemoveFromCluster } from "../tasks/remove";
+import type { Declared, Inventory } from "./inventory";
+import { describeUnstoredJoin, type UnstoredJoin } from "./unstored-joins";
+
+export const ABANDONED_TOPIC = "abandoned-join";
+
+/** The joins that the program does not declare, as far as the run has seen it. */
+export interface UndeclaredJoins {
+    /** In the order of their removal. Those with an `obstacle` must stay. */
+    readonly abandoned: readonly UnstoredJoin[];
+    readonly undecided: readonly UnstoredJoin[];
+}
+
+const TARGETED = {
+    what: "this run is limited to some resources",
+    advice: "Run `pulumi up` without `--target` or `--exclude`, which removes it.",
+};
+
+export function selectUndeclaredJoins(
+    joins: readonly UnstoredJoin[],
+    { declared, inventory, command }: { declared: Declared; inventory: Inventory; command: PulumiCommand },
+): UndeclaredJoins {
+    const { name, targets, excludes, excludesProtected } = command;
+    const undeclared = joins.filter((join) => inventory.standingOfJoin(join) !== "declared");
+    const isTargeted = targets.length + excludes.length > 0 || excludesProtected;
+    // Without the CLI's arguments, only a `check` of every node shows that the run is not targeted.
+    const mayBeTargeted = name === undefined && declared.nodes.some(({ progress }) => progress === "declared");
+    const knowsProgram = declared.batchCount > 0 || (name === "destroy" && !isTargeted);
+    const isDecided = knowsProgram && (declared.isComplete || !mayBeTargeted);
+    const abandoned = undeclared.filter((join) => isDecided && inventory.standingOfJoin(join) === "abandoned");
+    // An unhealthy controller blocks every other removal, and a worker may use a controller as its API server.
+    const rank = ({ kind, isReady }: UnstoredJoin): number => (kind === "worker" ? 1 : isReady ? 2 : 0);
+    return {
+        abandoned: abandoned
+            .map((join) => (isTargeted || mayBeTargeted ? { obstacle: TARGETED, ...join } : join))
+            .sort((one, other) => rank(one) - rank(other)),
+        undecided: undeclared.filter((join) => !abandoned.includes(join)),
+    };
+}
+
+/** Pulumi may terminate the machine of a voter that it does not know, so etcd's majority must not come to depend on it. */
+export function blocksControllerChanges({ kind, isInCluster, obstacle }: UnstoredJoin): boolean {
+    return kind === "controller" && isInCluster && obstacle !== undefined;
+}
+
+export function refuseOverObstacle(join: UnstoredJoin): Refusal {
+    const { what = "", advice = "" } = join.obstacle ?? {};
+    const refusal = refuse(`${describeUnstoredJoin(join)}, cannot be removed: ${what}`, [], ABANDONED_TOPIC);
+    return { ...refusal, advice: `${advice} ${redeclareAdvice(join)}`.trim() };
+}
+
+export function redeclareAdvice({ owner, host }: UnstoredJoin): string {
+    return (
+        `To keep the node, or to remove it with your own settings, declare ${host} as ${JSON.stringify(parseOwner(owner).name)} again ` +
+        "and run `pulumi up`, which stores it."
+    );
+}
+
+/** Builds the state that the killed create would have stored, from its host's marker if that is still there. */
+export function identifyJoin(join: UnstoredJoin, facts: Facts): DepartingNode {
+    const { owner, host, nodeName } = join;
+    const { clusterId, caFingerprint } = facts.cluster.helperController;
+    const ownHost = hasMarkerOf(join, facts) ? facts.host : undefined;
+    const member = ownHost ? findHostMember(ownHost, facts.cluster, facts.peerAddress) : findMemberOf(join, facts);
+    const node = findNodeByName(facts.cluster.nodes, nodeName);
+    return {
+        ...{ owner, host, nodeName, clusterId, caFingerprint },
+        token: ownHost?.marker?.token ?? join.token ?? "",
+        machineId: ownHost?.machineId ?? node?.machineId,
+        memberId: join.kind === "controller" && member ? memberIdToHex(member.id) : join.record?.removing,
+        peerAddress: member?.peerHosts[0] ?? (ownHost ? facts.peerAddress : node?.addresses[0]),
+    };
+}
+
+/** True if the probed host is the machine that this join claimed. */
+export function hasMarkerOf(
+    { owner, nodeName, token }: UnstoredJoin,
+    { host, state }: Pick<Facts, "host" | "state">,
+): boolean {
+    const marker = host && ownershipMarkerOf(host);
+    if (marker?.owner !== owner || marker.nodeName !== nodeName || marker.clusterId !== state.clusterId) return false;
+    return token === undefined || marker.token === token;
+}
+
+/** Without its host, an unfinished join's member is the one that appeared since, with its name or address or not started. */
+function findMemberOf({ memberId, record, host, nodeName }: UnstoredJoin, { cluster }: Facts): Member | undefined {
+    const id = tryParseMemberId(memberId ?? record?.removing);
+    if (id !== undefined || record === undefined) return cluster.members.find((member) => member.id === id);
+    const added = cluster.members.filter((member) => !record.baseline.includes(memberIdToHex(member.id)));
+    return (
+        added.find(({ name, peerHosts }) => name.toLowerCase() === nodeName || haveCommonAddress(peerHosts, [host])) ??
+        added.find(({ name }) => name === "")
+    );
+}
+
+/** Nothing of the join is in the cluster, and its host cannot be cleaned up. Only its record remains to be deleted. */
+export interface ForgetJoinPlan extends Plan {
+    readonly kind: "forget";
+}
+
+/** `state` comes from `identifyJoin`. Without its marker, the node leaves only if it is proven dead. */
+export function decideAbandonedRemoval(
+    facts: Facts,
+    join: UnstoredJoin,
+    state: DepartingNode,
+): RemovePlan | ForgetJoinPlan | Refusal {
+    const { node, member } = findNodeAndMember(state, facts.cluster);
+    const { record } = join;
+    if (member !== undefined && record?.kind === "add" && record.baseline.includes(memberIdToHex(member.id)))
+        return refuse("it was an etcd member before that join", [], ABANDONED_TOPIC);
+    const isOwnHost = hasMarkerOf(join, facts);
+    const hasLeft = node === undefined && member === undefined;
+    const id = tryParseMemberId(state.memberId);
+    const hasObject = id !== undefined && facts.cluster.etcdMembers.some(({ memberId }) => memberId === id);
+    if (hasLeft && !isOwnHost && !hasObject) return { kind: "forget", shouldRecheck: false };
+    const plan = isOwnHost || hasLeft ? decideRemoveFromCluster(facts) : decideRemovalIfDead(facts, state);
+    if (plan.kind !== "leave-alone") return plan;
+    return refuse("its host responds, but cannot be proven to be the machine that joined", [plan.why], ABANDONED_TOPIC);
+}

@@ -1,0 +1,117 @@
+/**
+ * Pulumi does not know an abandoned join, but may terminate its machine at the end of a successful run. So the run's
+ * first operation removes the node, and the run fails if the node stays (safety.md 41).
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { Deadline } from "../../basics/deadline";
+import { reasonOf, RefusedError } from "../../basics/errors";
+import { readCachedCluster } from "../../cluster/snapshot-cache";
+import { blocksControllerChanges, refuseOverObstacle } from "../../decide/inventory/abandoned-joins";
+import type { UnstoredJoin } from "../../decide/inventory/unstored-joins";
+import { toRefusedError } from "../../decide/plans/refusal";
+import { isServing } from "../../decide/state/dead-nodes";
+import type { NodeInputs } from "../../model/inputs";
+import type { Action } from "../../run/in-flight";
+import type { Run } from "../../run/run";
+import { READ_CLUSTER_SECONDS } from "../reconcile/probe-host";
+import type { RetryRequest } from "../reconcile/retry-policy";
+import type { ManagedNode, Session } from "../reconcile/session";
+import { logOf } from "../reconcile/target";
+import { removeAbandonedJoin } from "./remove-abandoned";
+import { listKnownJoins, readUnstoredJoins, type UnstoredJoins } from "./unstored-joins";
+
+/** How long a run waits for the program to declare a node after all, for example behind an `await`. */
+const PROGRAM_SECONDS = 30;
+const PROGRAM_POLL_MS = 500;
+/** The refusals that a join or a repair of the same run may resolve. */
+const RESOLVABLE_TOPICS: readonly (string | undefined)[] = [
+    "workloads",
+    "quorum",
+    "unhealthy-bystander",
+    "stranded-workers",
+];
+
+const settledNodes = new WeakSet<ManagedNode>();
+const programDeadlines = new WeakMap<UnstoredJoins, Deadline>();
+/** The removal has failed, and is tried again once the run's other operations have ended. */
+const failures = new WeakMap<UnstoredJoins, { readonly error: unknown; readonly via: NodeInputs }>();
+
+/** The `runsFirst` of the tasks that Pulumi's calls start. */
+export async function removeAbandonedFirst(session: Session, action: Action): Promise<RetryRequest | undefined> {
+    const { node, run, inputs, state, cluster } = session;
+    if (settledNodes.has(node) || node.isUnderway === true) return undefined;
+    const { clusterId } = cluster.helperControllerFacts;
+    const joins = await readUnstoredJoins(run, { owner: inputs.owner, clusterId }, cluster.kube);
+    const { abandoned, undecided } = joins.selectUndeclared();
+    if (abandoned.length + undecided.length === 0) return undefined;
+    const deadline = Deadline.afterSeconds(READ_CLUSTER_SECONDS);
+    // The delete of a broken node goes ahead, because that node can be what blocks the removal.
+    const erasesHealthyNode = action === "remove" && isServing(state, await readCachedCluster(cluster, deadline));
+    const changesVoters = inputs.role !== "worker" && (action === "add" || erasesHealthyNode);
+    settledNodes.add(node);
+    const settle = async (): Promise<undefined> => {
+        await waitForProgram(run, joins);
+        reportObstacles(joins, inputs, changesVoters);
+        // A delete follows the run's joins, so it tries again.
+        await removeAll(run, joins, inputs, { retries: action === "remove" });
+        const { error } = failures.get(joins) ?? {};
+        const isResolvable = error instanceof RefusedError && RESOLVABLE_TOPICS.includes(error.topic);
+        if (failures.has(joins) && (erasesHealthyNode || (changesVoters && !isResolvable))) throw error;
+    };
+    return { retryReason: "others-first", beforeRetry: () => run.inFlight.untracked(node, settle) };
+}
+
+/** Call when no create, update or delete is running. Throws if a removal that had to wait for them still fails. */
+export async function retryAbandonedJoins(run: Run): Promise<void> {
+    for (const joins of await listKnownJoins(run)) {
+        const failure = failures.get(joins);
+        if (failure === undefined) continue;
+        await removeAll(run, joins, failure.via, { retries: failure.error instanceof RefusedError });
+        if (failures.has(joins)) throw failures.get(joins)?.error;
+    }
+}
+
+/** A resource that is missing from the manifests so far is dropped for certain only when Pulumi begins to delete. */
+async function waitForProgram(run: Run, joins: UnstoredJoins): Promise<void> {
+    const deadline = programDeadlines.get(joins) ?? Deadline.afterSeconds(PROGRAM_SECONDS);
+    programDeadlines.set(joins, deadline);
+    const { program } = run;
+    const mayChange = (): boolean => {
+        const { abandoned, undecided } = joins.selectUndeclared();
+        const isMissing = ({ kind, owner, obstacle }: UnstoredJoin): boolean =>
+            obstacle === undefined && program.resourceOf({ role: kind, owner }) === undefined;
+        return undecided.length > 0 || abandoned.some(isMissing);
+    };
+    while (program.batchCount > 0 && !program.isComplete && !run.isCancelled && !deadline.expired && mayChange())
+        await sleep(PROGRAM_POLL_MS);
+}
+
+/** Warns once of each abandoned join that must stay, or throws if the caller would add or remove a voter beside it. */
+export function reportObstacles(joins: UnstoredJoins, via: NodeInputs, changesVoters: boolean): void {
+    for (const join of joins.selectUndeclared().abandoned.filter(({ obstacle }) => obstacle !== undefined)) {
+        const refusal = refuseOverObstacle(join);
+        if (changesVoters && blocksControllerChanges(join)) throw toRefusedError(refusal, via.host);
+        if (joins.isFirst("warning", join)) logOf(via).warn(`${refusal.what}. ${refusal.advice ?? ""}`);
+    }
+}
+
+/** Leaves the first error in `failures`. One removal can permit another, so it repeats while any succeeds. */
+function removeAll(run: Run, joins: UnstoredJoins, via: NodeInputs, { retries }: { retries: boolean }): Promise<void> {
+    return joins.removals.run(async () => {
+        for (let isWorthTrying = retries || !failures.has(joins); isWorthTrying;) {
+            const { length } = joins.all;
+            failures.delete(joins);
+            for (const join of joins.selectUndeclared().abandoned.filter(({ obstacle }) => obstacle === undefined)) {
+                try {
+                    await removeAbandonedJoin(run, joins, join, via);
+                    joins.forget(join);
+                } catch (error) {
+                    logOf(via).line(`${join.nodeName} stays for now: ${reasonOf(error)}`);
+                    if (!failures.has(joins)) failures.set(joins, { error, via });
+                    if (!(error instanceof RefusedError)) return;
+                }
+            }
+            isWorthTrying = failures.has(joins) && joins.all.length < length;
+        }
+    });
+}

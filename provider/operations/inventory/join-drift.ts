@@ -1,0 +1,46 @@
+/** Pulumi calls the provider only for its own resources. So one of them reports an unstored join as drift, and is updated. */
+import { refuseOverObstacle } from "../../decide/inventory/abandoned-joins";
+import type { StoredNode } from "../../decide/inventory/stored-nodes";
+import { describeUnstoredJoin, type Running, type UnstoredJoin } from "../../decide/inventory/unstored-joins";
+import { type Drift, otherDrift } from "../../model/drift";
+import { findNodeByName } from "../../model/node-lookup";
+import type { Run } from "../../run/run";
+import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
+import type { Session } from "../reconcile/session";
+import { reportObstacles } from "./abandoned-joins";
+import { readUnstoredJoins } from "./unstored-joins";
+
+/** For `diff`. The first working node that Pulumi shows after the program has dropped a join gets its drift. */
+export async function claimAbandonedJoins(run: Run, olds: NodeOutputs, running: Running): Promise<Drift[]> {
+    const joins = await readUnstoredJoins(run, { owner: olds.owner, clusterId: olds.clusterId ?? "" }, running);
+    if (joins.all.length === 0) return [];
+    reportObstacles(joins, inputsFromOutputs(olds), false);
+    if (findNodeByName(running.nodes, olds.nodeName)?.ready === false) return [];
+    const { abandoned } = joins.selectUndeclared();
+    return abandoned.filter((join) => join.obstacle === undefined && joins.isFirst("update", join)).map(driftOfJoin);
+}
+
+/** For a refresh, which does not see the program. Every refresh selects the same node, so that its result is stable. */
+export async function reportUnstoredJoins({ run, cluster, log }: Session, outs: NodeOutputs): Promise<Drift[]> {
+    const subject = { owner: outs.owner, clusterId: cluster.helperControllerFacts.clusterId };
+    const joins = await readUnstoredJoins(run, subject, cluster.kube, { mayRunBesideUpdate: true });
+    if (joins.all.length === 0) return [];
+    for (const join of joins.all.filter((one) => one.obstacle !== undefined && joins.isFirst("warning", one))) {
+        const { what, advice = "" } = refuseOverObstacle(join);
+        log.warn(`${what}. ${advice}`);
+    }
+    const isUsable = ({ clusterId, resource }: StoredNode): boolean =>
+        clusterId === joins.clusterId &&
+        resource?.isPendingDelete === false &&
+        !resource.isPendingReplacement &&
+        resource.outputs["status"] !== "joining";
+    const candidates = joins.storedNodes.filter(isUsable);
+    const reporter = candidates.find(({ kind }) => kind === "controller") ?? candidates[0];
+    return reporter?.token === outs.token
+        ? joins.all.filter(({ obstacle }) => obstacle === undefined).map(driftOfJoin)
+        : [];
+}
+
+function driftOfJoin(join: UnstoredJoin): Drift {
+    return otherDrift(`the cluster has ${describeUnstoredJoin(join)}`);
+}

@@ -1,0 +1,54 @@
+/** What a join leaves behind, so that a later run can tell an abandoned join from a node that was adopted or released. */
+import { randomUUID } from "node:crypto";
+import { bestEffort } from "../../basics/best-effort";
+import { Deadline } from "../../basics/deadline";
+import { requireEngine } from "../../basics/engine";
+import { withCluster } from "../../cluster/with-cluster";
+import { ownershipMarkerOf } from "../../decide/state/identity";
+import { amendRecord, withRecordFields } from "../../lock/amended-records";
+import type { HostFacts } from "../../model/host";
+import type { NodeInputs } from "../../model/inputs";
+import type { Run } from "../../run/run";
+import type { Operation } from "../../stages/operation";
+import type { NodeOutputs } from "../../state/outputs";
+import { newNode, readOnlyRequestOf } from "../reconcile/session";
+import type { ReconcileRound } from "../reconcile/task";
+import { readStoredNodes } from "./lists";
+
+const AMEND_SECONDS = 10;
+
+/** `isAdoption`: a create that has the token of its pending create finds its node in the cluster already. */
+export async function joinEvidenceOf(
+    { session, facts, plan, held }: ReconcileRound<{ readonly host: HostFacts }>,
+    isAdoption: boolean,
+): Promise<Partial<Operation>> {
+    const { run, node, inputs, state } = session;
+    const isStored = node.isNew !== true && node.isUnderway !== true;
+    const heldLock = withRecordFields(held, {
+        ...(run.program.batchCount > 1 && { isLate: true }),
+        ...(isStored && state.token !== undefined && { storedToken: state.token }),
+    });
+    if (!isAdoption) return { heldLock };
+    // The retry of a create that was killed after its join goes on with that join. Any other adoption is not one.
+    const marker = ownershipMarkerOf(plan.host);
+    const stored = marker?.owner === facts.inputs.owner ? await readStoredNodes(run, inputs.owner) : undefined;
+    const pendingCreates = stored && "nodes" in stored ? stored.pendingCreates : [];
+    if (pendingCreates.some(({ token }) => token === marker?.token)) return { heldLock };
+    const token = randomUUID();
+    run.tokens.add(token);
+    return { heldLock, token };
+}
+
+/** A create that fails leaves its record, and Pulumi stores the node. `pulumi state delete` may then release it. */
+export async function recordAsStored(run: Run, inputs: NodeInputs, outs: NodeOutputs): Promise<void> {
+    const lock = inputs.role === "worker" ? { node: outs.nodeName } : ({ controlPlane: true } as const);
+    const subject = { owner: inputs.owner, target: inputs.host };
+    const deadline = Deadline.afterSeconds(AMEND_SECONDS);
+    const amend = async (): Promise<void> => {
+        await requireEngine("recording the failed join");
+        await withCluster(readOnlyRequestOf(newNode(run, inputs, outs)), deadline, ({ kube }) =>
+            amendRecord(kube, lock, subject, { storedToken: outs.token }),
+        );
+    };
+    await bestEffort(amend());
+}

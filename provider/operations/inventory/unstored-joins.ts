@@ -1,0 +1,108 @@
+/** Reads, once per run and cluster, the joins that Pulumi never stored, and remembers what the run has done about them. */
+import type { Kube } from "../../adapters/kube";
+import { Queue } from "../../basics/queue";
+import { selectUndeclaredJoins, type UndeclaredJoins } from "../../decide/inventory/abandoned-joins";
+import { takeInventory } from "../../decide/inventory/inventory";
+import type { StoredNode, StoredNodes } from "../../decide/inventory/stored-nodes";
+import {
+    findUnstoredJoins,
+    mayHaveUnstoredJoins,
+    type Running,
+    type UnstoredJoin,
+} from "../../decide/inventory/unstored-joins";
+import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../../lock/leases";
+import { listLockTraces } from "../../lock/read-locks";
+import { isAnyHolderRunning, selectRecentLocks } from "../../lock/running-update";
+import type { UnreadableState } from "../../model/stack-state";
+import type { Run } from "../../run/run";
+import { readPulumiCommand } from "../reconcile/pulumi-command";
+import { declaredOf, readStoredNodes } from "./lists";
+
+export class UnstoredJoins {
+    /** The run's operations remove the abandoned joins in turn, so that each is removed once. */
+    readonly removals = new Queue(1);
+    private readonly marks = new Set<string>();
+
+    constructor(
+        private readonly run: Run,
+        readonly clusterId: string,
+        readonly storedNodes: readonly StoredNode[],
+        /** Those that this run has not removed. */
+        public all: readonly UnstoredJoin[],
+    ) {}
+
+    /** The result changes as the run sees more of the program. */
+    selectUndeclared(): UndeclaredJoins {
+        if (this.all.length === 0) return { abandoned: [], undecided: [] };
+        const declared = declaredOf(this.run);
+        const inventory = takeInventory(declared, this.storedNodes);
+        return selectUndeclaredJoins(this.all, { declared, inventory, command: readPulumiCommand() });
+    }
+
+    forget(join: UnstoredJoin): void {
+        this.all = this.all.filter((other) => keyOf(other) !== keyOf(join));
+    }
+
+    /** True only for the first call with this join and step, which several nodes may come across. */
+    isFirst(step: "update" | "preview" | "warning", join: UnstoredJoin): boolean {
+        const { size } = this.marks;
+        return this.marks.add(`${step} ${keyOf(join)}`).size > size;
+    }
+}
+
+function keyOf({ owner, host }: UnstoredJoin): string {
+    return `${owner} ${host}`;
+}
+
+interface Subject {
+    /** Any resource of the stack. */
+    readonly owner: string;
+    readonly clusterId: string;
+}
+
+const joinsByRun = new WeakMap<Run, Map<string, Promise<UnstoredJoins>>>();
+
+/**
+ * `source` is the cluster, or what the caller has just read from it. A read that fails is not remembered. A preview may
+ * run beside an update, whose joins are not abandoned.
+ */
+export function readUnstoredJoins(
+    run: Run,
+    subject: Subject,
+    source: Kube | Running,
+    { mayRunBesideUpdate = false } = {},
+): Promise<UnstoredJoins> {
+    const { owner, clusterId } = subject;
+    const byCluster = joinsByRun.get(run) ?? new Map<string, Promise<UnstoredJoins>>();
+    joinsByRun.set(run, byCluster);
+    const read = async (): Promise<UnstoredJoins> => {
+        const stored = await readStoredNodes(run, owner);
+        const running = "locks" in source ? source : await readRunning(source, stored, mayRunBesideUpdate && owner);
+        const joins = running && findUnstoredJoins(running, stored, { stackOwner: owner, clusterId });
+        return new UnstoredJoins(run, clusterId, "nodes" in stored ? stored.nodes : [], joins ?? []);
+    };
+    const joins = byCluster.get(clusterId) ?? read();
+    if (!byCluster.has(clusterId)) joins.catch(() => byCluster.delete(clusterId));
+    byCluster.set(clusterId, joins);
+    return joins;
+}
+
+/** Undefined if there is nothing to find, or if an update of `watchedOwner`'s stack is running. */
+async function readRunning(
+    kube: Kube,
+    stored: StoredNodes | UnreadableState,
+    watchedOwner: string | false,
+): Promise<Running | undefined> {
+    const leases = await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR);
+    const locks = leases.flatMap(listLockTraces);
+    if (!mayHaveUnstoredJoins(locks, stored)) return undefined;
+    if (watchedOwner !== false && (await isAnyHolderRunning(kube, selectRecentLocks(leases, watchedOwner, kube.now()))))
+        return undefined;
+    return { locks, nodes: await kube.nodes(), etcdMembers: await kube.etcdMembers() };
+}
+
+/** What this run has already read, of any cluster. */
+export async function listKnownJoins(run: Run): Promise<UnstoredJoins[]> {
+    const results = await Promise.allSettled(joinsByRun.get(run)?.values() ?? []);
+    return results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
+}
