@@ -160,10 +160,11 @@ export function withDryRun<T>(
                 replacement: getReplacementContext?.(facts),
             });
         // The first planning pass waits for transient conditions to clear. A host without state is probed as it would
-        // be for a join ("add").
+        // be for a join ("add"), and that of a delete as it would be for its removal.
+        const action = predictHandover && "remove";
         const firstPass = await planUntilStable(
             session,
-            () => gatherSharedFacts(session, state ? undefined : "add"),
+            () => gatherSharedFacts(session, state ? action : "add"),
             planAll,
         );
         // Remember the machine ID in memory, so that the run detects another resource that uses the same machine.
@@ -225,7 +226,8 @@ async function runPlanChecks(
     const withJoinFindings = async (earlier: Findings, predictJoin: () => FutureJoin): Promise<Findings> => {
         if (earlier.failed.length > 0) return earlier;
         const findings = await dryRunFutureJoin(predictJoin(), unknownInputs);
-        return { ...findings, warnings: [...earlier.warnings, ...findings.warnings] };
+        const unchecked = [...new Set([...earlier.unchecked, ...findings.unchecked])];
+        return { ...earlier, ...findings, unchecked, warnings: [...earlier.warnings, ...findings.warnings] };
     };
     switch (plan.kind) {
         case "add": {
