@@ -99,6 +99,6 @@ async function previewRemoval(
         if (!isChecked) report.info(`${join.host} is not reset, and leaves the cluster only if it is proven dead`);
         earlierSteps.add({ clusterId, removedNode: node });
     } catch (error) {
-        report.addError(subject, error);
+        report.addError(subject, inputs, error);
     }
 }

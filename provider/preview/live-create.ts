@@ -35,10 +35,11 @@ import { tryConnectAndProbe } from "../operations/reconcile/other-hosts";
 import { replacementContextOf } from "../operations/reconcile/remove-dead";
 import { openTarget } from "../operations/reconcile/target";
 import type { NodeOutputs } from "../state/outputs";
+import { withClusterFacts } from "./live-cluster";
 import { withPreviewTimeouts } from "./live-inputs";
 import { recordUpgradeStart, warnOfUpgradeAfterAdoption } from "./live-order";
 import type { LivePreviewContext } from "./live-report";
-import { reportJoinObstacles } from "./live-obstacles";
+import { failOnChangedHostKey, isAboutOtherNodes, reportJoinObstacles } from "./live-obstacles";
 
 export const JOIN_SUBJECT = "the join";
 const BOOTSTRAP_SUBJECT = "the bootstrap";
@@ -73,6 +74,15 @@ export async function checkCreate(
         await checkHostOnly(check, inputs, noClusterReason ?? reasonOf(error));
         return false;
     }
+}
+
+/** For a machine that does not exist yet, checks only whether the cluster is healthy enough for a join. */
+export function checkClusterForJoin(check: LivePreviewContext, inputs: NodeInputs): Promise<boolean> {
+    return withClusterFacts(check.run, withPreviewTimeouts(inputs), (current) => {
+        const cluster = clusterBeforeJoin(check, current, inputs);
+        reportJoinObstacles(check, { cluster, inputs, nodeName: check.report.name, host: undefined, records: [] });
+        return false;
+    });
 }
 
 /**
@@ -125,7 +135,8 @@ async function reportCreate(
     const { clusterId } = facts.cluster.helperController;
     if (inputs.role !== "worker") earlierSteps.controllersByCluster.set(clusterId, inputs.cluster.controllers);
     if (facts.host === undefined) {
-        report.logNotChecked(JOIN_SUBJECT, facts.unreachableReason ?? "the host is unreachable");
+        if (!isRefusal(create) || !failOnChangedHostKey(check, JOIN_SUBJECT, facts, create))
+            report.logNotChecked(JOIN_SUBJECT, facts.unreachableReason ?? "the host is unreachable");
         return false;
     }
     reportDeadNodeRemovals(check, facts, create, "its predecessor");
@@ -135,12 +146,11 @@ async function reportCreate(
     };
     if (isRefusal(create)) {
         report.addRefusal(JOIN_SUBJECT, inputs.host, create, forecastContext);
+        if (!isClusterAssumed && isAboutOtherNodes(create)) reportJoinObstacles(check, facts);
         return false;
     }
     const findings = await runChecks(create, unknownInputs);
-    // The resource is among its own earlier steps if it replaces a dead node, and then tolerates other broken nodes.
-    const isCertain = !isClusterAssumed && !forecastContext.earlierSteps.includes(report.name);
-    if (isCertain && findings.failed.some(({ refusal }) => refusal.topic === "unhealthy-bystander"))
+    if (!isClusterAssumed && findings.failed.some(({ refusal }) => isAboutOtherNodes(refusal)))
         reportJoinObstacles(check, facts);
     return reportJoinOrAdoption(check, { facts, plan: create }, findings, forecastContext);
 }

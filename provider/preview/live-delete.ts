@@ -2,13 +2,11 @@
  * Predicts whether deleting a node will succeed. This is part of the live preview (`PULUMI_MKE_PREVIEW=live`), which
  * checks planned changes against the real hosts and cluster.
  *
- * If the user removes w2 from the program, Pulumi does not call the provider for w2 during a preview. So w2's stored
- * inputs and outputs are unavailable. This file approximates them from pulumi-mke's annotations in the cluster, and
- * from the inputs of a node that remains in the program, such as w1.
+ * If the user removes w2 from the program, Pulumi does not call the provider for w2 during a preview. The exported
+ * state shows w2's outputs, except for its secrets. This file approximates the rest from pulumi-mke's annotations in
+ * the cluster, and from the inputs of a node that remains in the program, such as w1.
  */
-import { Deadline } from "../basics/deadline";
 import { MkeError, reasonOf } from "../basics/errors";
-import { readCachedCluster } from "../cluster/snapshot-cache";
 import { risksLeakingCredentials } from "../decide/plans/early-copy";
 import { livenessOf, findNodeAndMember } from "../decide/state/dead-nodes";
 import { recordedControllers, recordedWorkers } from "../decide/state/recorded-nodes";
@@ -17,20 +15,22 @@ import { haveCommonAddress } from "../model/addresses";
 import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs, NodeKind } from "../model/inputs";
 import type { DepartingNode } from "../model/intent";
-import { listHelperCandidates, newNode, clusterPinsOf } from "../operations/reconcile/session";
+import { containsMatch, containsUnknown, isObject, type RawObject } from "../model/raw-object";
 import { unreachableHostsFromEnv } from "../run/permissions";
 import type { Component } from "../run/program";
-import type { NodeOutputs, ObservedOutputs } from "../state/outputs";
+import { type NodeOutputs, type ObservedOutputs, readNodeOutputs } from "../state/outputs";
 import { checkRemoval, type PlannedRemoval, removalSubject } from "./live-removal";
 import type { LivePreviewContext } from "./live-report";
-import { readStoredPermission } from "../operations/reconcile/stored-outputs";
 import { describeVolume } from "../decide/workloads/losses";
 import { willBeReplaced } from "../decide/workloads/successors";
 import type { Departure } from "./departures";
 import { dryRunStrandingWarning } from "../stages/workloads/refuse-losses";
 import { findStrandedVolumes } from "../stages/workloads/volume-evidence";
-import { withCluster, type ClusterRequest } from "../cluster/with-cluster";
-import { READ_CLUSTER_SECONDS } from "../operations/reconcile/probe-host";
+import { withClusterFacts } from "./live-cluster";
+import { hasNewerSchema } from "../state/migrations";
+
+/** The inputs that decide which dead nodes stop a removal. */
+const TOLERANCES = ["onUnreachable", "preflight", "waitFor"];
 
 export interface DeletedNode extends Departure {
     readonly kind: NodeKind;
@@ -47,10 +47,7 @@ export async function checkDelete(
 ): Promise<void> {
     const { run, earlierSteps, report } = check;
     const subject = removalSubject(deleted.host);
-    const request = readOnlyClusterRequest(check, remainingNodeInputs);
-    const deadline = Deadline.afterSeconds(READ_CLUSTER_SECONDS);
-    await withCluster(request, deadline, async (connection) => {
-        const cluster = await readCachedCluster(connection, deadline);
+    await withClusterFacts(run, remainingNodeInputs, async (cluster, connection) => {
         const node = findRecordedNode(deleted, cluster);
         if (node === undefined) {
             report.logNotChecked(subject, `the cluster of ${connection.helperController.address} has no record of it`);
@@ -72,17 +69,18 @@ export async function checkDelete(
             cluster,
             node,
         });
-        const { drain: storedDrain } = completeInputs(deleted.kind, {
+        const { storedOutputs = {} } = deleted;
+        const isUsable = storedOutputs["nodeName"] === node.nodeName && !hasNewerSchema(storedOutputs);
+        const stored = isUsable ? storedOutputs : undefined;
+        const approximate = {
             ...approximateInputs,
+            ...node,
+            ...reconstructState(node, clusterId),
             drain: deleted.storedDrain,
-        });
-        const outputs = { ...approximateInputs, ...node, clusterId } as unknown as NodeOutputs;
+        };
+        const outputs = withReadableOutputs(approximate, stored);
+        const inputs = run.removalInputs(outputs);
         const isDead = livenessOf(node, cluster).livenessState === "dead";
-        const permission = isDead ? await readStoredPermission(run, deleted.kind, node.owner) : undefined;
-        const { onUnreachable } = permission
-            ? run.removalInputs({ ...outputs, onUnreachable: permission })
-            : approximateInputs;
-        const inputs = { ...approximateInputs, onUnreachable, drain: run.removalDrain(outputs, storedDrain) };
         const isDrainKnown = deleted.storedDrain !== undefined;
         const isReplaced = willBeReplaced(deleted.kind, node.nodeName, cluster, run.departures(clusterId));
         const skipReason = await checkOnHost(check, {
@@ -91,13 +89,15 @@ export async function checkDelete(
             component,
             drain: isDrainKnown ? inputs.drain : undefined,
             hasCertainLosses: isDrainKnown,
-            isPermissionKnown: permission !== undefined,
+            hasExactSettings:
+                stored !== undefined &&
+                TOLERANCES.every((name) => !isEncrypted(stored[name]) && !containsUnknown(component?.settings[name])),
             handover: { kind: isReplaced ? "replacement" : "shrink", isStillDeclared: component !== undefined },
             // Pulumi runs this delete after all creates and updates.
             runsLast: true,
             // The inputs are approximate, so a failed check is only a warning.
             isTentative: true,
-            state: isDead ? reconstructState(node, clusterId) : undefined,
+            state: stored !== undefined || isDead ? outputs : undefined,
         });
         earlierSteps.add({ clusterId, removedNode: node, runsLast: true });
         if (skipReason === undefined) return;
@@ -109,19 +109,6 @@ export async function checkDelete(
         const drain = { nodeName: node.nodeName, settings: undefined, isRemoval: true };
         await report.checkDrain(connection.kube, drain, { earlierSteps: [], isTentative: true });
     });
-}
-
-/** Describes how to reach the cluster of `inputs` through one of its controllers (the "helper"). */
-function readOnlyClusterRequest({ run }: LivePreviewContext, inputs: NodeInputs): ClusterRequest {
-    const node = newNode(run, inputs, {});
-    const expectedCluster = clusterPinsOf(node);
-    return {
-        candidates: listHelperCandidates(node, expectedCluster.clusterId),
-        expectedCluster,
-        isReadOnlyCaller: true,
-        unresponsiveHosts: run.unresponsiveHosts,
-        dataDir: inputs.dataDir,
-    };
 }
 
 /** The control plane or worker pool to which both nodes belong, if any. */
@@ -197,10 +184,21 @@ function reconstructInputs(
     });
 }
 
-/**
- * Builds a dead node's outputs from the cluster's annotations. Other nodes do not need this, because they are
- * identified by the marker, pulumi-mke's state file on their host.
- */
+/** The stored outputs, with approximations for the secrets and for the way to reach the host and the cluster. */
+function withReadableOutputs(approximate: RawObject, stored: RawObject | undefined): NodeOutputs {
+    if (stored === undefined)
+        return { ...approximate, requestedNodeName: approximate["nodeName"] } as unknown as NodeOutputs;
+    const isBorrowed = (name: string): boolean =>
+        name === "connection" || name === "cluster" || isEncrypted(stored[name]);
+    const borrowed = Object.keys(stored).filter(isBorrowed);
+    return readNodeOutputs({ ...stored, ...Object.fromEntries(borrowed.map((name) => [name, approximate[name]])) });
+}
+
+function isEncrypted(value: unknown): boolean {
+    return containsMatch(value, (nested) => isObject(nested) && "ciphertext" in nested);
+}
+
+/** Builds a node's outputs from the cluster's annotations. */
 function reconstructState(
     { nodeName, peerAddress, memberId, machineId, token = "" }: DepartingNode,
     clusterId: string,

@@ -35,9 +35,14 @@ export function skipIfInputsUnknown(previewInputs: RawObject): SkippedPreparatio
         (name) => !INPUTS_ALLOWED_UNKNOWN.includes(name) && containsUnknown(previewInputs[name]),
     );
     if (unknownInputs.length === 0) return undefined;
-    const isNewMachine = unknownInputs.includes("host") || unknownInputs.includes("triggers");
     const names = shortList(unknownInputs.map((name) => `\`${name}\``));
-    return { skipped: `${names} not known yet${isNewMachine ? "; its machine may not exist yet" : ""}` };
+    return {
+        skipped: `${names} not known yet${suggestsNewMachine(unknownInputs) ? "; its machine may not exist yet" : ""}`,
+    };
+}
+
+export function suggestsNewMachine(unknownInputs: readonly string[]): boolean {
+    return unknownInputs.includes("host") || unknownInputs.includes("triggers");
 }
 
 /** The inputs that decide whether the old node of a replacement may leave. */

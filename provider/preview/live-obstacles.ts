@@ -1,38 +1,111 @@
 /** Shows the run's obstacles (run/obstacles.ts) what the live preview has found. */
 import { MkeError } from "../basics/errors";
+import { healthCheckExemptions } from "../decide/plans/finish-removal";
 import { findPersistentProblems } from "../decide/plans/initial-checks";
 import { findObstacles, type RefusedObstacle } from "../decide/plans/obstacles";
-import { toRefusedError } from "../decide/plans/refusal";
+import {
+    blockingPredecessors,
+    findDownPredecessors,
+    type ReplacementContext,
+    selectRemovableNodes,
+    withoutNodes,
+} from "../decide/plans/predecessors";
+import { type Refusal, toRefusedError } from "../decide/plans/refusal";
+import type { HealthExemptions, Problem } from "../decide/state/cluster-health";
+import { findNodeAndMember } from "../decide/state/dead-nodes";
+import { assessLiveness } from "../decide/state/liveness";
 import type { Facts } from "../decide/tasks/facts";
+import { optionsOf } from "../model/defaults";
 import type { NodeInputs } from "../model/inputs";
+import { replacementContextOf } from "../operations/reconcile/remove-dead";
+import type { Component } from "../run/program";
 import type { NodeOutputs } from "../state/outputs";
 import { requireOtherWorkerChanges } from "../operations/update/skipped-worker";
 import { type LivePreviewContext, type LiveReport, OTHER_RESOURCES_ADVICE } from "./live-report";
 
+type BlockedNode = Pick<Facts, "cluster" | "inputs" | "nodeName" | "host" | "records">;
+
 export function reportObstacles(
     { run, report }: LivePreviewContext,
-    { cluster, inputs }: Facts,
+    { cluster, inputs }: Pick<Facts, "cluster" | "inputs">,
     found: readonly RefusedObstacle[],
 ): void {
     const { obstacles } = run.rolloutOf(cluster.helperController.clusterId);
     for (const obstacle of found) {
-        const error = toRefusedError(obstacle.refusal, inputs.host).withAddedAdvice(OTHER_RESOURCES_ADVICE);
-        failOnError(report, () => obstacles.add(obstacle, error));
+        const error = toRefusedError(obstacle.refusal, inputs.host || undefined);
+        failOnError(report, () => obstacles.add(obstacle, error.withAddedAdvice(OTHER_RESOURCES_ADVICE)));
     }
 }
 
-/** Call for a join that the cluster's health check has refused, or for a working node whose successor must join first. */
+/** True if other nodes' health may be the cause of the refusal. */
+export function isAboutOtherNodes({ topic }: Refusal): boolean {
+    return topic === "quorum" || topic === "unhealthy-bystander";
+}
+
+/** Call for a join that `isAboutOtherNodes`, or that cannot be checked because its machine does not exist yet. */
 export function reportJoinObstacles(
     context: LivePreviewContext,
-    facts: Facts,
+    node: BlockedNode,
     step: "join" | "replacement" = "join",
 ): void {
-    const { nodeName, run } = facts;
-    const problems = findPersistentProblems(
-        { ...facts, departures: run.departures },
-        { nodeNames: [nodeName], memberIds: [] },
-    );
-    reportObstacles(context, facts, findObstacles(facts, `the ${step} of ${nodeName}`, problems));
+    const replacement = replacementContextOf(context.run, node);
+    const problems = findLastingProblems(context, node, replacement, { nodeNames: [node.nodeName], memberIds: [] });
+    // The successor of a dead node tolerates other broken nodes. But etcd admits no member while another one is down.
+    const isRepair = findDownPredecessors(replacement, node.cluster).some((each) => each.mayRemoveUnreachable);
+    const blocksRepair = ({ isNodeProblem }: Problem): boolean => node.inputs.role !== "worker" && !isNodeProblem;
+    reportProblems(context, node, step, isRepair ? problems.filter(blocksRepair) : problems);
+}
+
+/** Call for a removal that `isAboutOtherNodes`. They block only a healthy controller. */
+export function reportRemovalObstacles(
+    context: LivePreviewContext,
+    facts: Facts,
+    component: Component | undefined,
+): void {
+    const { state, cluster, nodeName } = facts;
+    const { member } = findNodeAndMember(state, cluster);
+    if (member?.health !== "healthy") return;
+    const exemptions = { ...healthCheckExemptions(cluster, nodeName, member), purpose: "removal" } as const;
+    const replacement = replacementContextOf(context.run, facts, component);
+    reportProblems(context, facts, "removal", findLastingProblems(context, facts, replacement, exemptions));
+}
+
+/** The problems that remain once the operation has removed the dead nodes that it may remove. */
+function findLastingProblems(
+    { run }: LivePreviewContext,
+    { cluster, inputs, nodeName }: BlockedNode,
+    replacement: ReplacementContext,
+    exemptions: HealthExemptions,
+): Problem[] {
+    const removed = selectRemovableNodes(blockingPredecessors(replacement, nodeName, cluster), []);
+    const departures = run.departures(cluster.helperController.clusterId);
+    return findPersistentProblems({ cluster: withoutNodes(cluster, removed), inputs, departures }, exemptions);
+}
+
+function reportProblems(
+    context: LivePreviewContext,
+    node: BlockedNode,
+    step: string,
+    problems: readonly Problem[],
+): void {
+    const run = { departures: context.run.departures(node.cluster.helperController.clusterId) };
+    reportObstacles(context, node, findObstacles({ ...node, run }, `the ${step} of ${node.nodeName}`, problems));
+}
+
+/**
+ * Fails the preview if `refusal` is over an unexpected SSH host key, and returns whether it has. A node that is dying
+ * may be dead by the time of its update, which then accepts the key of its new machine.
+ */
+export function failOnChangedHostKey(
+    { report }: LivePreviewContext,
+    subject: string,
+    { inputs, state, cluster, hasHostKeyMismatch }: Facts,
+    refusal: Refusal,
+): boolean {
+    if (!optionsOf(inputs).failsOnObstacles || hasHostKeyMismatch !== true) return false;
+    if (assessLiveness(findNodeAndMember(state, cluster), cluster).livenessState === "undecided") return false;
+    report.fail(subject, inputs.host, refusal);
+    return true;
 }
 
 /** Call for an update that only stores its inputs, because the host is unreachable. */

@@ -19,7 +19,7 @@ import type { ObservedOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
 import type { LivePreviewContext } from "./live-report";
 import { optionsOf } from "../model/defaults";
-import { reportJoinObstacles } from "./live-obstacles";
+import { failOnChangedHostKey, isAboutOtherNodes, reportJoinObstacles, reportRemovalObstacles } from "./live-obstacles";
 
 const OWN_CONNECTION_ADVICE =
     "A preview cannot read a dropped node's own `connection`: if the host responds to that, skip this check with `PULUMI_MKE_PREVIEW=offline`.";
@@ -39,8 +39,8 @@ export interface PlannedRemoval {
     readonly isTentative: boolean;
     /** Tentative only because inputs other than `drain` are approximate. What the removal would lose is certain. */
     readonly hasCertainLosses?: boolean;
-    /** The node is dead, and its `onUnreachable` is exact although the removal is tentative. */
-    readonly isPermissionKnown?: boolean;
+    /** Tentative, but the node's identity and what it tolerates, such as `onUnreachable`, are exact. */
+    readonly hasExactSettings?: boolean;
     readonly handover: Omit<Handover, "isServing" | "successors">;
 }
 
@@ -92,8 +92,13 @@ export function checkRemoval(preview: LivePreviewContext, removal: PlannedRemova
                 hasCertainLosses: removal.hasCertainLosses === true,
                 areBudgetsFinal: failsOnObstacles && removesServingNode,
             };
-            const isExact = !isTentative || (removal.isPermissionKnown === true && facts.loginRejected !== true);
-            const blocker = failsOnObstacles && isExact && refuseOverAbsentMachine(facts, plan, removal);
+            const isExact = !isTentative || removal.hasExactSettings === true;
+            const isAboutHost = isRefusal(plan) && plan.topic === "living-node";
+            if (isExact && isAboutHost && failOnChangedHostKey(preview, subject, facts, plan)) return true;
+            // Borrowed credentials prove a host unreachable only if the cluster agrees.
+            const isDead = livenessOf(facts.state, facts.cluster).livenessState === "dead";
+            const isAbsenceCertain = !isTentative || (isExact && isDead && facts.loginRejected !== true);
+            const blocker = failsOnObstacles && isAbsenceCertain && refuseOverAbsentMachine(facts, plan, removal);
             const blocked = isTentative ? subject : `the replacement of ${inputs.host}`;
             if (blocker) {
                 const advice = adviceText([
@@ -104,6 +109,11 @@ export function checkRemoval(preview: LivePreviewContext, removal: PlannedRemova
             }
             // The successor's own checks need its machine, which this run may have to create.
             if (runsLast && !isTentative && removesServingNode) reportJoinObstacles(preview, facts, "replacement");
+            const reportIfBlocked = (refusals: readonly Refusal[]): void => {
+                if (isExact && refusals.some(isAboutOtherNodes))
+                    reportRemovalObstacles(preview, facts, removal.component);
+            };
+            if (isRefusal(plan)) reportIfBlocked([plan]);
             // This is the only controller now, so the dry run plans to destroy the cluster. In the real run, other
             // controllers join first.
             if (isOnlyController && hostsJoiningFirst.length > 0)
@@ -116,6 +126,7 @@ export function checkRemoval(preview: LivePreviewContext, removal: PlannedRemova
                 const verdict = `${subject} ${findings.isUndecided === true ? "passes its other checks" : "is permitted"}`;
                 const description = [verdict, ...plan.notes].join("; ");
                 report.addFindings({ subject, host: inputs.host, description }, findings, forecastContext);
+                reportIfBlocked(findings.failed.map(({ refusal }) => refusal));
             }
             // A refusal may no longer apply in the real run, so check the drain then too, if the host is reachable.
             const willDrain = plan.kind === "remove" ? plan.steps.drain : isRefusal(plan) && host !== undefined;

@@ -91,10 +91,13 @@ export class LiveReport {
         // The level "open" means undecided: the refusal may no longer apply by the time the operation runs.
         if (severity.level === "open") this.info(`${subject} would be refused now, but ${severity.reason}: ${reason}`);
         else if (severity.level === "warning") this.warn(`${subject} would be refused: ${reason}. ${advice}`.trim());
-        else {
-            const error = toRefusedError({ ...refusal, what: `${subject} would be refused: ${what}` }, host);
-            this.failure ??= refusal.topic === "workloads" ? error.withAddedAdvice(OTHER_RESOURCES_ADVICE) : error;
-        }
+        else this.fail(subject, host, refusal);
+    }
+
+    /** Reports a refusal that no step of the run can lift. */
+    fail(subject: string, host: string, refusal: Refusal): void {
+        const error = toRefusedError({ ...refusal, what: `${subject} would be refused: ${refusal.what}` }, host);
+        this.failure ??= refusal.topic === "workloads" ? error.withAddedAdvice(OTHER_RESOURCES_ADVICE) : error;
     }
 
     /** Prints the findings of a plan's checks. If all passed, also prints its description and returns true. */
@@ -118,13 +121,19 @@ export class LiveReport {
 
     /**
      * Reports an error that prevented the dry run. It fails the preview only if the inputs are invalid or name another
-     * cluster.
+     * cluster, or with "v1" if the node's host has an unexpected SSH host key.
      */
-    addError(subject: string, error: unknown): void {
+    addError(subject: string, inputs: NodeInputs, error: unknown): void {
         if (!(error instanceof MkeError)) throw error;
         const isHostRefused =
             error instanceof HostKeyError || (error instanceof RefusedError && error.details.stage === PROBE_STAGE);
         if (error instanceof InputError || error.topic === "other-cluster") this.failure ??= error;
+        else if (
+            error instanceof HostKeyError &&
+            error.details.host === inputs.host &&
+            optionsOf(inputs).failsOnObstacles
+        )
+            this.failure ??= error.withAddedAdvice(OTHER_RESOURCES_ADVICE);
         else if (isHostRefused) this.warn(`${subject} would be refused: ${reasonOf(error)}`);
         else this.logNotChecked(subject, reasonOf(error));
     }

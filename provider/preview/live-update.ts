@@ -22,7 +22,7 @@ import { withoutNewMaintenance } from "../state/pending-maintenance";
 import { describeAdd, reportDeadNodeRemovals } from "./live-create";
 import { withPreviewTimeouts } from "./live-inputs";
 import { forecastTiming } from "./live-order";
-import { reportObstacles, reportSkippedHost } from "./live-obstacles";
+import { failOnChangedHostKey, reportObstacles, reportSkippedHost } from "./live-obstacles";
 import { type LivePreviewContext, OTHER_RESOURCES_ADVICE } from "./live-report";
 import { describeWork } from "./live-work";
 import { optionsOf } from "../model/defaults";
@@ -75,6 +75,7 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
                 isHostUnreachable: host === undefined,
             };
             if (isRefusal(plan)) {
+                if (failOnChangedHostKey(check, UPDATE_SUBJECT, facts, plan)) return false;
                 // "v1" does not count on a silent host to return, unless an unknown input suggests that its machine changes.
                 if (optionsOf(inputs).failsOnObstacles && isHostSilent(facts) && unknownInputs.length === 0) {
                     const advice = `${plan.advice ?? ""} ${OTHER_RESOURCES_ADVICE}`;

@@ -14,13 +14,14 @@
 import { ConnectionError } from "../basics/errors";
 import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
 import { expandControllers } from "../inputs/controllers";
+import { optionsOf } from "../model/defaults";
 import { type RawObject, asKnownString } from "../model/raw-object";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
 import { successorKeepsVolumes } from "../operations/delete/handover";
 import { parseResourceId } from "../run/program";
 import type { Run } from "../run/run";
 import { inputsFromOutputs, type NodeOutputs, diagnosticRowOf } from "../state/outputs";
-import { checkCreateAfterReset, checkBootstrap, checkCreate, JOIN_SUBJECT } from "./live-create";
+import { checkCreateAfterReset, checkBootstrap, checkClusterForJoin, checkCreate, JOIN_SUBJECT } from "./live-create";
 import { checkDelete } from "./live-delete";
 import {
     listUnknownInputs,
@@ -28,6 +29,7 @@ import {
     resolvePreviewInputs,
     skipIfInputsUnknown,
     isRemovalTentative,
+    suggestsNewMachine,
 } from "./live-inputs";
 import { checkWorkerVersion } from "./live-order";
 import { checkRemoval, removalSubject } from "./live-removal";
@@ -112,8 +114,21 @@ async function previewCreate(
             return checkCreate(context, inputs, isClusterInputUnknown);
         },
     );
+    // `checkRemoval` does this for a replacement.
+    if (!isReplacement && !isClusterInputUnknown && awaitsNewMachine(context, inputs)) {
+        const { preflight, waitFor } = previewInputs;
+        const hostless = { ...inputs, host: "" };
+        const request = { subject: "the cluster's health", requiredInputs: { waitFor, preflight }, inputs: hostless };
+        await tryCheck(context, request, () => checkClusterForJoin(context, hostless));
+    }
     // A dry run that predicts the effect also records it.
     if (!isPredicted) recordUnpredictedCreate(context, kind, previewInputs, old);
+}
+
+/** "v1" assumes that an unknown `host` or `triggers` stands for a new machine, which has no node to adopt. */
+function awaitsNewMachine({ unknownInputs, earlierSteps }: LivePreviewContext, inputs: NodeInputs): boolean {
+    const mayJoin = inputs.adopt !== "required" && !earlierSteps.mayBootstrap();
+    return optionsOf(inputs).failsOnObstacles && mayJoin && suggestsNewMachine(unknownInputs);
 }
 
 function recordUnpredictedCreate(
@@ -267,7 +282,7 @@ async function tryCheck(
         // Remember that no listed controller is usable, so that other nodes do not wait for the same timeout. Only a
         // worker's failure proves this, because a controller does not try its own address.
         if (isClusterDown && inputs.role === "worker") earlierSteps.unreachableHostLists.add(hostListKey);
-        report.addError(subject, error);
+        report.addError(subject, inputs, error);
     }
     return false;
 }

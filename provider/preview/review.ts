@@ -247,6 +247,15 @@ class ChangeReview {
             news["upgrade"] === "in-place" && !isDeepStrictEqual(objectOrEmpty(news["k0s"])["version"], old.k0sVersion);
         if (mayUpgrade || old.status !== "ready" || !isStateOnlyChange(changed))
             await this.runLivePreview({ action: "update", kind, inputs: news, old }, news);
+        else if (this.intentOf(news)?.phase === "preview" && this.onlyStores(old, news, changed))
+            this.run.rolloutOf(old.clusterId).obstacles.recordUnchanged(old);
+    }
+
+    /** For a ready node whose changed inputs need no host: true if its update cannot repair it. */
+    private onlyStores(old: NodeOutputs, news: RawObject, changed: readonly string[]): boolean {
+        const revision = this.run.outputs.controllers.revisionOf(old.clusterId);
+        const needsHost = old.drift.length > 0 || isBehind(old, revision, news["defaults"]);
+        return !needsHost && changed.length > 0 && !changed.includes("adopt") && !changed.includes("upgrade");
     }
 
     private warnOfTooFewVoters(old: NodeOutputs, news: RawObject, changed: readonly string[]): void {

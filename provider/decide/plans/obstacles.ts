@@ -4,8 +4,10 @@ import { isNodeOfStack } from "../../model/node-identity";
 import { findNodeByName } from "../../model/node-lookup";
 import type { Obstacle } from "../../model/obstacle";
 import { listUnfinishedUpdates } from "../../model/rollout-turn";
+import { areInSameStack } from "../../model/owner";
 import type { Problem } from "../state/cluster-health";
 import { isWorker } from "../state/other-nodes";
+import { recordedControllers } from "../state/recorded-nodes";
 import type { Facts } from "../tasks/facts";
 import type { NodeUpdate } from "../tasks/update";
 import { hasUpgradeOrMaintenance } from "./plan-node-update";
@@ -16,12 +18,16 @@ export interface RefusedObstacle extends Obstacle {
     readonly refusal: Refusal;
 }
 
+type ObstacleFacts = Pick<Facts, "cluster" | "inputs"> & { readonly run: Pick<Facts["run"], "departures"> };
+
 /** `subject` names the operation that the problems block. */
-export function findObstacles(facts: Facts, subject: string, problems: readonly Problem[]): RefusedObstacle[] {
+export function findObstacles(facts: ObstacleFacts, subject: string, problems: readonly Problem[]): RefusedObstacle[] {
     if (!optionsOf(facts.inputs).failsOnObstacles) return [];
     return problems.flatMap(({ what, transient, obstacle, topic, advice = [] }) => {
         if (transient || obstacle === undefined) return [];
-        const nodes = obstacle.nodes.filter((name) => !isOutOfReach(name, facts));
+        const nodes = obstacle.nodes.filter(
+            (name) => !isWorkerOutOfReach(name, facts) && !isControllerOutOfReach(name, facts),
+        );
         const refusal = refuse(`${subject} is blocked, and no step of this run changes that: ${what}`, [], topic);
         return {
             nodes,
@@ -38,10 +44,22 @@ export function findTurnObstacles(facts: Facts, plan: NodeUpdate): RefusedObstac
 }
 
 /** A worker that this stack neither owns nor adopts, and that no other stack is updating. */
-function isOutOfReach(name: string, { cluster, inputs, run }: Facts): boolean {
+function isWorkerOutOfReach(name: string, { cluster, inputs, run }: ObstacleFacts): boolean {
     const node = findNodeByName(cluster.nodes, name);
     if (node === undefined || !isWorker(node, cluster) || listUnfinishedUpdates(node).length > 0) return false;
     const declaredHosts = run.departures.declaredNodes.flatMap(({ host }) => host ?? []);
     const isOwn = isNodeOfStack(node, inputs.owner);
     return !isOwn && !haveCommonAddress(node.addresses, declaredHosts);
+}
+
+/** A controller that a stack of workers does not own, and that no other stack is updating. */
+function isControllerOutOfReach(name: string, { cluster, inputs, run }: ObstacleFacts): boolean {
+    const { declaredNodes } = run.departures;
+    const hasOnlyWorkers = declaredNodes.length > 0 && declaredNodes.every(({ kind }) => kind === "worker");
+    return (
+        hasOnlyWorkers &&
+        cluster.members.some((member) => member.name.toLowerCase() === name) &&
+        !recordedControllers(cluster, []).some(({ owner }) => areInSameStack(owner, inputs.owner)) &&
+        [...cluster.etcdMembers, ...cluster.nodes].every((object) => listUnfinishedUpdates(object).length === 0)
+    );
 }

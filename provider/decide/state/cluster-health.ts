@@ -102,7 +102,11 @@ export function clusterProblems(cluster: ClusterFacts, exemptions: HealthExempti
 function etcdProblems({ leaderId, alarms }: ClusterFacts): Problem[] {
     return [
         ...(leaderId === undefined ? [{ what: "etcd has no leader", transient: true } as const] : []),
-        ...alarms.map((alarm) => persistentProblem(`etcd alarm ${alarm}`, "unhealthy-bystander")),
+        // No change to a node disarms an alarm.
+        ...alarms.map((alarm) => ({
+            ...persistentProblem(`etcd alarm ${alarm}`, "unhealthy-bystander"),
+            obstacle: { nodes: [], tolerated: -1 },
+        })),
     ];
 }
 

@@ -25,7 +25,7 @@ import type { Task } from "./task";
  */
 export function replacementContextOf(
     run: Run,
-    { inputs, host, cluster, records }: Facts,
+    { inputs, host, cluster, records }: Pick<Facts, "inputs" | "host" | "cluster" | "records">,
     component: Component | undefined = run.program.componentOf(inputs),
 ): ReplacementContext {
     const { program } = run;

@@ -1,7 +1,6 @@
 import { exportStack } from "../../adapters/local/stack-state";
 import { rowLog } from "../../basics/diagnostics";
-import type { NodeInputs, NodeKind } from "../../model/inputs";
-import { stackOfOwner, buildNodeUrn, buildUrn } from "../../model/owner";
+import { stackOfOwner, buildUrn } from "../../model/owner";
 import type { RawObject } from "../../model/raw-object";
 import type { StackState, StoredResource, UnreadableState } from "../../model/stack-state";
 import type { Run } from "../../run/run";
@@ -41,15 +40,4 @@ export async function readStoredOutputs(
     return (await readStoredResources(run, owner))
         ?.map(({ outputs }) => outputs)
         .filter((outputs) => outputs["clusterId"] === clusterId);
-}
-
-/** A node's stored `onUnreachable`. Undefined if it is secret, or if the state does not show the node. */
-export async function readStoredPermission(
-    run: Run,
-    kind: NodeKind,
-    owner: string,
-): Promise<NodeInputs["onUnreachable"] | undefined> {
-    const resources = await readStoredResources(run, owner);
-    const value = resources?.find(({ urn }) => urn === buildNodeUrn(owner, kind))?.outputs["onUnreachable"];
-    return value === "fail" || value === "remove-from-cluster" ? value : undefined;
 }
