@@ -6,7 +6,7 @@
  * A node is "declared" if the current Pulumi program contains its resource. An `owner` is the ID of such a resource.
  */
 import type { Cascade } from "./cascade";
-import type { Role } from "./inputs";
+import type { DrainInputs, Role } from "./inputs";
 import type { DepartingNode } from "./intent";
 import type { DeclaredNode, FailedOperation } from "./manifest";
 
@@ -39,6 +39,16 @@ export interface PartialDestroy {
     readonly evidence: string;
     /** The Nodes that the run is known to delete. */
     readonly leavingNames: readonly string[];
+    /** The node is a worker, and the run deletes all workers of its stack. */
+    readonly isTeardown: boolean;
+    /** The other leaving workers, as far as the state shows them. */
+    readonly otherWorkers: readonly LeavingWorker[];
+}
+
+export interface LeavingWorker {
+    readonly nodeName: string;
+    readonly host: string;
+    readonly drain: DrainInputs;
 }
 
 /** Which nodes, if any, take over the workloads of a node that is being removed (safety.md 38). */
@@ -47,7 +57,7 @@ export interface Handover {
      * - `replacement`: new nodes have joined to take over.
      * - `delete-first`: the successor joins after the removal.
      * - `shrink`: nothing replaces the node.
-     * - `destroy`: the run declares no nodes, and nothing shows that the cluster stays.
+     * - `destroy`: the run declares no nodes, and ends the cluster.
      */
     readonly kind: "replacement" | "delete-first" | "shrink" | "destroy";
     /**

@@ -1,4 +1,4 @@
-import { isIP, isIPv6 } from "node:net";
+import { BlockList, isIP, isIPv6 } from "node:net";
 
 /**
  * k0s's kube-router pod creates this file once. kube-router adds the Node's pod CIDRs at each start, and never removes
@@ -23,6 +23,17 @@ export interface PodNetwork {
 export function isCidr(text: string): boolean {
     const [, address = "", length] = /^(.*)\/(\d{1,3})$/.exec(text) ?? [];
     return isIP(address) !== 0 && Number(length) <= (isIPv6(address) ? 128 : 32);
+}
+
+/** False if either is malformed. */
+export function containsCidr(outer: string, inner: string): boolean {
+    const [network = "", length] = outer.split("/");
+    const [address = "", innerLength] = inner.split("/");
+    if (!isCidr(outer) || !isCidr(inner) || isIP(network) !== isIP(address)) return false;
+    const family = isIPv6(network) ? "ipv6" : "ipv4";
+    const subnet = new BlockList();
+    subnet.addSubnet(network, Number(length), family);
+    return Number(length) <= Number(innerLength) && subnet.check(address, family);
 }
 
 /** The first address of a pod CIDR, which the bridge gets: 10.244.2.1 for 10.244.2.0/24. */

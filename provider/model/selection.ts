@@ -1,30 +1,63 @@
-/** The resources that a Pulumi command is limited to, according to its arguments. */
-import type { NodeKind } from "./inputs";
-import { buildNodeUrn, buildUrn, parseOwner } from "./owner";
+/** The resources that a Pulumi command deletes, by the rules of Pulumi's engine. */
 import type { PulumiCommand } from "./pulumi-command";
+import type { StoredResource } from "./stack-state";
 
-/** Whether the command selects a node's resource. False if that depends on what the node depends on, such as its VM. */
-export function selectsNode(command: PulumiCommand, kind: NodeKind, owner: string): boolean {
-    const { name, targets, includesDependents, excludes } = command;
-    const urn = buildNodeUrn(owner, kind);
-    const withComponents = [urn, ...componentUrnsOf(owner)];
-    if (targets.length > 0) return matchesAny(targets, includesDependents ? withComponents : [urn]);
-    // In `up`, an excluded resource may hide all the nodes that depend on it.
-    return name === "destroy" ? !matchesAny(excludes, withComponents) : excludes.length === 0;
-}
-
-/** The possible URNs of a node's parents. A component's name is a prefix of its children's, as `cp` is of `cp-a`. */
-function componentUrnsOf(owner: string): string[] {
-    const { stack, parents, name } = parseOwner(owner);
-    const prefixesOf = (text: string, separator: string): string[] =>
-        text.split(separator).map((_, index, parts) => parts.slice(0, index + 1).join(separator));
-    const types = parents === "" ? [] : prefixesOf(parents, "$");
-    return types.flatMap((type) => prefixesOf(name, "-").map((prefix) => buildUrn(stack, type, prefix)));
-}
-
-function matchesAny(patterns: readonly string[], urns: readonly string[]): boolean {
+export function matchesUrn(patterns: readonly string[], urn: string): boolean {
     return patterns.some((pattern) => {
         const source = pattern.replace(/\*\*|[^\w]/g, (token) => ({ "**": ".*", "*": "[^:]*" })[token] ?? `\\${token}`);
-        return urns.some((urn) => new RegExp(`^${source}$`).test(urn));
+        return new RegExp(`^${source}$`).test(urn);
     });
+}
+
+/**
+ * Returns a function that says why a resource outlasts the command, or undefined if the command deletes it. The program
+ * must declare nothing. `resources` must be in the order of the state, which lists dependencies first.
+ */
+export function findSpared(
+    { name, targets, includesDependents, excludes, ignoresProtect }: PulumiCommand,
+    resources: readonly StoredResource[],
+): (urn: string) => string | undefined {
+    const dependents = new Set<string>();
+    const isTargeted = (urn: string): boolean => dependents.has(urn) || matchesUrn(targets, urn);
+    for (const { urn, parent = "", dependencies } of includesDependents ? resources : [])
+        if (matchesUrn(targets, urn) || [parent, ...dependencies].some((one) => dependents.has(one)))
+            dependents.add(urn);
+
+    // Without `--exclude-protected`, the run fails at a protected resource, which spares the same. `up` may unprotect it.
+    const honoursProtect = !ignoresProtect && name !== "up";
+    const reasons = new Map<string, string>();
+    const reasonsOfChildren = new Map<string, string>();
+    const parents = new Map(resources.map(({ urn, parent }) => [urn, parent]));
+    const components = new Set(resources.filter(({ isComponent }) => isComponent).map(({ urn }) => urn));
+    const inheritedReason = (urn: string | undefined): string | undefined =>
+        urn && (reasonsOfChildren.get(urn) ?? inheritedReason(parents.get(urn)));
+    for (const { urn, parent, dependencies, protect } of resources.toReversed()) {
+        const ownReason =
+            (matchesUrn(excludes, urn) ? `\`--exclude\` spares ${nameOfUrn(urn)}` : undefined) ??
+            (protect && honoursProtect ? `${nameOfUrn(urn)} has \`protect\`` : undefined);
+        const reason = ownReason ?? reasons.get(urn) ?? inheritedReason(parent);
+        if (reason === undefined) continue;
+        for (const kept of [urn, parent ?? urn, ...dependencies]) reasons.set(kept, reason);
+        // To depend on a component is to depend on its children.
+        for (const dependency of dependencies.filter((one) => components.has(one)))
+            reasonsOfChildren.set(dependency, reason);
+    }
+    return (urn) =>
+        targets.length > 0 && !isTargeted(urn) ? `\`--target\` leaves out ${nameOfUrn(urn)}` : reasons.get(urn);
+}
+
+/** The flag of an exclusion whose reach the state does not show. `resources` is undefined if it cannot be read. */
+export function findUnresolvedExclusion(
+    { name, excludes, excludesProtected }: PulumiCommand,
+    resources: readonly StoredResource[] = [],
+): string | undefined {
+    if (excludesProtected && !resources.some(({ protect }) => protect)) return "--exclude-protected";
+    // In `up`, an excluded resource may hide all the nodes that depend on it.
+    const isResolved = (pattern: string): boolean =>
+        name === "destroy" && resources.some(({ urn }) => matchesUrn([pattern], urn));
+    return excludes.every(isResolved) ? undefined : "--exclude";
+}
+
+export function nameOfUrn(urn: string): string {
+    return urn.split("::").slice(3).join("::") || urn;
 }

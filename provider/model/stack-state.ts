@@ -1,13 +1,16 @@
 /** A stack's state, as `pulumi stack export` prints it. A secret is an object that holds its ciphertext. */
-import { asArray, asString, objectOrEmpty, type RawObject, tryParseJson } from "./raw-object";
+import { asArray, asString, isObject, objectOrEmpty, type RawObject, tryParseJson } from "./raw-object";
 
 export interface StoredResource {
     readonly urn: string;
     readonly parent: string | undefined;
-    /** URNs. */
+    /** URNs, including those of its provider, `deletedWith` and `replaceWith`. */
     readonly dependencies: readonly string[];
     readonly inputs: RawObject;
     readonly outputs: RawObject;
+    readonly isComponent: boolean;
+    /** The stack only reads it, as with `get` or a StackReference. */
+    readonly isExternal: boolean;
     readonly protect: boolean;
     readonly retainOnDelete: boolean;
     /** Its replacement was created, and the next `up` deletes it. */
@@ -48,7 +51,17 @@ function toStoredResource(value: unknown): StoredResource {
     return {
         urn: String(resource["urn"]),
         parent: asString(resource["parent"]),
-        dependencies: asArray(resource["dependencies"]).map(String),
+        dependencies: [
+            resource["dependencies"],
+            Object.values(objectOrEmpty(resource["propertyDependencies"])),
+            resource["deletedWith"],
+            resource["replaceWith"],
+            asString(resource["provider"])?.replace(/::[^:]*$/, ""),
+        ]
+            .flat(2)
+            .filter((urn) => typeof urn === "string"),
+        isComponent: resource["custom"] !== true,
+        isExternal: resource["external"] === true,
         inputs: objectOrEmpty(resource["inputs"]),
         outputs: objectOrEmpty(resource["outputs"]),
         protect: resource["protect"] === true,
@@ -56,4 +69,10 @@ function toStoredResource(value: unknown): StoredResource {
         isPendingDelete: resource["delete"] === true,
         isPendingReplacement: resource["pendingReplacement"] === true,
     };
+}
+
+export function containsCiphertext(value: unknown): boolean {
+    return isObject(value) || Array.isArray(value)
+        ? "ciphertext" in value || Object.values(value).some(containsCiphertext)
+        : false;
 }

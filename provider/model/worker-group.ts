@@ -11,6 +11,8 @@ export interface WorkerGroup {
     readonly joinToken?: "active" | "revoked" | undefined;
     /** Of this stack's join tokens. Read only if the program returns to a former external address. */
     readonly joinAddresses?: readonly string[];
+    /** The state shows that no resource of this stack can take the current external address away. */
+    readonly isAddressManagedElsewhere?: boolean;
     /** By the API server's clock, in milliseconds since 1970. */
     readonly runStartedAt: number;
 }
@@ -18,4 +20,19 @@ export interface WorkerGroup {
 export function parseJoinTokenStatus(annotations: Readonly<Record<string, string>>): WorkerGroup["joinToken"] {
     if (Object.keys(annotations).some((key) => key.startsWith(JOIN_TOKEN_ANNOTATION_PREFIX))) return "active";
     return REVOKED_TOKEN_ANNOTATION in annotations ? "revoked" : undefined;
+}
+
+/** Of a join's own token: long enough for k0s's retries (4 min), and short enough that a leftover token expires soon. */
+export const TOKEN_LIFETIME_SECONDS = 30 * 60;
+
+/** A bootstrap token with which a worker can join. The times are in milliseconds since 1970. */
+export interface WorkerToken {
+    readonly createdAt: number;
+    /** Infinity if it never expires. */
+    readonly expiresAt: number;
+}
+
+/** Only its lifetime tells a join's own token from others. */
+export function invitesWorkers({ createdAt, expiresAt }: WorkerToken, now: number): boolean {
+    return expiresAt > now && Math.abs((expiresAt - createdAt) / 1000 - TOKEN_LIFETIME_SECONDS) > 60;
 }

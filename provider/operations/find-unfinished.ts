@@ -102,13 +102,13 @@ export async function refreshIfUnfinished(
     }
     const effects = traces ? listEffectsOn(olds, traces) : [];
     const { props = olds } = await read(run, id, olds);
-    // An update of an unreachable host fails, which only half a change justifies.
+    // An update of an unreachable host fails. Only what also affects other nodes justifies that.
     const isUnreachable = props.status === "unreachable";
-    const isHarmless = effects.every(({ kind }) => kind === "soft-taint" || kind === "workloads");
+    const isHarmless = effects.every(({ kind }) => kind !== "move" && kind !== "settings");
     if (isUnreachable && isHarmless && verdict === "unfinished") {
-        logOf(inputs).warn(
-            `${INTERRUPTED_DRIFT.message}, and its host is unreachable. ${unreachableHostAdvice(olds.host)}`,
-        );
+        const what = `${INTERRUPTED_DRIFT.message}, and its host is unreachable`;
+        const details = effects.map(({ drift }) => `; ${drift.message}`).join("");
+        logOf(inputs).warn(`${what}${details}. ${unreachableHostAdvice(olds.host)}`);
         return undefined;
     }
     const outs = isUnreachable ? olds : props;

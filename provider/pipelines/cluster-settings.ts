@@ -11,6 +11,7 @@ import { MkeError, RefusedError, reasonOf } from "../basics/errors";
 import { shortList } from "../basics/text";
 import { settleEffects } from "../effects";
 import { compareSettingValues, namesWithEffect, refuseFixedSettings } from "../model/settings/changes";
+import { SERVICE_RANGE_ARGUMENT } from "../model/settings/table";
 import { isOutage } from "../decide/settings/cluster-checks";
 import { inputsBeforeEdit, inputsWithSettings } from "../decide/settings/revert";
 import { listPendingSettings, listSettingsToLoad } from "../decide/settings/workers";
@@ -227,7 +228,8 @@ async function revertController(changed: HostOperation, inputs: NodeInputs, isUr
     const harmful = settingsWithVariables(changed.inputs);
     const plan = await compareSettings(operation, harmful);
     if (plan === undefined) return;
-    const refusal = refuseFixedSettings(plan.changes, operation.permittedSettings);
+    // A Service range needs no permission to be widened, so it needs none to return.
+    const refusal = refuseFixedSettings(plan.changes, [...operation.permittedSettings, SERVICE_RANGE_ARGUMENT]);
     if (refusal !== undefined) throw new RefusedError(refusal);
     const record: OperationRecord = {
         ...buildOperationRecord(operation, RECONFIGURE),

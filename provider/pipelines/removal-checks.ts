@@ -20,6 +20,7 @@ import {
     checkLossesBeforeErasure,
     checkLossesOfRebuild,
 } from "../stages/workloads/check-losses";
+import { checkVolumesOfOtherWorkers } from "../stages/workloads/other-leaving-workers";
 import { erasurePolicyOf } from "../stages/workloads/overrides";
 import { waitForNewLabels } from "../stages/health/new-labels";
 import type { DrainRecord } from "../model/workloads";
@@ -124,8 +125,11 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
         name: LOSSES_CHECK_NAME,
         requiredAccess: "cluster",
         phases: ["drain"],
-        steps: (_, { node, recordAs }) =>
-            node && step(recordAs === "rebuild" ? checkLossesOfRebuild : checkLossesBeforeDrain, node),
+        steps: ({ handover }, { node, recordAs }) =>
+            node && [
+                step(recordAs === "rebuild" ? checkLossesOfRebuild : checkLossesBeforeDrain, node),
+                handover?.partialDestroy !== undefined && checkVolumesOfOtherWorkers,
+            ],
     },
     {
         name: "what would be lost after the drain",

@@ -19,6 +19,7 @@ const kubelet = (args: string) => ({ installFlags: [`--kubelet-extra-args=${args
 
 describe("the effect of a changed k0s setting", () => {
     const encrypted = config({ api: { extraArgs: { "encryption-provider-config": "/etc/key.yaml" } } });
+    const serviceRange = (range: string) => config({ api: { extraArgs: { "service-cluster-ip-range": range } } });
     const cases: [string, object, object, string[]][] = [
         [
             "a default that is written out",
@@ -43,6 +44,12 @@ describe("the effect of a changed k0s setting", () => {
             config({ api: { extraArgs: { "service-cluster-ip-range": "10.32.0.0/16" } } }),
             ["fixed"],
         ],
+        ["a wider Service range", {}, serviceRange("10.64.0.0/10"), ["node"]],
+        ["a narrower Service range", {}, serviceRange("10.96.0.0/13"), ["fixed"]],
+        ["the removal of a wider Service range", serviceRange("10.96.0.0/11"), {}, ["fixed"]],
+        ["a Service range that grows over the pods", {}, serviceRange("10.0.0.0/8"), ["fixed"]],
+        ["a second Service range", {}, serviceRange("10.96.0.0/11,fd01::/108"), ["fixed"]],
+        ["a malformed Service range", {}, serviceRange("10.96.0.0/"), ["fixed"]],
         [
             "another pod range in a flag",
             {},

@@ -10,6 +10,7 @@ import {
     isSameTaint,
 } from "../../model/cluster";
 import type { RawObject } from "../../model/raw-object";
+import type { WorkerToken } from "../../model/worker-group";
 import type { HostView } from "../host";
 import { KubeRequester, type CustomKind, withPreconditions, parseListPage, ignoringStatuses } from "./requester";
 import { CertificateClient } from "./certificates";
@@ -150,6 +151,11 @@ class KubeClient implements Kube {
     async hasBootstrapToken(id: string): Promise<boolean> {
         const secret = { namespace: "kube-system", name: `bootstrap-token-${id}` };
         return (await this.requester.find(({ core }) => core.readNamespacedSecret(secret))) !== undefined;
+    }
+
+    async workerTokens(): Promise<readonly WorkerToken[]> {
+        const query = { fieldSelector: "type=bootstrap.kubernetes.io/token" };
+        return (await this.requester.listRaw("/api/v1/namespaces/kube-system/secrets", parseWorkerToken, query)).flat();
     }
 
     now(): number {
@@ -342,4 +348,13 @@ class KubeClient implements Kube {
         const body = withPreconditions({ uid });
         await this.requester.remove(({ custom }) => custom.deleteClusterCustomObject({ ...kind, name, body }));
     }
+}
+
+/** Empty for a controller's token. */
+function parseWorkerToken(json: unknown): WorkerToken[] {
+    const secret = JsonReader.of(json);
+    const read = (key: string): string => Buffer.from(secret.object("data").string(key) ?? "", "base64").toString();
+    const createdAt = Date.parse(secret.object("metadata").time("creationTimestamp") ?? "");
+    const expiresAt = read("expiration") === "" ? Infinity : Date.parse(read("expiration"));
+    return read("usage-bootstrap-authentication") === "true" ? [{ createdAt, expiresAt }] : [];
 }

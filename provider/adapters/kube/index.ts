@@ -1,3 +1,4 @@
+import type { WorkerToken } from "../../model/worker-group";
 import type { Deadline } from "../../basics/deadline";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject, NodeTaint } from "../../model/cluster";
 import type {
@@ -46,6 +47,7 @@ export interface Kube {
     requireReadableSecret(namespace: string, name: string): Promise<void>;
     /** True if the Secret of the join token with this ID exists. */
     hasBootstrapToken(id: string): Promise<boolean>;
+    workerTokens(): Promise<readonly WorkerToken[]>;
     /**
      * The API server's time in epoch milliseconds, accurate to a second: its latest `Date` header plus the time elapsed
      * since. Object ages are measured against it (safety.md 22). Throws an ApiError if no response has had that header.

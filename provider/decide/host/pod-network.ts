@@ -7,9 +7,8 @@
  * - `gateways`: the addresses of the pod bridge.
  * - `routes`: the CIDRs that the host routes to other nodes.
  */
-import { BlockList } from "node:net";
 import type { NodeObject } from "../../model/cluster";
-import { isCidr, type PodNetwork } from "../../model/pod-network";
+import { containsCidr, isCidr, type PodNetwork } from "../../model/pod-network";
 
 type NodeWithCidrs = Pick<NodeObject, "name" | "annotations" | "podCidrs">;
 
@@ -82,10 +81,5 @@ function familyOf(cidr: string): "ipv4" | "ipv6" {
 }
 
 function isSameNetwork(cidr: string, otherCidr: string): boolean {
-    const [network = "", length] = cidr.split("/");
-    const [address = "", otherLength] = otherCidr.split("/");
-    if (familyOf(cidr) !== familyOf(otherCidr) || length !== otherLength) return false;
-    const subnet = new BlockList();
-    subnet.addSubnet(network, Number(length), familyOf(cidr));
-    return subnet.check(address, familyOf(otherCidr));
+    return containsCidr(cidr, otherCidr) && containsCidr(otherCidr, cidr);
 }

@@ -11,6 +11,7 @@ import { nodesThatCount, unmanagedWorkers } from "../state/other-nodes";
 import { joinAddressOf } from "../plans/plan-join-token";
 import { optionsOf } from "../../model/defaults";
 import type { NodeInputs } from "../../model/inputs";
+import { containsCiphertext, type StoredResource } from "../../model/stack-state";
 
 export interface AddressChange {
     readonly from: HostPort | undefined;
@@ -49,8 +50,26 @@ function isSafeRevert({ workerGroup, members }: ClusterFacts, to: HostPort): boo
     );
 }
 
-export function mayLeaveWorkersBehind(inputs: NodeInputs, permittedSettings: readonly string[]): boolean {
+/** True if a resource that the stack can delete has the address, such as a load balancer or a DNS record. */
+export function mayDeleteAddress(resources: readonly StoredResource[], host: string): boolean {
+    const hasAddress = (value: unknown): boolean =>
+        typeof value === "string"
+            ? value.toLowerCase().replace(/\.$/, "") === host.toLowerCase()
+            : typeof value === "object" && Object.values(value ?? {}).some(hasAddress);
+    return resources.some(({ urn, inputs, outputs, isComponent, isExternal, retainOnDelete }) => {
+        // A secret address may come from any resource.
+        if (urn.includes("dynamic/mke:")) return !hasAddress(inputs) && containsCiphertext(inputs["k0sConfig"]);
+        return !isComponent && !isExternal && !retainOnDelete && hasAddress([inputs, outputs]);
+    });
+}
+
+export function mayLeaveWorkersBehind(
+    inputs: NodeInputs,
+    { workerGroup }: ClusterFacts,
+    permittedSettings: readonly string[],
+): boolean {
     return (
+        workerGroup?.isAddressManagedElsewhere === true ||
         !optionsOf(inputs).refusesRiskySettings ||
         inputs.allowStrandedWorkers ||
         isBelowAny(EXTERNAL_ADDRESS, permittedSettings)

@@ -1,32 +1,84 @@
 /**
  * A run that shows the provider no program may destroy the whole cluster, or only remove one worker with `--target`.
- * Applications need protection only if their cluster stays (safety.md 38).
+ * Applications lose their protection only if the command, the state and the cluster all show that it ends (safety.md 38).
  */
 import { type ClusterFacts, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { NodeDeleteContext, PartialDestroy } from "../../model/handover";
-import { stackOfOwner } from "../../model/owner";
-import type { PulumiCommand } from "../../model/pulumi-command";
-import { selectsNode } from "../../model/selection";
-import { recordedControllers, recordedWorkers } from "./recorded-nodes";
+import type { NodeKind } from "../../model/inputs";
+import { buildNodeUrn, stackOfOwner } from "../../model/owner";
+import { isTargeted, type PulumiCommand } from "../../model/pulumi-command";
+import { findSpared, findUnresolvedExclusion } from "../../model/selection";
+import type { StoredResource } from "../../model/stack-state";
+import { recordedControllers, recordedWorkers, type RecordedNode } from "./recorded-nodes";
 import { type DepartingNode, parseLifecycle } from "../../model/intent";
 import type { RawObject } from "../../model/raw-object";
 
-/** Each is undefined if it cannot be read. */
 export interface CommandFacts {
-    readonly selection: PulumiCommand | undefined;
-    /** The outputs of the stack's resources in this cluster. Secrets are encrypted. */
-    readonly stored: readonly RawObject[] | undefined;
+    readonly command: PulumiCommand;
+    /** The stack's state, if it can be read. Secrets are encrypted. */
+    readonly resources: readonly StoredResource[] | undefined;
+    /** The leaving node has `drain.protection: "strict"`. */
+    readonly isStrict: boolean;
 }
 
-/** Undefined if nothing shows that the cluster stays. */
+/** Undefined if the whole cluster ends. */
 export function findPartialDestroy(
     { node, deletedNodes }: Pick<NodeDeleteContext, "node" | "deletedNodes">,
     cluster: ClusterFacts,
-    { selection, stored }: CommandFacts,
-): PartialDestroy | undefined {
-    const { helperController: helper, members } = cluster;
+    { command, resources, isStrict }: CommandFacts,
+): Omit<PartialDestroy, "otherWorkers"> | undefined {
+    const { helperController: helper } = cluster;
     const isOwn = (owner = ""): boolean => stackOfOwner(owner) === stackOfOwner(node.owner);
     const deletedNames = new Set(deletedNodes.map(({ nodeName }) => nodeName));
+    const recorded = listRecordedNodes(cluster);
+    const others = recorded.filter(({ owner, nodeName }) => owner !== "" && !deletedNames.has(nodeName));
+    const stored = resources?.filter(({ outputs }) => outputs["clusterId"] === node.clusterId);
+    const whySpared = findSpared(command, resources ?? []);
+    const unresolvedFlag = findUnresolvedExclusion(command, resources);
+    const isKept = ({ lifecycle }: RecordedNode): boolean =>
+        (lifecycle?.protect === true && !command.ignoresProtect) || lifecycle?.retainOnDelete === true;
+
+    const findReasonToStay = (): string | undefined => {
+        const foreign = others.find(({ owner }) => !isOwn(owner));
+        if (foreign !== undefined) return `${foreign.nodeName} belongs to another stack`;
+        if (!isOwn(helper.owner)) return `this stack does not manage the controller ${helper.nodeName}`;
+        const storedNodes = stored?.filter(({ outputs }) => outputs["nodeName"] !== undefined) ?? [];
+        const spared = [...others, ...storedNodes].map(({ urn }) => whySpared(urn)).find(Boolean);
+        if (spared !== undefined) return spared;
+        if (unresolvedFlag !== undefined) return `the state does not show what \`${unresolvedFlag}\` spares`;
+        const kept = others.find(isKept);
+        if (kept !== undefined) return `${kept.nodeName} has \`protect\` or \`retainOnDelete\``;
+        if (stored === undefined) {
+            // The annotations are second best: they lack `onLastController`, and an `onDestroy` that was set in an outage.
+            const controllers = recorded.filter(({ kind }) => kind === "controller");
+            const mayEnd =
+                [...controllers, ...deletedNodes].some(({ lifecycle }) => lifecycle?.resetsOnDestroy) ||
+                (!isStrict && controllers.some(permitsDestroy));
+            return mayEnd ? undefined : "without the stack's state, nothing shows that a controller may end it";
+        }
+        const outputs = stored.map((resource) => resource.outputs);
+        if (!outputs.some(mayEndCluster)) return 'no controller has `onDestroy` or `onLastController` set to "reset"';
+        const outsider = findNodesOutside(outputs, cluster).find(({ name }) => !deletedNames.has(name));
+        return outsider && `Node ${outsider.name} is not in the state of this stack`;
+    };
+    const evidence = findReasonToStay();
+    if (evidence === undefined) return undefined;
+
+    const isKnown = command.name !== undefined && unresolvedFlag === undefined;
+    const ownNodes = others.filter(({ owner }) => isOwn(owner));
+    const leaving = new Set(ownNodes.filter((one) => isKnown && whySpared(one.urn) === undefined && !isKept(one)));
+    return {
+        evidence,
+        leavingNames: [...deletedNames, ...[...leaving].map(({ nodeName }) => nodeName)],
+        isTeardown:
+            node.role === "worker" &&
+            !(command.name === "up" && isTargeted(command)) &&
+            ownNodes.every((one) => one.kind === "controller" || leaving.has(one)),
+    };
+}
+
+function listRecordedNodes(cluster: ClusterFacts): (RecordedNode & { kind: NodeKind; urn: string })[] {
+    const { helperController: helper, members } = cluster;
     // Only the marker on its host names the owner of a standalone controller without a Node.
     const controllers = recordedControllers(cluster, [])
         .filter(({ memberId }) => members.some(({ id }) => memberIdToHex(id) === memberId))
@@ -35,37 +87,10 @@ export function findPartialDestroy(
                 ? { ...one, owner: one.owner || (helper.owner ?? "") }
                 : one,
         );
-    const others = [
+    return [
         ...controllers.map((one) => ({ ...one, kind: "controller" as const })),
         ...recordedWorkers(cluster).map((one) => ({ ...one, kind: "worker" as const })),
-    ].filter(({ owner, nodeName }) => owner !== "" && !deletedNames.has(nodeName));
-    const selected = others.filter(
-        ({ kind, owner }) => isOwn(owner) && selection && selectsNode(selection, kind, owner),
-    );
-    const findEvidence = (): string | undefined => {
-        const foreign = others.find(({ owner }) => !isOwn(owner));
-        if (foreign !== undefined) return `${foreign.nodeName} belongs to another stack`;
-        if (!isOwn(helper.owner)) return `this stack does not manage the controller ${helper.nodeName}`;
-        // Workers depend on their controllers.
-        const mayBeSkipped = others.filter(
-            ({ kind }) => kind === "controller" || selection?.includesDependents !== true,
-        );
-        const selectedNodes = new Set(selected);
-        const skipped = selection && mayBeSkipped.find((other) => !selectedNodes.has(other));
-        if (skipped !== undefined) return `\`--target\` or \`--exclude\` leaves out ${skipped.nodeName}`;
-        const kept = others.find(({ lifecycle }) => lifecycle?.protect ?? lifecycle?.retainOnDelete);
-        if (kept !== undefined) return `${kept.nodeName} has \`protect\` or \`retainOnDelete\``;
-        // The annotations are second best, because an `onDestroy` that was set during an outage is missing there.
-        const mayEnd =
-            stored?.some(mayEndCluster) ??
-            (controllers.some(permitsDestroy) || deletedNodes.some(({ lifecycle }) => lifecycle?.resetsOnDestroy));
-        if (!mayEnd) return 'no controller has `onDestroy` or `onLastController` set to "reset"';
-        const outsider = stored && findNodesOutside(stored, cluster).find(({ name }) => !deletedNames.has(name));
-        return outsider && `Node ${outsider.name} is not in the state of this stack`;
-    };
-    const evidence = findEvidence();
-    if (evidence === undefined) return undefined;
-    return { evidence, leavingNames: [...deletedNames, ...selected.map(({ nodeName }) => nodeName)] };
+    ].map((one) => ({ ...one, urn: buildNodeUrn(one.owner, one.kind) }));
 }
 
 /** With `allowSkippedRemoval`, a controller may go together with its machine. */

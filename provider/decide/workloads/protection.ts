@@ -95,9 +95,26 @@ export interface Policy {
     readonly kind: Handover["kind"] | undefined;
     /** The node is broken, so only the move of a volume can stop its removal. */
     readonly isRescue?: boolean;
+    /** All workers of the stack leave, so their pods are expected to lack room. Only the loss of data stops that. */
+    readonly isTeardown?: boolean;
 }
 
-export function stops({ protection, kind, isRescue = false }: Policy, loss: Pick<Loss, "kind">): boolean {
+const DATA_LOSSES: readonly LossKind[] = [
+    "volume",
+    "unused-volume",
+    "deleted-claim",
+    "unfinished-pod",
+    "no-copy",
+    "last-copy",
+    "pod-with-data",
+];
+
+export function stops(
+    { protection, kind, isRescue = false, isTeardown = false }: Policy,
+    loss: Pick<Loss, "kind"> & { readonly volume?: { readonly isLocal: boolean } },
+): boolean {
+    // A network volume outlasts the Nodes that could attach it.
+    if (isTeardown && (!DATA_LOSSES.includes(loss.kind) || loss.volume?.isLocal === false)) return false;
     if (protection === "none") return false;
     if (isRescue) return loss.kind === "no-copy" || loss.kind === "last-copy";
     const [strict, replacement, shrink]: Row = TABLE[loss.kind];

@@ -24,11 +24,13 @@ export interface RoomEvidence {
     readonly displaced: readonly WorkloadPod[];
     /** The Nodes that could take them: all, or enough to show that the pods fit. */
     readonly rooms: readonly NodeRoom[];
+    /** A valid join token exists, with which an autoscaler outside the cluster may add workers. */
+    readonly hasJoinToken?: boolean;
     /** A node may join, or other pods may leave, before the drain. */
     readonly mayChange: boolean;
 }
 
-export function roomLoss({ displaced, rooms, mayChange }: RoomEvidence): Loss[] {
+export function roomLoss({ displaced, rooms, mayChange, hasJoinToken = false }: RoomEvidence): Loss[] {
     const shortage = findShortage(displaced, rooms);
     if (shortage === undefined) return [];
     const { pods, resource } = shortage;
@@ -37,7 +39,7 @@ export function roomLoss({ displaced, rooms, mayChange }: RoomEvidence): Loss[] 
         resource === undefined
             ? `no remaining Node suits the node affinity and tolerations of ${subject}`
             : `the remaining Nodes have too little ${resource === "pods" ? "pod capacity" : `free ${resource}`} for ${subject}`;
-    if (mayScaleOut(displaced, rooms))
+    if (hasJoinToken || mayScaleOut(displaced, rooms))
         return [{ kind: "needs-autoscaler", what: `${what}, unless an autoscaler adds a Node` }];
     // The same run may edit another node's labels or taints.
     return [{ kind: "no-room", what, isTransient: mayChange || resource === undefined }];

@@ -3,18 +3,26 @@ import { isDeepStrictEqual } from "node:util";
 import type { ErrorDetails } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { shellQuoteIfNeeded } from "../../basics/shell";
+import { containsCidr } from "../pod-network";
 import { containsUnknown, isMissing, isObject } from "../raw-object";
 import {
     AGENT_PORT,
     ALLOW_SETTINGS_ENV,
     DEFAULT_VALUES,
     LOCAL_BALANCER_ENABLED,
+    SERVICE_RANGE_ARGUMENT,
     type SettingEffect,
     type SettingRow,
     findSettingRow,
     isBelowAny,
 } from "./table";
-import { type SettingSources, type SettingValues, declaredValuesOf, effectiveValuesOf } from "./values";
+import {
+    type SettingSources,
+    type SettingValues,
+    declaredValuesOf,
+    effectiveValuesOf,
+    networkRangesOf,
+} from "./values";
 
 export interface SettingChange extends Pick<SettingRow, "effect" | "note" | "cutsOffWorkers"> {
     readonly name: string;
@@ -28,8 +36,22 @@ export function compareSettingValues(before: SettingSources, after: SettingSourc
     return listDifferences(effectiveValuesOf(before), values).map((change) =>
         change.name === AGENT_PORT && !values.has(LOCAL_BALANCER_ENABLED)
             ? { name: AGENT_PORT, effect: "cluster" }
-            : change,
+            : permitWiderRange(change, before, after),
     );
+}
+
+/** Every Service keeps a valid address in a range that contains the old one. Pods must stay outside it. */
+function permitWiderRange(change: SettingChange, before: SettingSources, after: SettingSources): SettingChange {
+    if (change.name !== SERVICE_RANGE_ARGUMENT) return change;
+    const [{ services: old }, { services, pods }] = [networkRangesOf(before), networkRangesOf(after)];
+    const isSafe = (range: string, index: number): boolean =>
+        containsCidr(range, old[index] ?? "") &&
+        !pods.some((podRange) => containsCidr(range, podRange) || containsCidr(podRange, range));
+    if (services.length !== old.length || !services.every(isSafe)) return change;
+    const note =
+        "from Kubernetes 1.33 on, Services get the added addresses only once a ServiceCIDR object covers them; " +
+        "earlier API servers do not start with more than 20 host bits";
+    return { name: change.name, effect: "node", note };
 }
 
 /**
@@ -46,7 +68,7 @@ export function compareDeclaredSettings(before: SettingSources, after: SettingSo
         const { name } = change;
         if (isUnknown(name)) return newValues.has(name) ? [{ ...change, isUncertain: true }] : [];
         if (!oldValues.has(name) || !newValues.has(name)) return [{ ...change, isUncertain: true }];
-        return effective.includes(name) ? [change] : [];
+        return effective.includes(name) ? [permitWiderRange(change, before, after)] : [];
     });
 }
 

@@ -71,26 +71,40 @@ function parseArguments(list: unknown): (readonly [name: string, value: string])
 export function effectiveValuesOf(sources: SettingSources): SettingValues {
     const declared = declaredValuesOf(sources);
     const dataDir = stringify(declared.get("--data-dir") ?? sources.dataDir ?? DATA_DIR);
-    const family = isIPv6(stringify(declared.get("spec.api.address"))) ? "IPv6" : "IPv4";
     const defaults = new Map([
         ...DEFAULT_VALUES,
         ["--kubelet-root-dir", sources.kubeletRootDir ?? `${dataDir}/kubelet`],
         ["spec.storage.etcd.extraArgs.data-dir", `${dataDir}/etcd`],
-        ["spec.network.primaryAddressFamily", family],
-        [SERVICE_RANGE_ARGUMENT, rangesOf(declared, "serviceCIDR", family)],
-        [POD_RANGE_ARGUMENT, rangesOf(declared, "podCIDR", family)],
+        ["spec.network.primaryAddressFamily", defaultFamilyOf(declared)],
+        [SERVICE_RANGE_ARGUMENT, rangesOf(declared, "serviceCIDR")],
+        [POD_RANGE_ARGUMENT, rangesOf(declared, "podCIDR")],
     ]);
     const values = [...declared].map(([name, value]) => [name, normalize(name, value)] as const);
     return new Map(values.filter(([name, value]) => value !== null && value !== defaults.get(name)));
 }
 
+/** The CIDRs that the API server and the controller manager get. */
+export function networkRangesOf(sources: SettingSources): { services: string[]; pods: string[] } {
+    const declared = declaredValuesOf(sources);
+    return {
+        services: stringify(declared.get(SERVICE_RANGE_ARGUMENT) ?? rangesOf(declared, "serviceCIDR")).split(","),
+        pods: stringify(declared.get(POD_RANGE_ARGUMENT) ?? rangesOf(declared, "podCIDR")).split(","),
+    };
+}
+
+function defaultFamilyOf(declared: SettingValues): string {
+    return isIPv6(stringify(declared.get("spec.api.address"))) ? "IPv6" : "IPv4";
+}
+
 /** The argument that k0s derives from `spec.network`, with the primary address family first. */
-function rangesOf(declared: SettingValues, field: "serviceCIDR" | "podCIDR", defaultFamily: string): string {
+function rangesOf(declared: SettingValues, field: "serviceCIDR" | "podCIDR"): string {
     const read = (name: string): unknown =>
         declared.get(`spec.network.${name}`) ?? DEFAULT_VALUES.get(`spec.network.${name}`);
     if (read("dualStack.enabled") !== true) return stringify(read(field));
     const ranges = [read(field), read(`dualStack.IPv6${field}`)].map(stringify);
-    return ((read("primaryAddressFamily") ?? defaultFamily) === "IPv6" ? ranges.reverse() : ranges).join(",");
+    return ((read("primaryAddressFamily") ?? defaultFamilyOf(declared)) === "IPv6" ? ranges.reverse() : ranges).join(
+        ",",
+    );
 }
 
 function normalize(name: string, value: unknown): unknown {

@@ -34,7 +34,7 @@ export async function handoverOf(run: Run, state: NodeOutputs, facts: Facts, pla
     const deleteContext = deleteContextOf(run, state);
     const successorInputs = run.program.findDeleteBeforeReplace(state)?.successor ?? {};
     const { kind, successors } = determineSuccessors(deleteContext, facts.cluster);
-    const partialDestroy = kind === "destroy" && (await readPartialDestroy(run, deleteContext, facts.cluster));
+    const partialDestroy = kind === "destroy" && (await readPartialDestroy(run, deleteContext, facts));
     return {
         ...(partialDestroy ? { kind: "shrink", partialDestroy } : { kind }),
         successors,

@@ -1,21 +1,60 @@
 /** Gathers what Pulumi does not tell a provider about a run that shows no program. */
 import { findPartialDestroy } from "../../decide/state/partial-destroy";
-import type { ClusterFacts } from "../../model/cluster";
-import type { NodeDeleteContext, PartialDestroy } from "../../model/handover";
+import { recordedControllers } from "../../decide/state/recorded-nodes";
+import type { Facts } from "../../decide/tasks/facts";
+import type { LeavingWorker, NodeDeleteContext, PartialDestroy } from "../../model/handover";
+import type { DrainInputs, NodeInputs } from "../../model/inputs";
+import type { RawObject } from "../../model/raw-object";
+import { containsCiphertext } from "../../model/stack-state";
 import type { Run } from "../../run/run";
+import { inputsFromOutputs } from "../../state/outputs";
 import { readPulumiCommand } from "../reconcile/pulumi-command";
-import { readStoredOutputs } from "../reconcile/stored-outputs";
+import { readStoredResources } from "../reconcile/stored-outputs";
+import { logOf } from "../reconcile/target";
+
+const UNKNOWN_COMMAND =
+    "the arguments of the Pulumi CLI cannot be read, so `--target` and `--exclude` go unnoticed. If the state permits " +
+    "the cluster's end, this run counts as a full destroy, which protects no volume. To remove only some nodes, delete them from the program";
 
 export async function readPartialDestroy(
     run: Run,
     context: NodeDeleteContext,
-    cluster: ClusterFacts,
+    facts: Facts,
 ): Promise<PartialDestroy | undefined> {
+    const { cluster, inputs } = facts;
     const { owner, clusterId } = context.node;
-    const stored = await readStoredOutputs(run, owner, clusterId);
-    return findPartialDestroy(context, cluster, {
-        selection: readPulumiCommand(),
-        // Without any node of this cluster, it is the state of a stack with the same name on another backend.
-        stored: stored?.length === 0 ? undefined : stored,
+    const command = readPulumiCommand();
+    const inheritsStrict = recordedControllers(cluster, []).some(({ defaults }) => defaults === "v1");
+    const isStrict = drainOf(inputs, inheritsStrict).protection === "strict";
+    const isProtected = isStrict || (inputs.drain.rules ?? []).length > 0;
+    if (command.name === undefined && isProtected && !run.clusterChecks.has(UNKNOWN_COMMAND)) {
+        run.clusterChecks.add(UNKNOWN_COMMAND);
+        logOf(inputs).warn(UNKNOWN_COMMAND);
+    }
+    const resources = await readStoredResources(run, owner);
+    const stored = resources?.map(({ outputs }) => outputs).filter((one) => one["clusterId"] === clusterId) ?? [];
+    // Without any node of this cluster, it is the state of a stack with the same name on another backend.
+    const found = findPartialDestroy(context, cluster, {
+        command,
+        resources: stored.length === 0 ? undefined : resources,
+        isStrict,
     });
+    if (found === undefined) return undefined;
+    const otherNames = new Set<unknown>(found.leavingNames.filter((name) => name !== facts.nodeName));
+    const otherWorkers = stored
+        .filter(
+            ({ role, nodeName, drain }) => role === "worker" && otherNames.has(nodeName) && !containsCiphertext(drain),
+        )
+        .map((outputs) => toLeavingWorker(outputs, inheritsStrict));
+    return { ...found, otherWorkers };
+}
+
+function toLeavingWorker({ role, host, nodeName, drain, defaults }: RawObject, inheritsStrict: boolean): LeavingWorker {
+    const inputs = inputsFromOutputs({ role, host, drain, defaults });
+    return { nodeName: String(nodeName), host: inputs.host, drain: drainOf(inputs, inheritsStrict) };
+}
+
+/** A worker without `defaults` inherits the protection of its controllers. */
+function drainOf({ defaults, drain }: NodeInputs, inheritsStrict: boolean): DrainInputs {
+    return defaults === undefined && inheritsStrict ? { ...drain, protection: drain.protection ?? "strict" } : drain;
 }

@@ -8,14 +8,15 @@ import { TOKEN_ANNOTATION } from "../../decide/host/names";
 import { type Refusal, toRefusedError } from "../../decide/plans/refusal";
 import type { NodeObject } from "../../model/cluster";
 import { containsMatch, isObject } from "../../model/raw-object";
-import { selectsNode } from "../../model/selection";
+import { buildNodeUrn } from "../../model/owner";
+import { findSpared } from "../../model/selection";
 import { guessConnection } from "../../run/sibling-connection";
 import { SECRET_SIGNATURE } from "../../state/failed-update";
 import { type NodeOutputs, readNodeOutputs } from "../../state/outputs";
 import { readPulumiCommand } from "../reconcile/pulumi-command";
 import type { RetryRequest } from "../reconcile/retry-policy";
 import type { StoredNode } from "../reconcile/session";
-import { readStoredOutputs } from "../reconcile/stored-outputs";
+import { readStoredOutputs, readStoredResources } from "../reconcile/stored-outputs";
 import { redirectWorker } from "../update/rolling-update";
 
 /** If the refusal is over stranded workers, requests a retry after redirecting those that this run may change. */
@@ -37,18 +38,21 @@ async function redirectWorkers(controller: StoredNode, workers: readonly NodeObj
     await settleAll(
         ...workers.map(async (node) => {
             const worker = run.outputs.findNode(state.clusterId ?? "", node) ?? (await readUnseen(controller, node));
-            if (worker !== undefined && isInRun(controller, worker) && !hasUnreadableSecret(worker))
+            if (worker !== undefined && (await isInRun(controller, worker)) && !hasUnreadableSecret(worker))
                 await redirectWorker(run, worker);
         }),
     );
 }
 
 /** False if the worker has not joined, or if `--target`, `--exclude` or a failure keeps the run away from it. */
-function isInRun({ run }: StoredNode, worker: NodeOutputs): boolean {
+async function isInRun({ run }: StoredNode, worker: NodeOutputs): Promise<boolean> {
     if (worker.status === "joining") return false;
     const resource = run.program.resourceOf(worker);
     if (resource !== undefined) return resource.progress === "joined";
-    return selectsNode(readPulumiCommand(), "worker", worker.owner);
+    const command = readPulumiCommand();
+    const whySpared = findSpared(command, (await readStoredResources(run, worker.owner)) ?? []);
+    // An excluded resource may hide the workers that depend on it.
+    return command.excludes.length === 0 && whySpared(buildNodeUrn(worker.owner, "worker")) === undefined;
 }
 
 /**

@@ -1,5 +1,6 @@
 import { externalServerOf } from "../../adapters/k0s/api-address";
 import { readFormerAddresses } from "../../adapters/k0s/former-addresses";
+import { mayDeleteAddress } from "../../decide/settings/address-change";
 import { hasHeartbeat } from "../../decide/state/liveness";
 import { unmanagedWorkers } from "../../decide/state/other-nodes";
 import type { ClusterFacts } from "../../model/cluster";
@@ -7,7 +8,7 @@ import { isSameServer } from "../../model/addresses";
 import type { RawObject } from "../../model/raw-object";
 import { parseJoinTokenStatus } from "../../model/worker-group";
 import type { Session } from "./session";
-import { readStoredOutputs } from "./stored-outputs";
+import { readStoredOutputs, readStoredResources } from "./stored-outputs";
 
 /** Adds the facts that `nodesThatCount` needs, if the cluster has workers that no stack manages. */
 export async function withWorkerGroup({ run, inputs, cluster }: Session, facts: ClusterFacts): Promise<ClusterFacts> {
@@ -27,5 +28,9 @@ export async function withWorkerGroup({ run, inputs, cluster }: Session, facts: 
     const declared = externalServerOf(inputs.k0sConfig);
     const isRevert = readFormerAddresses(cluster.config).some((former) => isSameServer(former, declared));
     const joinAddresses = isRevert ? (await readTokens()).map(({ joinAddress }) => String(joinAddress)) : [];
-    return { ...facts, workerGroup: { joinToken, joinAddresses, runStartedAt } };
+    const current = inputs.role === "worker" ? undefined : externalServerOf(cluster.config);
+    const resources = current && (await readStoredResources(run, inputs.owner));
+    const isAddressManagedElsewhere =
+        current !== undefined && resources !== undefined && !mayDeleteAddress(resources, current.host);
+    return { ...facts, workerGroup: { joinToken, joinAddresses, isAddressManagedElsewhere, runStartedAt } };
 }

@@ -9,7 +9,8 @@ import type { NodeOutputs } from "../../state/outputs";
 import { findNewTargetVersion } from "../../state/pending-upgrade";
 import { inputChangesOf } from "./repair";
 import { optionsOf } from "../../model/defaults";
-import { selectsNode } from "../../model/selection";
+import { buildNodeUrn } from "../../model/owner";
+import { matchesUrn } from "../../model/selection";
 import { readPulumiCommand } from "../reconcile/pulumi-command";
 
 /** Call if an unreachable node misses its upgrade or maintenance. With "v1", the run fails unless it changes another worker. */
@@ -21,12 +22,12 @@ export function requireOtherWorkerChanges(run: Run, olds: NodeOutputs, inputs: N
     const storesInputs = inputChangesOf(olds, inputs).changed.some((name) => name !== "maintenance");
     // What an earlier run has left must not block the steps that lead to the node's removal.
     if (!isNewRequest && (storesInputs || mayRemoveDead(inputs))) return;
-    const selection = readPulumiCommand();
-    const isExact = selection.targets.length > 0 && !selection.includesDependents;
+    const { targets, includesDependents } = readPulumiCommand();
+    const isExact = targets.length > 0 && !includesDependents;
     const workers = run.program
         .nodes()
         .filter(({ kind, clusterId = olds.clusterId }) => kind === "worker" && clusterId === olds.clusterId)
-        .filter(({ owner }) => !isExact || owner === inputs.owner || selectsNode(selection, "worker", owner))
+        .filter(({ owner }) => !isExact || owner === inputs.owner || matchesUrn(targets, buildNodeUrn(owner, "worker")))
         .map(({ owner, formerOwner = owner }) => formerOwner);
     const error = new RefusedError({
         stage: "planning the operation",

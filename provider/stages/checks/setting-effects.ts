@@ -22,6 +22,7 @@ import {
     EXTERNAL_ADDRESS,
     LOCAL_BALANCER,
     LOCAL_BALANCER_ENABLED,
+    SERVICE_RANGE_ARGUMENT,
     SHARED_FIXED_SETTINGS,
     isBelowAny,
     isClusterWideField,
@@ -53,9 +54,13 @@ const ADDRESS_STAGE = "checking the new external address";
 /** `previous` holds the inputs of the last successful run. */
 export function checkSettingEffects(operation: HostOperation, plan: ReconfigurePlan, previous: NodeInputs): void {
     const declared = compareSettingValues(previous, operation.inputs);
-    // A flag that the program has not changed is only being restored after a manual edit.
+    // If the program has not changed them, a flag is being restored after a manual edit, and the Service range after an
+    // interrupted run has widened it.
+    const wasInterrupted = ownershipMarkerOf(operation.hostFacts)?.operation !== undefined;
+    const mayBeRestored = (name: string): boolean =>
+        name.startsWith("-") || (wasInterrupted && name === SERVICE_RANGE_ARGUMENT);
     const isRequested = ({ name }: SettingChange): boolean =>
-        !name.startsWith("-") || declared.some((change) => change.name === name);
+        !mayBeRestored(name) || declared.some((change) => change.name === name);
     requireNoFixedChange(operation, [
         ...plan.changes.filter(isRequested),
         ...declared.filter(({ name }) => isBelowAny(name, ["environment"])),
@@ -92,7 +97,7 @@ export function checkWorkersLeftBehind(operation: Operation, config: unknown): v
         virtualAddresses: virtualAddressesOf(config ?? cluster.config),
     });
     if (what === undefined) return;
-    if (mayLeaveWorkersBehind(inputs, permittedSettings))
+    if (mayLeaveWorkersBehind(inputs, clusterFacts, permittedSettings))
         return log.warn(`${what}: keep it until you have replaced them`);
     throw settingsRefusal(operation, what, { advice: ADDRESS_CHANGE_ADVICE });
 }

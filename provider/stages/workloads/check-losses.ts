@@ -224,7 +224,7 @@ export async function findLossesOfUpdate(kube: Kube, nodeName: string, drain: Dr
  * The volumes that the removal gives up, given the `successor` that joins afterwards.
  * Also decides whether the Node object must outlive the reset.
  */
-async function readVolumes(
+export async function readVolumes(
     operation: Operation,
     node: NodeObject,
     successor: { readonly keepsVolumes: boolean } | undefined = operation.handover?.pendingSuccessor,

@@ -16,7 +16,7 @@ export function policyOf(operation: PolicyContext): Policy {
     const { protection = "standard" } = inputs.drain;
     if (isHealthWaived(operation)) return { protection: "none", kind: handover?.kind };
     if (handover === undefined && protection === "none") return { protection: "standard", kind: undefined };
-    return { protection, kind: handover?.kind };
+    return { protection, kind: handover?.kind, isTeardown: handover?.partialDestroy?.isTeardown === true };
 }
 
 /** The policy for erasing the node. It keeps no broken node, and no node of a cluster that is destroyed. */

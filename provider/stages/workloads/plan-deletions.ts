@@ -88,7 +88,7 @@ async function readCompanions(
     return companions;
 }
 
-function suitableNodes(
+export function suitableNodes(
     operation: Subject,
     { pod, workload }: VolumeEvidence,
     nodes: readonly NodeObject[],

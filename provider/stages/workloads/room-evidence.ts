@@ -8,6 +8,7 @@ import { treatmentOf } from "../../decide/workloads/rules";
 import { expectsNewNode } from "../../decide/workloads/successors";
 import { claimsOf } from "../../decide/workloads/volumes";
 import { findNodeByName } from "../../model/node-lookup";
+import { invitesWorkers } from "../../model/worker-group";
 import { isBuiltIn, type ObservedWorkload, type WorkloadPod } from "../../model/workloads";
 import { listEvictablePods, readAwaitedWorkloads } from "./evidence";
 import type { Subject } from "./refuse-losses";
@@ -54,5 +55,7 @@ export async function readRoom(operation: Subject, { workloads = [], volumes = [
         ]);
         rooms.push({ node, pods, allocatable, isUnmanagedWorker: unmanaged.has(node) });
     }
-    return { displaced, rooms, mayChange: !isDryRun || expectsNewNode(clusterFacts, departures()) };
+    const tokens = findShortage(displaced, rooms) === undefined ? [] : await kube.workerTokens();
+    const hasJoinToken = tokens.some((token) => invitesWorkers(token, kube.now()));
+    return { displaced, rooms, hasJoinToken, mayChange: !isDryRun || expectsNewNode(clusterFacts, departures()) };
 }

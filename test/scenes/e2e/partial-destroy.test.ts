@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { dynamic } from "@pulumi/pulumi";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
 import { it } from "mocha";
 import { type DrainRule, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
@@ -6,15 +7,23 @@ import type { Simulation } from "../../world/sim";
 import { describeEngine } from "./scene";
 import { THE_END } from "./ends";
 
-function program(sim: Simulation, workers: readonly string[], rules: DrainRule[] = []): PulumiFn {
+class Database extends dynamic.Resource {}
+
+function program(sim: Simulation, workers: readonly string[], rules: DrainRule[] = [], hasDatabase = false): PulumiFn {
     return () => {
         const inputs = (names: readonly string[]) => ({
             hosts: Object.fromEntries(names.map((name) => [name, sim.getHost(name).address])),
             connection: sim.connectionArgs("c1"),
             preflight: { os: false, minDiskMiB: false } as const,
         });
-        const { cluster } = new MkeControlPlane("cp", { ...inputs(["c1"]), defaults: "v1", onDestroy: "reset" });
+        const { cluster, kubeconfig } = new MkeControlPlane("cp", {
+            ...inputs(["c1"]),
+            defaults: "v1",
+            onDestroy: "reset",
+        });
         new MkeWorkerPool("pool", { ...inputs(workers), cluster, drain: { rules } });
+        if (hasDatabase)
+            new Database({ create: () => Promise.resolve({ id: "db" }) }, "db", { kubeconfig }, { protect: true });
         return Promise.resolve();
     };
 }
@@ -46,6 +55,20 @@ describeEngine(
     },
     THE_END,
 );
+
+describeEngine("a database that depends on the control plane, under the Pulumi CLI", (start) => {
+    it("keeps its worker in a destroy that excludes it", async () => {
+        const { sim, engine } = await start(["w1"]);
+        await engine.up(program(sim, ["w1"], [], true));
+        const db = sim.cluster.apps.add({ name: "db", kind: "StatefulSet", on: ["w1"], volume: "local" });
+        await assert.rejects(engine.destroy({ excludeProtected: true }), /only on Node w1[^]*db has `protect`/);
+        await assert.rejects(
+            engine.destroy({ exclude: [await engine.urnOf("db")] }),
+            /only on Node w1[^]*`--exclude` spares db/,
+        );
+        assert.equal(db.minServing, 1);
+    });
+});
 
 describeEngine("a NotReady worker with a local volume", (start) => {
     it("gets the rule that would save its volume from the preview", async () => {

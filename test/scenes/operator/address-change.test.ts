@@ -9,6 +9,7 @@ import { isScript } from "../../world/engine/events";
 
 const start = { cp: "c1", balancer: "spread", token: {} } as const;
 const NEW_BALANCER = withSpec({ api: { externalAddress: SECOND_BALANCER } });
+const BALANCER = { urn: "balancer", custom: true, outputs: { dnsName: BALANCER_ADDRESS } };
 const LEFT_BEHIND = /workers that no stack manages \(i1\) cannot follow/;
 
 /** Pulumi's mocks do not pass an unknown value on as the engine does, so it is inserted after the registration. */
@@ -37,6 +38,7 @@ describeScenes("a new external address with unmanaged workers", __filename, [
             scene.sim.getHost("gone").powerOff();
             await scene.wait(120);
             addSecondBalancer(scene);
+            scene.stack.otherResources.push(BALANCER);
             assert.match(await previewUnknownAddress(scene), LEFT_BEHIND);
             assert.match(await previewUnknownAddress(scene, { host: UNKNOWN }), LEFT_BEHIND);
             assert.match(await scene.preview(NEW_BALANCER), LEFT_BEHIND);
@@ -49,6 +51,21 @@ describeScenes("a new external address with unmanaged workers", __filename, [
             assert.ok(scene.usable.includes("i1"));
             assert.equal(scene.stack.state.get("token")?.outs["joinAddress"], `https://${SECOND_BALANCER}:6443`);
             await scene.up(NEW_BALANCER);
+        },
+    },
+    {
+        title: "only causes a warning if the state shows that the stack cannot delete the old balancer",
+        start: { ...start, ...withSpec({ api: { externalAddress: BALANCER_ADDRESS } }, { defaults: "v1" }) },
+        async play(scene) {
+            launchUnmanaged(scene.sim, "i1", 1);
+            await scene.wait(30);
+            addSecondBalancer(scene);
+            for (const option of [{ external: true }, { retainOnDelete: true }, { custom: false }])
+                scene.stack.otherResources.push({ ...BALANCER, ...option });
+            assert.match(await scene.preview(NEW_BALANCER, { failsExport: true }), LEFT_BEHIND);
+            assert.equal(await scene.preview(NEW_BALANCER), "");
+            await scene.up(NEW_BALANCER);
+            assert.match(scene.warnings, LEFT_BEHIND);
         },
     },
     {
@@ -70,6 +87,7 @@ describeScenes("a new external address with unmanaged workers", __filename, [
             launchUnmanaged(scene.sim, "i1", 1);
             await scene.wait(30);
             addSecondBalancer(scene);
+            scene.stack.otherResources.push(BALANCER, { ...BALANCER, outputs: { dnsName: SECOND_BALANCER } });
             await scene.up(NEW_BALANCER, { env, targets: ["cp-n1"] });
             assert.equal(await scene.preview(), "");
             await scene.up();

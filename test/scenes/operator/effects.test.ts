@@ -104,12 +104,19 @@ describeScenes("the search of `diff` for open effects", __filename, [
         },
     },
     {
-        title: "a revert does not succeed while the half-drained node is unreachable",
+        title: "a revert warns while the half-drained node is unreachable, and finishes once it is back",
         start: LIVE,
         async play(scene) {
             await interruptShrink(scene);
             scene.sim.getHost("w2").powerOff();
-            assert.match(await scene.tryUp(), /Run again once SSH works/);
+            assert.deepEqual(await plannedSteps(scene), []);
+            await scene.up();
+            assert.match(scene.warnings, /its host is unreachable; Node w2 is still cordoned/);
+            assert.match(await scene.tryUp({ per: { w2: { restartTriggers: [1] } } }), /Run again once SSH works/);
+            scene.sim.getHost("w2").powerOn();
+            await scene.wait();
+            await scene.up();
+            assert.deepEqual(scene.usable, ["c1", "w1", "w2"]);
         },
     },
 ]);

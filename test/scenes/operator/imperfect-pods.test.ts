@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { isEviction, type Scene } from "../../world/engine/scene";
+import { launchUnmanaged } from "../../world/sim";
 import { RESOURCES } from "../../world/sim/model/store";
 import { advisedOverride, describeScenes } from "./scenes";
 
@@ -62,6 +63,28 @@ describeScenes("a drain among imperfect pods", __filename, [
                 /too little free cpu/,
             );
             assert.equal(scene.sim.events.some(isEviction), false);
+        },
+    },
+    {
+        title: "waits for an autoscaler outside the cluster if a lasting join token for workers exists",
+        start,
+        async play(scene) {
+            const { sim } = scene;
+            const createToken = (role: "worker" | "controller", seconds: number) =>
+                sim.world.runAtomically(() =>
+                    sim.cluster.createToken(role, { host: "192.0.2.1", port: 6443 }, seconds),
+                );
+            const app = scene.apps.add({ name: "api", on: ["w1", "w2"], cpu: 1.5 });
+            createToken("controller", 0);
+            createToken("worker", 30 * 60);
+            createToken("worker", 10);
+            await scene.wait(20);
+            assert.match(await scene.preview(DROP), /too little free cpu/);
+            createToken("worker", 0);
+            assert.equal(await scene.preview(DROP), "");
+            scene.once(isEviction, () => sim.world.clock.after(30, () => launchUnmanaged(sim, "auto1")));
+            await scene.up(DROP);
+            assert.deepEqual([scene.erased, app.serving], [["w2"], 2]);
         },
     },
     {

@@ -28,6 +28,8 @@ export interface UpOptions {
     readonly replaces?: readonly string[];
     /** The provider cannot read the CLI's arguments, as on Windows. */
     readonly hidesArguments?: boolean;
+    /** The flags that the provider finds, in place of those for `targets` and `excludes`. */
+    readonly flags?: readonly string[];
     /** As `--parallel`: the maximum number of steps that run at once. Default: unlimited. */
     readonly parallel?: number;
     /** Resources whose machine fails to be created. The engine skips them without a `check`. */
@@ -80,7 +82,7 @@ export class Command {
 
     showArguments(subcommand: "up" | "destroy"): void {
         const { targets = [], excludes = [], hidesArguments = false } = this.options;
-        const flags = [
+        const flags = this.options.flags ?? [
             ...targets.map((name) => `--target=**::${name}`),
             ...excludes.map((name) => `--exclude=**::${name}`),
         ];

@@ -15,13 +15,18 @@ interface Resource {
     readonly isPendingReplacement?: boolean;
 }
 
-export function printStackExport(resources: readonly Resource[], pendingCreates: readonly Resource[]): string {
+export function printStackExport(
+    resources: readonly Resource[],
+    pendingCreates: readonly Resource[],
+    others: readonly RawObject[],
+): string {
     const urns = new Map(resources.map((resource) => [resource.name, urnOf(resource)]));
     const encrypt = (values?: RawObject) => values && { ...values, connection: ENCRYPTED, cluster: ENCRYPTED };
     const exportResource = (resource: Resource) => {
         const { protect, retainOnDelete } = parseLifecycle(resource.inputs?.["lifecycle"]);
         return {
             urn: urnOf(resource),
+            custom: true,
             inputs: encrypt(resource.inputs),
             outputs: encrypt(resource.outs),
             dependencies: resource.dependsOn?.map((name) => urns.get(name) ?? name),
@@ -32,7 +37,9 @@ export function printStackExport(resources: readonly Resource[], pendingCreates:
         };
     };
     const operations = pendingCreates.map((resource) => ({ type: "creating", resource: exportResource(resource) }));
-    return JSON.stringify({ deployment: { resources: resources.map(exportResource), pending_operations: operations } });
+    return JSON.stringify({
+        deployment: { resources: [...resources.map(exportResource), ...others], pending_operations: operations },
+    });
 }
 
 function urnOf({ name, inputs, outs = inputs ?? {} }: Resource): string {

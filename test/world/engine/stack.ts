@@ -48,6 +48,8 @@ export class Stack {
     readonly replaced = new Map<StoredResource, string>();
     /** The creates that are running or were killed. As in Pulumi, they stay until `--clear-pending-creates`. */
     readonly pendingCreates = new Set<Step>();
+    /** Resources of other providers, as `pulumi stack export` prints them. No command changes them. */
+    readonly otherResources: RawObject[] = [];
     /** The latest command was an `up` of the whole program, and exited 0. */
     isUpToDate = false;
     private command: Command | undefined;
@@ -167,6 +169,7 @@ export class Stack {
         return printStackExport(
             this.resources().map(([name, stored]) => ({ ...stored, name, isPendingDelete: this.replaced.has(stored) })),
             [...this.pendingCreates].map(({ node, goal }) => ({ name: node, ...goal })),
+            this.otherResources,
         );
     }
 

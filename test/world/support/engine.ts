@@ -5,7 +5,15 @@ import { mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from "node:
 import { tmpdir } from "node:os";
 import { basename, delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
-import type { Deployment, EngineEvent, OutputMap, PulumiFn, Stack, UpOptions } from "@pulumi/pulumi/automation";
+import type {
+    Deployment,
+    DestroyOptions,
+    EngineEvent,
+    OutputMap,
+    PulumiFn,
+    Stack,
+    UpOptions,
+} from "@pulumi/pulumi/automation";
 import { LocalWorkspace, PulumiCommand } from "@pulumi/pulumi/automation";
 import * as runtime from "@pulumi/pulumi/runtime";
 import { omitUndefined } from "../../../provider/basics/omit-undefined";
@@ -128,7 +136,9 @@ export class Engine {
         await this.withProgram(program, () => this.stack.destroy({ ...this.runOptions(), runProgram: true }));
     }
 
-    async destroy(options: Pick<UpOptions, "parallel" | "target"> = {}): Promise<void> {
+    async destroy(
+        options: Pick<DestroyOptions, "parallel" | "target" | "exclude" | "excludeProtected"> = {},
+    ): Promise<void> {
         await this.stack.destroy({ ...this.runOptions(), ...options });
     }
 

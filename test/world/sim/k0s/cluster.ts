@@ -17,6 +17,8 @@ import { conditionOf, LABELS } from "./objects";
 import { encodeToken, type JoinToken, type TokenRole } from "./token";
 import type { Manifests } from "./manifests";
 
+const USAGES = { worker: "usage-bootstrap-authentication", controller: "usage-bootstrap-controller-join" };
+
 const CRD_FIXTURES = ["crd-etcdmembers.json", "crd-controlnodes.json"];
 
 /** A controller's Lease `k0s-ctrl-<node>`. The daemon renews the Lease while it runs, and the object remains afterwards. */
@@ -106,10 +108,11 @@ export class SimCluster {
         const { random, clock } = this.world;
         const token: JoinToken = { role, ...server, ca: this.pki.ca, id: random.word(6), secret: random.word(16) };
         const expiration = new Date(clock.toEpochMs(clock.now + expirySeconds)).toISOString();
+        const data = { "token-secret": token.secret, [USAGES[role]]: "true", ...(expirySeconds > 0 && { expiration }) };
         this.store.create(RESOURCES.secrets, {
             metadata: { name: `bootstrap-token-${token.id}`, namespace: "kube-system" },
             type: "bootstrap.kubernetes.io/token",
-            data: { "token-secret": token.secret, role, ...(expirySeconds > 0 && { expiration }) },
+            data: Object.fromEntries(Object.entries(data).map(([key, value]) => [key, btoa(value)])),
         });
         return encodeToken(token);
     }
@@ -123,8 +126,8 @@ export class SimCluster {
         const data = (object?.["data"] ?? {}) as Record<string, string>;
         const { clock } = this.world;
         const isExpired =
-            data["expiration"] !== undefined && Date.parse(data["expiration"]) < clock.toEpochMs(clock.now);
-        return data["token-secret"] === secret && data["role"] === role && !isExpired;
+            data["expiration"] !== undefined && Date.parse(atob(data["expiration"])) < clock.toEpochMs(clock.now);
+        return data["token-secret"] === btoa(secret) && USAGES[role] in data && !isExpired;
     }
 
     acquireLease(holder: ControllerDaemon): void {

@@ -141,12 +141,15 @@ export class ApiServers {
         const json = JSON.stringify(content);
         const offsetMs = this.toHostTime(this.world().clock.realTimeOffsetMs);
         if (Math.abs(offsetMs) < 1) return json;
-        return json.replace(TIME_FIELDS, (_match, fieldPrefix: string, time: string) => {
-            const second = Math.floor((Date.parse(time) + offsetMs) / 1000);
-            return fieldPrefix + formatSecond(second);
-        });
+        const convert = (time: string): string => formatSecond(Math.floor((Date.parse(time) + offsetMs) / 1000));
+        return json
+            .replace(TIME_FIELDS, (_match, fieldPrefix: string, time: string) => fieldPrefix + convert(time))
+            .replace(TOKEN_EXPIRATION, (_match, prefix: string, time: string) => prefix + btoa(convert(atob(time))));
     }
 }
+
+/** In the Secret of a bootstrap token, in base64. */
+const TOKEN_EXPIRATION = /("expiration":")([\w+/=]+)(?=")/g;
 
 const formatSecond = memoized((second: number) => new Date(second * 1000).toISOString().replace(".000", ""));
 

@@ -1,0 +1,50 @@
+/** A destroy removes its workers one after another. A volume that would stop a later one must stop the first. */
+import { losses, type Obstacle, type VolumeEvidence } from "../../decide/workloads/losses";
+import { treatmentOf } from "../../decide/workloads/rules";
+import type { DrainMemory } from "../../model/drain-memory";
+import { findNodeByName } from "../../model/node-lookup";
+import { readVolumes } from "./check-losses";
+import { erasurePolicyOf } from "./overrides";
+import { suitableNodes } from "./plan-deletions";
+import { lossCheck, requireNoStoppingLoss, type Subject } from "./refuse-losses";
+
+const passedNamesByRun = new WeakMap<DrainMemory, Set<string>>();
+
+/** Finds what is certain without the other workers' hosts. Each of them repeats the full check before its own drain. */
+export const checkVolumesOfOtherWorkers = lossCheck(async (operation: Subject) => {
+    const { handover, drainMemory, clusterFacts, inputs, progress } = operation;
+    if (handover?.partialDestroy === undefined) return;
+    const passedNames = passedNamesByRun.get(drainMemory) ?? new Set();
+    passedNamesByRun.set(drainMemory, passedNames);
+    for (const { nodeName, host, drain } of handover.partialDestroy.otherWorkers) {
+        const node = findNodeByName(clusterFacts.nodes, nodeName);
+        if (node?.ready !== true || passedNames.has(nodeName)) continue;
+        const other: Subject = {
+            ...operation,
+            nodeName,
+            inputs: { ...inputs, host, drain },
+            handover: { ...handover, isServing: true },
+            progress: { ...progress },
+            isDryRun: true,
+        };
+        const policy = { ...erasurePolicyOf(other), verdict: `the run stops before it erases ${operation.nodeName}` };
+        if (policy.protection === "none") continue;
+        await requireNoStoppingLoss(other, policy, async () => {
+            const { volumes, otherAffectedNodes } = await readVolumes(other, node);
+            const judged = volumes.map((volume) => ({ ...volume, obstacle: findLackOfNode(other, volume) }));
+            return {
+                losses: losses({ nodeName, drain, volumes: judged, isFinal: !drain.enabled }),
+                otherAffectedNodes,
+            };
+        });
+        passedNames.add(nodeName);
+    }
+});
+
+function findLackOfNode(operation: Subject, volume: VolumeEvidence): Obstacle | undefined {
+    const { volumes: fate } = treatmentOf(operation.inputs.drain, volume.subject);
+    const needsNode = fate === "move" || fate === "recreate";
+    return needsNode && suitableNodes(operation, volume, operation.clusterFacts.nodes).length === 0
+        ? { what: "no suitable Node remains" }
+        : undefined;
+}
