@@ -2,86 +2,88 @@
  * After a revert, the program equals the state, although a killed run may have changed a node. So with a live preview,
  * `diff` reads the cluster once per run, and refreshes the nodes on which an earlier run has left a trace.
  */
+import type { Kube, LeaseObject } from "../adapters/kube";
 import { bestEffort } from "../basics/best-effort";
 import { Deadline, awaitWithDeadline } from "../basics/deadline";
 import { rowLog } from "../basics/diagnostics";
 import { TimeoutError, reasonOf } from "../basics/errors";
-import type { ClusterConnection } from "../cluster/controller";
 import { withCluster } from "../cluster/with-cluster";
-import {
-    type Traces,
-    confirmsInterruption,
-    describeAbandonedJoin,
-    findAbandonedJoins,
-    judgeTraces,
-    listEffectsOn,
-} from "../decide/state/traces";
+import { type Traces, confirmsInterruption, judgeTraces, listEffectsOn } from "../decide/state/traces";
 import { withDrift } from "../decide/tasks/refresh";
 import { unreachableHostAdvice } from "../decide/tasks/update";
 import { findEffects, recordsOf } from "../effects";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../lock/leases";
 import { listLockTraces } from "../lock/read-locks";
+import { isAnyHolderRunning, selectRecentLocks } from "../lock/running-update";
 import { otherDrift } from "../model/drift";
 import type { ObservedOutputs } from "../model/outputs";
 import { parseUpgradeRecord } from "../model/upgrade";
 import type { Run } from "../run/run";
-import { type NodeOutputs, diagnosticRowOf, inputsFromOutputs } from "../state/outputs";
+import { type NodeOutputs, diagnosticRowOf, inputsFromOutputs, withAddedDrift } from "../state/outputs";
+import { claimAbandonedJoins } from "./inventory/join-drift";
 import { pickObservedOutputs } from "./observed-outputs";
 import { read } from "./read";
-import { clusterPinsOf, listHelperCandidates, newNode } from "./reconcile/session";
-import { readStoredOutputs } from "./reconcile/stored-outputs";
+import { newNode, readOnlyRequestOf } from "./reconcile/session";
 import { openTarget, probeBriefly, logOf } from "./reconcile/target";
 
 const READ_SECONDS = 10;
+/** Longer than the interval at which a lock is renewed. */
+const WATCH_SECONDS = 40;
 const INTERRUPTED_DRIFT = otherDrift("an earlier operation on this node did not complete");
 
-const tracesByRun = new WeakMap<Run, Map<string | undefined, Promise<Traces | undefined>>>();
+/** `busy`: a preview runs beside an update of its stack, whose changes are not unfinished. Undefined: the cluster is unreachable. */
+type Finding = Traces | "busy" | undefined;
 
-/** Undefined if the cluster is unreachable. */
-function readTracesOnce(run: Run, olds: NodeOutputs): Promise<Traces | undefined> {
-    const byCluster = tracesByRun.get(run) ?? new Map<string | undefined, Promise<Traces | undefined>>();
+const tracesByRun = new WeakMap<Run, Map<string | undefined, Promise<Finding>>>();
+
+function readTracesOnce(run: Run, olds: NodeOutputs): Promise<Finding> {
+    const byCluster = tracesByRun.get(run) ?? new Map<string | undefined, Promise<Finding>>();
     tracesByRun.set(run, byCluster);
     const traces = byCluster.get(olds.clusterId) ?? readTraces(run, olds);
     byCluster.set(olds.clusterId, traces);
     return traces;
 }
 
-async function readTraces(run: Run, olds: NodeOutputs): Promise<Traces | undefined> {
+async function readTraces(run: Run, olds: NodeOutputs): Promise<Finding> {
     const log = rowLog(diagnosticRowOf(olds), "info");
-    const deadline = Deadline.afterSeconds(READ_SECONDS);
     const timeoutError = (): TimeoutError =>
         new TimeoutError({ stage: "inspecting the cluster", what: "no response in time" });
     try {
         const inputs = inputsFromOutputs(olds);
-        const node = newNode(run, inputs, olds);
+        const request = readOnlyRequestOf(newNode(run, inputs, olds));
         // Nothing is changed, so a controller may serve as its own helper.
         const self = inputs.role === "worker" ? [] : [{ host: inputs.host, connection: inputs.connection }];
-        const request = {
-            candidates: [...self, ...listHelperCandidates(node, olds.clusterId)],
-            expectedCluster: clusterPinsOf(node),
-            dataDir: inputs.dataDir,
-            k0sPath: inputs.k0s.installPath,
-            isReadOnlyCaller: true,
+        const readWithin = <T>(seconds: number, action: (kube: Kube) => Promise<T>): Promise<T> => {
+            const deadline = Deadline.afterSeconds(seconds);
+            const candidates = [...self, ...request.candidates];
+            const result = withCluster({ ...request, candidates }, deadline, ({ kube }) => action(kube));
+            return awaitWithDeadline(deadline, result, timeoutError);
         };
-        const traces = await awaitWithDeadline(deadline, withCluster(request, deadline, listTraces), timeoutError);
-        const joins = findAbandonedJoins(traces, olds.owner, run.departures(olds.clusterId ?? "").declaredNodes);
-        const stored = joins.length === 0 ? [] : await readStoredOutputs(run, olds.owner, olds.clusterId);
-        for (const join of joins)
-            if (stored?.some(({ host }) => host === join.target) !== true) log.warn(describeAbandonedJoin(join));
-        return traces;
+        const { traces, recentLocks } = await readWithin(READ_SECONDS, (kube) => listTraces(kube, olds.owner));
+        const mayBeBusy = recentLocks.length > 0 && run.program.intentOf(olds)?.phase !== "update";
+        if (!mayBeBusy || !(await readWithin(WATCH_SECONDS, (kube) => isAnyHolderRunning(kube, recentLocks))))
+            return traces;
+        log.line(
+            "another update of this stack is running, so this preview may show what that update is changing",
+            "quiet",
+        );
+        return "busy";
     } catch (error) {
         log.line(`not checked for changes that an interrupted run left unfinished: ${reasonOf(error)}`, "quiet");
         return undefined;
     }
 }
 
-async function listTraces({ kube }: ClusterConnection): Promise<Traces> {
+async function listTraces(kube: Kube, owner: string): Promise<{ traces: Traces; recentLocks: LeaseObject[] }> {
     const objects = { nodes: await kube.nodes(), etcdMembers: await kube.etcdMembers() };
-    const locks = (await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR)).flatMap(listLockTraces);
+    const leases = await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR);
     const annotations = await kube.clusterAnnotations();
     const source = { ...recordsOf(kube, objects), clusterAnnotations: () => Promise.resolve(annotations) };
     const isUpgrading = parseUpgradeRecord(annotations) !== undefined;
-    return { ...objects, locks, isUpgrading, effects: await findEffects(source) };
+    return {
+        traces: { ...objects, locks: leases.flatMap(listLockTraces), isUpgrading, effects: await findEffects(source) },
+        recentLocks: selectRecentLocks(leases, owner, kube.now()),
+    };
 }
 
 /** The node's outputs with the drift that makes `up` settle it, or undefined if there is nothing to settle. */
@@ -93,6 +95,20 @@ export async function refreshIfUnfinished(
 ): Promise<ObservedOutputs | undefined> {
     // Read before this run's first change, even if this node has no use for the result.
     const traces = await readTracesOnce(run, olds);
+    if (traces === "busy") return undefined;
+    const abandoned = traces === undefined ? [] : await claimAbandonedJoins(run, olds, traces);
+    const observed = await refreshNode({ run, id, olds, isReplaced }, traces);
+    // The create of a replacement, or a resumed join, removes the abandoned joins too.
+    if (abandoned.length === 0 || olds.status === "joining" || isReplaced()) return observed;
+    const outs = observed ?? pickObservedOutputs(olds);
+    const added = abandoned.filter(({ message }) => !outs.drift.some((drift) => drift.message === message));
+    return added.reduce(withAddedDrift, outs);
+}
+
+async function refreshNode(
+    { run, id, olds, isReplaced }: { run: Run; id: string; olds: NodeOutputs; isReplaced: () => boolean },
+    traces: Traces | undefined,
+): Promise<ObservedOutputs | undefined> {
     const verdict = judgeTraces(olds, traces);
     if (verdict === "clean" || olds.status === "joining" || isReplaced()) return undefined;
     const inputs = inputsFromOutputs(olds);

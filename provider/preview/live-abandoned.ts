@@ -21,7 +21,7 @@ import { checkRemoval, removalSubject } from "./live-removal";
 import type { LivePreviewContext } from "./live-report";
 
 /** The change whose operation would remove the joins first. */
-interface NextChange {
+export interface NextChange {
     readonly inputs: NodeInputs;
     /** Undefined for a new node. */
     readonly clusterId: string | undefined;

@@ -38,6 +38,7 @@ import { EarlierSteps } from "./live-steps";
 import { checkUpdate, UPDATE_SUBJECT } from "./live-update";
 import type { PlannedChange } from "./planned-change";
 import { EXTERNAL_ADDRESS } from "../model/settings/table";
+import { type NextChange, previewAbandonedJoins } from "./live-abandoned";
 import { ADDRESS_SUBJECT, checkUnknownAddress } from "./live-address";
 
 type Change<Action> = Extract<PlannedChange, { readonly action: Action }>;
@@ -61,11 +62,22 @@ export async function previewLive(run: Run, change: PlannedChange): Promise<void
         report,
         unknownInputs: listUnknownInputs(previewInputs),
     };
+    await previewAbandonedJoins(context, nextChangeOf(change));
     if (change.action === "create") await previewCreate(context, change.kind, change.inputs);
     else if (change.action === "update") await previewUpdate(context, change);
     else if (change.action === "replace") await previewReplace(context, change);
     else await previewDelete(context, change);
     if (report.failure !== undefined) throw report.failure;
+}
+
+function nextChangeOf(change: PlannedChange): NextChange {
+    const old = "old" in change ? change.old : undefined;
+    const source = change.action === "delete" ? change.remainingNodeInputs : change.inputs;
+    return {
+        inputs: resolvePreviewInputs(nodeKindOf(source["role"]), source, old && { ...inputsFromOutputs(old) }),
+        clusterId: old?.clusterId,
+        changesVoters: change.kind === "controller" && change.action !== "update",
+    };
 }
 
 /** `previewInputs` may contain unknown values. If the create is part of a replacement, `old` is the stored state. */

@@ -1,21 +1,17 @@
 /** Interprets the traces of earlier runs: open effects, and locks that were never released. */
-import { shellQuoteIfNeeded } from "../../basics/shell";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
-import { DeclaredNodeIndex } from "../../model/declared-node-index";
 import { type LockTrace, type OpenEffect, isEffectOn } from "../../model/effects";
-import { type HostFacts, type OperationRecord, RECONFIGURE } from "../../model/host";
+import { type HostFacts, RECONFIGURE } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import type { DeclaredNode } from "../../model/manifest";
 import { findNodeByName } from "../../model/node-lookup";
 import type { ObservedOutputs } from "../../model/outputs";
-import { parseOwner, areInSameStack } from "../../model/owner";
+import { areInSameStack } from "../../model/owner";
 import { LABELS_ANNOTATION, TAINTS_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
 import { parseTaint, taintId } from "../host/taints";
 import { hasK0sState } from "../plans/bootstrap";
 import { listSettingsToLoad } from "../settings/workers";
 import { isOtherMachine, ownershipMarkerOf } from "./identity";
 import { k0sUnitOf } from "./scenario";
-import { documentPath } from "../../basics/docs-path";
 
 export interface Traces extends Pick<ClusterFacts, "nodes" | "etcdMembers"> {
     readonly effects: readonly OpenEffect[];
@@ -82,31 +78,4 @@ function hasLeft({ role, nodeName, memberId }: StoredNode, { nodes, etcdMembers 
 
 function mustLoadSettings(node: StoredNode, { nodes }: Traces, flags: readonly string[]): boolean {
     return listSettingsToLoad(findNodeByName(nodes, node.nodeName), node, flags).length > 0;
-}
-
-/** The unfinished joins of this stack that may have put a node into the cluster, and whose host the program no longer lists. */
-export function findAbandonedJoins(
-    { locks, nodes, etcdMembers }: Traces,
-    owner: string,
-    declaredNodes: readonly DeclaredNode[],
-): OperationRecord[] {
-    return locks.flatMap(({ record, nodeName, owner: holder }) => {
-        if (record?.kind !== "add" || !areInSameStack(record.owner, owner)) return [];
-        const kind = nodeName === undefined ? "controller" : "worker";
-        const { disposition } = new DeclaredNodeIndex(declaredNodes).match(kind, { ...record, host: record.target });
-        const isInCluster = [...nodes, ...etcdMembers].some(({ name }) => name === (nodeName ?? record.nodeName));
-        // A worker that was killed before it started k0s may still join at its next boot.
-        const mayJoin = kind === "worker" && holder !== "";
-        return (isInCluster || mayJoin) && (disposition === "dropped" || disposition === "replaced") ? record : [];
-    });
-}
-
-export function describeAbandonedJoin({ owner, target, nodeName = target }: OperationRecord): string {
-    const objects = [`node/${nodeName}`, `lease/pulumi-mke-node-${nodeName}`].map(shellQuoteIfNeeded).join(" ");
-    return (
-        `${nodeName} (${target}) may be in the cluster, but is not in the program: the join of ${JSON.stringify(parseOwner(owner).name)} ` +
-        "was interrupted before Pulumi stored it. To remove it, run `pulumi up` with that change again, and revert the change afterwards. " +
-        `If its machine is gone, run \`kubectl -n kube-system delete --ignore-not-found ${objects}\`; ` +
-        `for a controller, see ${documentPath("runbook.md")}#ghost-member.`
-    );
 }

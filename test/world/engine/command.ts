@@ -80,7 +80,7 @@ export class Command {
         return targets?.includes(name) ?? !excludes.includes(name);
     }
 
-    showArguments(subcommand: "up" | "destroy"): void {
+    showArguments(subcommand: "up" | "preview" | "destroy"): void {
         const { targets = [], excludes = [], hidesArguments = false } = this.options;
         const flags = this.options.flags ?? [
             ...targets.map((name) => `--target=**::${name}`),

@@ -91,6 +91,7 @@ export class Stack {
      */
     preview(program: Program, options: UpOptions = {}): Promise<readonly Outcome[]> {
         return this.run(async (command) => {
+            command.showArguments("preview");
             const list = (node: string, method: Outcome["method"]): void =>
                 void command.outcomes.push({ node, method, error: undefined });
             await this.planEach(command, program, (name, { action }) => {
