@@ -16,6 +16,9 @@ import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs, NodeKind } from "../model/inputs";
 import type { DepartingNode } from "../model/intent";
 import { containsMatch, containsUnknown, isObject, type RawObject } from "../model/raw-object";
+import { buildNodeUrn } from "../model/owner";
+import { matchesUrn } from "../model/selection";
+import { readPulumiCommand } from "../operations/reconcile/pulumi-command";
 import { unreachableHostsFromEnv } from "../run/permissions";
 import type { Component } from "../run/program";
 import { type NodeOutputs, type ObservedOutputs, readNodeOutputs } from "../state/outputs";
@@ -47,6 +50,14 @@ export async function checkDelete(
 ): Promise<void> {
     const { run, earlierSteps, report } = check;
     const subject = removalSubject(deleted.host);
+    const { targets, includesDependents, excludes } = readPulumiCommand();
+    // An exclusion also spares what the excluded resource depends on.
+    const isSelected =
+        targets.length > 0 ? matchesUrn(targets, buildNodeUrn(deleted.owner, deleted.kind)) : excludes.length === 0;
+    if (!isSelected && targets.length > 0 && !includesDependents) {
+        report.logNotChecked(subject, "`--target` skips it");
+        return;
+    }
     await withClusterFacts(run, remainingNodeInputs, async (cluster, connection) => {
         const node = findRecordedNode(deleted, cluster);
         if (node === undefined) {
@@ -90,6 +101,7 @@ export async function checkDelete(
             drain: isDrainKnown ? inputs.drain : undefined,
             hasCertainLosses: isDrainKnown,
             hasExactSettings:
+                isSelected &&
                 stored !== undefined &&
                 TOLERANCES.every((name) => !isEncrypted(stored[name]) && !containsUnknown(component?.settings[name])),
             handover: { kind: isReplaced ? "replacement" : "shrink", isStillDeclared: component !== undefined },

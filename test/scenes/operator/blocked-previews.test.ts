@@ -24,6 +24,10 @@ function permit(scene: Scene, name: string): Options {
     return { env: { PULUMI_MKE_REMOVE_UNREACHABLE: scene.sim.getHost(name).address } };
 }
 
+function target(...targets: string[]): Options {
+    return { targets, env: { PULUMI_OPTION_TARGET: targets.map((name) => `**::${name}`).join() } };
+}
+
 async function assertBothRefuse(scene: Scene, edit: Edit, refusal: RegExp, options?: Options): Promise<void> {
     assert.match(await scene.preview(edit, options), refusal);
     assert.notEqual(await scene.tryUp(edit, options), "");
@@ -76,6 +80,16 @@ describeScenes("a live preview and its update agree", __filename, [
         async play(scene) {
             await powerOff(scene, "w2");
             await assertBothPass(scene, SHRINK);
+        },
+    },
+    {
+        title: "on a blocked shrink that --target or --exclude skips",
+        start: PLAIN,
+        async play(scene) {
+            await powerOff(scene, "w2");
+            assert.match(await scene.preview(SHRINK, target("w2", "c3")), blocked("removal of c3", "Node w2"));
+            assert.equal(await scene.preview(SHRINK, target("c1", "w2")), "");
+            await assertBothPass(scene, SHRINK, { excludes: ["c3"], env: { PULUMI_OPTION_EXCLUDE: "**::c3" } });
         },
     },
     {
