@@ -5,6 +5,7 @@ import { hostnameOverride } from "./flags";
 import type { NodeHealth } from "./health";
 import type { NodeKind } from "./inputs";
 import type { MaintenanceRecord } from "./maintenance";
+import type { NextStartFacts } from "./next-start";
 import type { PodNetwork } from "./pod-network";
 
 /** The member and cluster that an etcd database belongs to. Neither ID changes during a member's lifetime. */
@@ -67,6 +68,8 @@ export interface HostFacts {
     readonly init: "systemd" | "openrc" | "other";
     readonly binary: K0sBinary | undefined;
     readonly units: { readonly controller: UnitFacts | undefined; readonly worker: UnitFacts | undefined };
+    /** Absent if the next start of the service would read what the running k0s has read. */
+    readonly nextStart?: NextStartFacts;
     readonly status: K0sStatus;
     /** What k0s may supervise besides etcd and the API server. Absent unless the host runs an API server. */
     readonly processes?: readonly SupervisedProcess[];
@@ -111,7 +114,7 @@ export interface UnitFacts {
     /** systemd's SubState, e.g. `running`, `auto-restart`. */
     readonly subState: string;
     readonly restarts: number;
-    /** argv of the service, first the binary. Secret flag values are removed. */
+    /** argv of the service, first the binary, without secret values. If its file has none, that of the running k0s. */
     readonly args: readonly string[];
 }
 

@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseHostKey } from "../adapters/ssh/host-key";
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
 import { intersectAddresses } from "../model/addresses";
+import { findStartProblems } from "../decide/host/next-start";
 import { findHostMember } from "../decide/state/host-member";
 import { MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import { memberIdToHex } from "../model/cluster";
@@ -94,8 +95,10 @@ async function readOutputsVia(
     const member = clusterFacts && findHostMember(hostFacts, clusterFacts, peerAddress);
     const registeredAddresses = kind === "worker" ? node?.addresses : member?.peerHosts;
     const [address = peerAddress] = intersectAddresses(registeredAddresses ?? [], hostFacts.addresses);
+    const reported = findStartProblems(hostFacts).map(({ message }) => message);
     return {
         ...identityOutputs(operation),
+        ...(reported.length > 0 && { reported }),
         peerAddress: address,
         status: "ready",
         state: "ready",

@@ -10,9 +10,10 @@ import { hasUnannotatedMember, orphanedMemberWarnings } from "../decide/state/or
 import { type Facts, ownHostOf } from "../decide/tasks/facts";
 import { decideDrift, refreshedOutputs, refreshWarnings, withDrift } from "../decide/tasks/refresh";
 import type { ClusterFacts } from "../model/cluster";
+import type { HostFacts } from "../model/host";
 import type { Run } from "../run/run";
-import { invalidDropInsWarning } from "../stages/files/drop-ins";
-import { missingFilesWarning, missingProfileFilesWarning } from "../stages/files/files-in-use";
+import { inspectDropIns } from "../stages/files/drop-ins";
+import { inspectConfigFiles, inspectProfileFiles } from "../stages/files/files-in-use";
 import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
 import { commandDeadline } from "../stages/timing";
 import { keepDeferredDrift } from "../state/deferred-update";
@@ -54,7 +55,7 @@ function outputsAfterFailedRefresh(outs: NodeOutputs, error: unknown): NodeOutpu
 
 async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs | undefined> {
     const { facts, plan } = await planUntilStable(session, () => gatherSharedFacts(session), decideDrift);
-    const { host, cluster, nodeName } = facts;
+    const { host, cluster } = facts;
     // Keep the resource of an interrupted join in the state, because only its delete cleans up the host.
     const isHalfJoined = outs.status === "joining" && host?.marker?.token === outs.token;
     if (!isHalfJoined && isNodeGone(facts)) {
@@ -66,16 +67,25 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
     const memberWarnings = await checkOrphanedMembers(session, outs, cluster);
     for (const warning of [...nodeWarnings, ...memberWarnings]) session.log.warn(warning);
     for (const warning of await probeClusterWarnings(session, facts)) session.log.warn(warning);
-    if (host !== undefined) {
-        const node = { ...session, hostFacts: host, clusterFacts: cluster, nodeName };
-        await warnOfMissingDefaults(node);
-        const target = session.target.bindToMachine(machineIdentityOf(host));
-        for (const findWarning of [missingFilesWarning, missingProfileFilesWarning, invalidDropInsWarning]) {
-            const warning = await bestEffort(findWarning({ ...node, target }, commandDeadline()));
-            if (warning !== undefined) session.log.warn(warning);
-        }
+    const fileDrift = host === undefined ? [] : await inspectHostFiles(session, facts, host);
+    return refreshedOutputs(outs, facts, { ...plan, reported: [...(plan.reported ?? []), ...fileDrift] });
+}
+
+/** Warns of problems in the files that the configuration refers to. Returns those that only an administrator can repair. */
+async function inspectHostFiles(session: Session, { cluster, nodeName }: Facts, host: HostFacts): Promise<string[]> {
+    const node = { ...session, hostFacts: host, clusterFacts: cluster, nodeName };
+    await warnOfMissingDefaults(node);
+    const target = session.target.bindToMachine(machineIdentityOf(host));
+    const reported: string[] = [];
+    for (const inspect of [inspectConfigFiles, inspectProfileFiles, inspectDropIns]) {
+        const { warning, failures = [] } = (await bestEffort(inspect({ ...node, target }, commandDeadline()))) ?? {};
+        if (warning !== undefined) session.log.warn(warning);
+        // A file that pulumi-mke wrote is compared with `files`, and an update restores it.
+        reported.push(
+            ...failures.filter(({ path }) => host.marker?.files?.[path] === undefined).map(({ what }) => what),
+        );
     }
-    return refreshedOutputs(outs, facts, plan);
+    return reported;
 }
 
 /** Warnings about etcd members that a killed run may have added before Pulumi stored a resource for them. */

@@ -34,6 +34,7 @@ import type { HostOperation } from "../stages/operation";
 import { captureAppliedSettings, capturePreviousInputs } from "../stages/record-operation";
 import { dryRunReconfigure } from "../stages/service/dry-run-reconfigure";
 import { redirectKubelet } from "../stages/service/redirect-kubelet";
+import { requireStartable, versionsBeforeStop } from "../stages/service/require-startable";
 import { commandDeadline } from "../stages/timing";
 import { swapBinary } from "../stages/upgrade/binary";
 import { k0sAfterUpdate, previousControllerHosts, type UpdateContext, withComparedSettings } from "./update-checks";
@@ -105,6 +106,7 @@ const STEPS_BY_CHANGE: Readonly<Record<UpdateStep["kind"], ChangeStepsBuilder>> 
                 hasChange(context.sequence, "service", "reboot") && [
                     () => requireReferencedFiles(operation, context.reconfigure.value?.config, commandDeadline()),
                     () => checkCurrentDropIns(operation, k0sAfterUpdate(operation, context)),
+                    step(requireStartable, { knownVersions: versionsBeforeStop(operation) }),
                 ],
             ]),
         () => recordCommandsDone(operation, commandDeadline()),

@@ -10,6 +10,7 @@
  * The "marker" is pulumi-mke's state file on the host. It records the Pulumi resource that owns the node, and any
  * unfinished operation.
  */
+import { planStartRepair } from "../decide/plans/repair-next-start";
 import { ownershipMarkerOf } from "../decide/state/identity";
 import type { RepairKind, RepairAction } from "../decide/tables/repair-actions";
 import { settleEffects } from "../effects";
@@ -19,7 +20,9 @@ import { takeBaseline } from "../stages/health/baseline";
 import { markAdopted } from "../stages/node/mark-node";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import type { HostOperation } from "../stages/operation";
-import { enableAfterRemoval, startService } from "../stages/service/install-service";
+import { startService } from "../stages/service/install-service";
+import { repairNextStart } from "../stages/service/repair-next-start";
+import { requireStillStartable } from "../stages/service/require-startable";
 import { restartToRegisterNode, waitForService } from "../stages/service/wait-for-service";
 import { registerWithMke } from "./mke";
 import { pipeline, step } from "./pipeline";
@@ -30,6 +33,8 @@ import { returnToService, releaseRolloutTurn } from "./return-to-service";
 
 /** Repairs the node, cleans up after an interrupted upgrade or removal, and records this resource as the owner. */
 export const reconcileNode = pipeline((operation: HostOperation, action: RepairKind) => [
+    // For example, an interrupted removal has disabled the service.
+    step(repairNextStart, { ...planStartRepair(operation.hostFacts), applied: operation.inputs }),
     // Record which health checks pass now (the "baseline"). The same checks must pass after k0s has started.
     startsK0s(action) && step(takeBaseline, { isUpgrade: false }),
     step(repairNode, action),
@@ -55,6 +60,7 @@ export function startsK0s(action: RepairAction): boolean {
 
 /** Starts or restarts k0s if `action` requires it, and waits for the node to become ready. */
 export const repairNode = pipeline((_: HostOperation, action: RepairAction) => [
+    startsK0s(action) && requireStillStartable,
     action === "start" && startService,
     action === "restart" && restartToRegisterNode,
     startsK0s(action) && [waitForService, waitForKubelet],
@@ -66,7 +72,6 @@ export const repairNode = pipeline((_: HostOperation, action: RepairAction) => [
  * was probed. That server is omitted if `mayHaveRestarted`, because a restarted kubelet may use another server.
  */
 export const registerExistingNode = pipeline((operation: HostOperation, mayHaveRestarted: boolean) => [
-    enableAfterRemoval,
     step(markAdopted, mayHaveRestarted ? undefined : operation.hostFacts.apiServer),
     step(registerWithMke, { membershipChanged: isInterruptedJoin(operation) }),
 ]);

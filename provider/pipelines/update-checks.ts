@@ -42,6 +42,7 @@ import { compareSettings } from "../stages/service/dry-run-reconfigure";
 import { checkTakeovers } from "../stages/service/helm-takeovers";
 import { changedArgumentsOf, type ReconfigurePlan, validateReconfigure } from "../stages/service/plan-reconfigure";
 import { planRedirect } from "../stages/service/redirect-kubelet";
+import { requireStartable } from "../stages/service/require-startable";
 import { commandDeadline } from "../stages/timing";
 import { serviceBinaryPath, previousBinaryPath, stagedBinaryPath, stageUpgradeBinary } from "../stages/upgrade/binary";
 import { checkCompatibility, validateSettings } from "../stages/upgrade/compatibility";
@@ -158,6 +159,22 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
                     !mayCommandsChangeFiles(operation, { maintenance, sequence }) &&
                     (() => requireReferencedFiles(operation, reconfigurePlan?.config, commandDeadline(), filesToWrite)),
             ];
+        },
+    },
+    {
+        name: "the next start of k0s",
+        requiredAccess: "host",
+        dependsOnInfrastructure: true,
+        steps: (operation, context) => {
+            const { sequence, repair, reconfigure, upgrade } = withComparedSettings(operation, context);
+            const mayStart = causesDisruption(sequence, "restart") || repair.action === "start";
+            if (!mayStart || repair.nextStart === undefined || mayCommandsChangeFiles(operation, context)) return false;
+            const { repairs, knownVersions } = repair.nextStart;
+            // A dry run has repaired nothing. A new k0s.yaml is validated separately.
+            const resolved = operation.isDryRun === true ? repairs.map(({ kind }) => kind) : [];
+            if (reconfigure.value?.config !== undefined) resolved.push("config-invalid");
+            if (upgrade && upgrade.to === operation.hostFacts.nextStart?.version) resolved.push("other-version");
+            return () => requireStartable(operation, { knownVersions, resolved });
         },
     },
     {

@@ -13,6 +13,7 @@ import { checkVersions, refuseDuringVersionChange } from "../stages/checks/check
 import { checkExternalAddress } from "../stages/checks/external-address";
 import { completeMaintenance, recordRemovedMaintenanceId } from "../stages/maintenance/progress";
 import type { HostOperation } from "../stages/operation";
+import { repairNextStart } from "../stages/service/repair-next-start";
 import { action } from "../stages/stage";
 import { revertIfClusterIsHarmed } from "./cluster-settings";
 import { runUpdateChecks, updateContextOf } from "./update-checks";
@@ -28,6 +29,8 @@ export const updateNode = pipeline((operation: HostOperation, plan: NodeUpdate) 
         // Both steps run the same check, but only `checkVersions` logs it. The condition means that a change in the
         // program needs a restart or a reboot. `withoutRepairs` leaves out restarts that only fix a broken node.
         causesDisruption(withoutRepairs(plan.sequence), "restart") ? checkVersions : refuseDuringVersionChange,
+        // The checks read the files that this step restores.
+        plan.repair.nextStart && step(repairNextStart, { ...plan.repair.nextStart, applied: plan.changes.previous }),
         step(runUpdateChecks, context),
         // Only the checks determine whether the new k0s settings need a restart.
         pipeline<HostOperation>(() => step(applyUpdate, checkedUpdateOf(operation, context))),

@@ -42,7 +42,7 @@ describe("a machine that was renamed", function () {
         assert.equal((await world.update("w1", made.id, outs))["status"], "ready");
     });
 
-    it("gets a warning without drift while k0s runs, and no restart until its name is restored", async () => {
+    it("is only reported while k0s runs, and no restart until its name is restored", async () => {
         world = await TestCluster.start(["w1"]);
         const { sim } = world;
         const target = upgradeTo(sim, NEXT_PATCH);
@@ -51,7 +51,7 @@ describe("a machine that was renamed", function () {
         sim.getHost("w1").hostName = "w1.corp.example";
         const log = await captureLog(async () => (w1.outs = await world.refresh("w1", w1)));
         assert.match(log.join("\n"), /warning: the machine was renamed to w1\.corp\.example/);
-        assert.deepEqual([w1.outs["status"], w1.outs["drift"]], ["ready", []]);
+        assert.match(String(w1.outs["drift"]), /^not repaired by up: the machine was renamed/);
 
         const since = sim.events.length;
         const refusal = { topic: "renamed-machine", message: /`hostnamectl set-hostname w1`/ };

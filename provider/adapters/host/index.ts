@@ -114,6 +114,8 @@ export interface Host extends HostView {
      * overwritten, because after a failed upgrade it is the last binary that worked.
      */
     swapExecutable(path: string, staged: string, previous: string, deadline: Deadline): Promise<void>;
+    /** Makes `path` the executable that process `pid` runs, even if that was deleted. Never replaces another file. */
+    restoreExecutable(path: string, pid: number, deadline: Deadline): Promise<void>;
 
     /** `k0s token create`: the token (secret) and the id to invalidate it by. */
     createJoinToken(

@@ -37,7 +37,8 @@ import {
 import { findEtcdDirectories } from "../k0s/host-specific-config";
 import { parseRouterConfig } from "../k0s/router-config";
 import { tryParseK0sYaml } from "../k0s/yaml";
-import { splitCommandLine, unescapeDoubleQuoted } from "./unit-command";
+import { parseNextStart } from "./next-start";
+import { parseRedactedCommand, unescapeDoubleQuoted } from "./unit-command";
 
 /**
  * The marker: a file that records a node's owning resource, cluster, machine and unfinished operation. This path
@@ -67,7 +68,10 @@ const GO_ARCH: Readonly<Record<string, string>> = {
 export function parseHostProbe(output: string, address: string, dataDir: string, kubeletRootDir?: string): HostFacts {
     const record = ProbeRecord.parse(output, address);
     if (record.required("format") !== "1") throw record.malformedOutputError(`format ${record.required("format")}`);
-    const units = { controller: parseUnitFacts(record, "controller"), worker: parseUnitFacts(record, "worker") };
+    const nextStart = parseNextStart(record);
+    const [controller, worker] = (["controller", "worker"] as const).map((role) =>
+        parseUnitFacts(record, role, nextStart?.runningArgs),
+    );
     const status = parseK0sStatus(record);
     const missingSelinuxTools = record.all("selinux-tool-missing");
     const publicAddresses = [...new Set(record.all("public-address"))];
@@ -93,7 +97,8 @@ export function parseHostProbe(output: string, address: string, dataDir: string,
         ...(missingSelinuxTools.length > 0 && { missingSelinuxTools }),
         init: record.oneOf("init", ["systemd", "openrc", "other"]),
         binary: parseK0sBinary(record, status),
-        units,
+        units: { controller, worker },
+        ...omitUndefined({ nextStart }),
         status,
         ...(processes.length > 0 && { processes }),
         isDaemonLockHeld: record.oneOf("run-lock", ["held", "free"]) === "held",
@@ -196,25 +201,20 @@ function parseCgroupVersion(record: ProbeRecord): 1 | 2 | undefined {
 const UNIT_STATE_PATTERN =
     /^(yes|no) (active|reloading|refreshing|inactive|failed|activating|deactivating|maintenance|unknown) ([a-z-]+) (\d+)$/;
 
-function parseUnitFacts(record: ProbeRecord, role: NodeKind): UnitFacts | undefined {
+function parseUnitFacts(
+    record: ProbeRecord,
+    role: NodeKind,
+    runningArgs: readonly string[] = [],
+): UnitFacts | undefined {
     const text = record.optional(`unit-${role}`);
     if (text === undefined) return undefined;
     const parts = UNIT_STATE_PATTERN.exec(text);
     if (parts === null) throw record.malformedOutputError(`unit-${role} "${text}"`);
     const command = record.base64(`unit-${role}-command-b64`)?.toString() ?? "";
     const commandLine = record.required("init") === "openrc" ? unescapeDoubleQuoted(command) : command;
-    const args = splitCommandLine(commandLine).flatMap(withoutRedactedValue);
+    const args = commandLine === "" ? runningArgs : parseRedactedCommand(commandLine);
     const [, enabled, activeState = "", subState = "", restarts] = parts;
     return { enabled: enabled === "yes", activeState, subState, restarts: Number(restarts), args };
-}
-
-/**
- * The probe replaces secrets in the service's arguments with `(cut)`. This turns `--token=(cut)` into `--token`, and
- * drops an argument that starts with `(cut)`.
- */
-function withoutRedactedValue(arg: string): string[] {
-    const name = arg.replace(/[= ]?\(cut\).*$/s, "");
-    return name === "" && arg !== "" ? [] : [name];
 }
 
 /** Parses the result of `k0s status`. If k0s gave no usable response, the key `status-silent` holds the reason. */

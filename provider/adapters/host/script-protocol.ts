@@ -26,6 +26,7 @@ export const SCRIPT_NAMES = [
     "upload-finish",
     "download",
     "swap-binary",
+    "restore-binary",
     "k0s-version",
     "token-create",
     "token-invalidate",

@@ -7,6 +7,7 @@ const COPY_LIBRARIES = ["lib-lock", "lib-volume", "lib-blocks", "lib-archive"];
 
 /** The extra files of shell functions that a script needs, by script name. */
 const LIBRARIES: Partial<Record<ScriptName, readonly string[]>> = {
+    probe: ["lib-next-start"],
     "check-reset": RESET_LIBRARIES,
     "stop-pods": RESET_LIBRARIES,
     reset: RESET_LIBRARIES,

@@ -179,6 +179,10 @@ class SshHost extends UnboundSshHost implements Host {
         await this.runScript("swap-binary", values, `replacing ${path}`, deadline);
     }
 
+    async restoreExecutable(path: string, pid: number, deadline: Deadline): Promise<void> {
+        await this.runScript("restore-binary", { FILE: path, PROCESS: String(pid) }, `restoring ${path}`, deadline);
+    }
+
     async createJoinToken(
         { k0sPath, dataDir, role, expirySeconds }: TokenRequest,
         deadline: Deadline,

@@ -51,3 +51,14 @@ export function unescapeDoubleQuoted(text: string): string {
 function stripExecPrefix(binary: string): string {
     return binary.replace(/^[-@:+!]+(?=\/)/, "");
 }
+
+/** What the probe prints in place of a secret in a command. */
+export const REDACTED = "(cut)";
+
+/** Splits a command from the probe. Turns `--token=(cut)` into `--token`, and drops an argument that starts with `(cut)`. */
+export function parseRedactedCommand(line: string): string[] {
+    return splitCommandLine(line).flatMap((arg) => {
+        const name = arg.replace(/[= ]?\(cut\).*$/s, "");
+        return name === "" && arg !== "" ? [] : [name];
+    });
+}

@@ -17,6 +17,8 @@ export interface UnitChange {
 
 const TAINTS_FLAG = "--taints";
 const LABELS_FLAG = "--labels";
+/** The kubelet reads these flags only when it registers a new Node, so they change without a restart. */
+export const REGISTRATION_FLAGS = [TAINTS_FLAG, LABELS_FLAG];
 /** `k0s install` merges each of these lists into one flag, so only some of its entries may come from the inputs. */
 const LIST_FLAG_SEPARATORS: Readonly<Record<string, string>> = {
     [TAINTS_FLAG]: ",",
@@ -24,7 +26,7 @@ const LIST_FLAG_SEPARATORS: Readonly<Record<string, string>> = {
     [KUBELET_EXTRA_ARGS]: " ",
 };
 /** `k0s install` turns these flags into environment settings of the unit, not arguments. */
-const ENVIRONMENT_FLAGS = ["--env", "-e"];
+export const ENVIRONMENT_FLAGS = ["--env", "-e"];
 
 /**
  * Applies a change of the inputs to the service's arguments, and keeps everything else: external edits, the token file,
@@ -60,7 +62,7 @@ export function mergeUnitArgs(
     const changed = changedFlagNames(args, result);
     return {
         args: isDeepStrictEqual(result, args) ? args : result,
-        needsRestart: changed.some((name) => name !== TAINTS_FLAG && name !== LABELS_FLAG),
+        needsRestart: changed.some((name) => !REGISTRATION_FLAGS.includes(name)),
         retainedFlags,
     };
 }

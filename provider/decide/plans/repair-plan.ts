@@ -11,6 +11,7 @@ import type { Verdict } from "../tables/verdicts";
 import type { KnownNode } from "../../model/outputs";
 import type { ReachableSituation } from "./plan-types";
 import type { Refusal } from "./refusal";
+import type { StartRepair } from "../../model/next-start";
 import type { ApiAccess } from "./stranded-workers";
 import type { Topic } from "../../basics/topics";
 
@@ -25,6 +26,8 @@ export interface Repair {
     readonly reported?: readonly string[];
     /** How the host's values differ from the declared ones. */
     readonly values?: ValueDrift;
+    /** Set if the node would not come back from a reboot as it is. */
+    readonly nextStart?: StartRepair;
     /** What an update does about the drift. "fail" means that the user must repair the node. */
     readonly action: RepairAction;
     /**
@@ -88,6 +91,8 @@ export interface RepairSituation extends Omit<ReachableSituation, "inputs" | "is
     /** Peer addresses of the controllers that this run is going to remove. */
     readonly departingAddresses?: readonly string[];
     readonly values?: ValueDrift | undefined;
+    /** The inputs as the program specifies them. */
+    readonly requested?: Pick<NodeInputs, "k0s">;
     readonly hasPartialInputs?: true;
     readonly effects?: readonly OpenEffect[];
 }

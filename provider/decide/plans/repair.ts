@@ -50,6 +50,7 @@ import { isRepairKind, type RepairAction } from "../tables/repair-actions";
 import { type RepairRow, repairRowFor, WAIT_READY } from "../tables/repair-table";
 import { interruptedMembershipChange, refuseWrongHost, verdictOf } from "./plan-common";
 import { planMetadataRepair } from "./repair-metadata";
+import { withStartRepair } from "./repair-next-start";
 import {
     etcdDrift,
     repairFromRefusal,
@@ -82,10 +83,11 @@ export function planNodeRepair(situation: RepairSituation): Repair {
         planSettingsRepair(situation, scenario.scenario),
         planValueRepair(situation, scenario.scenario),
     );
-    return mergeRepairs(
+    const repair = mergeRepairs(
         mergeRepairs(mergeRepairs(repairWithRedirect, settingsRepair), planPendingSettings(situation)),
         planMetadataRepair(situation, scenario.scenario),
     );
+    return isInstalledInThisCluster(scenario.scenario) ? withStartRepair(repair, situation) : repair;
 }
 
 function selectRepairFromTable(

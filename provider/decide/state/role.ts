@@ -95,7 +95,7 @@ function workloadEvidence(
             `k0s status reports workloads=${!expectsWorkloads}`,
         ),
         ...evidenceIf(
-            unit !== undefined && runsWorker(unit) !== expectsWorkloads,
+            unit !== undefined && unit.args.length > 0 && runsWorker(unit) !== expectsWorkloads,
             `the service k0scontroller is installed ${expectsWorkloads ? "without" : "with"} --enable-worker`,
         ),
     ];

@@ -12,6 +12,7 @@ import { hostContextOf, openTarget, probeTarget } from "./target";
 import type { AbandonClusterHandler } from "./task";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
 import { startService } from "../../stages/service/install-service";
+import { requireStartable } from "../../stages/service/require-startable";
 
 /**
  * Handles a cluster whose only ("lone") controller is reachable over SSH, but whose API is down. Operations need the
@@ -43,6 +44,9 @@ export async function recoverLoneController<T>(
     }
     // Takes no cluster lock, because the lock is a Lease and the API is down.
     const hostContext = { ...hostContextOf(target, node.inputs, host), heldLock: MARKER_ONLY_LOCK };
+    const { k0sVersion } = node.state;
+    const knownVersions = k0sVersion === undefined ? [] : [k0sVersion, node.inputs.k0s.version ?? k0sVersion];
+    if (plan.kind === "start") requireStartable({ ...hostContext, wasAlreadyChanged: false }, { knownVersions });
     const startAndWait = async (): Promise<undefined> => {
         // The other kind is "wait": the service is already active, but k0s does not respond yet.
         if (plan.kind === "start") await startService(hostContext);

@@ -214,9 +214,12 @@ function reportUnfinishedWork(
     if (keepsProcesses && plan.changes.settings === undefined) drift.push(...processDrift(plan.host));
     for (const { message } of drift) operation.log.warn(message);
     if (plan.staysInMaintenance) drift.push(driftOf("maintenance-interrupted"));
-    const { reported } = plan.repair;
-    for (const message of reported ?? []) operation.log.warn(reportedSentence(message));
-    return drift.reduce(withAddedDrift, { ...observed, ...(reported && { reported }) });
+    // The probe after the update has checked the next start again.
+    const outdated = plan.repair.nextStart?.problems.map(({ message }) => message) ?? [];
+    const remaining = (plan.repair.reported ?? []).filter((message) => !outdated.includes(message));
+    const reported = [...remaining, ...(observed.reported ?? [])];
+    for (const message of reported) operation.log.warn(reportedSentence(message));
+    return drift.reduce(withAddedDrift, { ...observed, ...(reported.length > 0 && { reported }) });
 }
 
 function refuseIfRolloutStopped(failedNode: string | undefined, nodeName: string): Refusal | undefined {

@@ -17,6 +17,7 @@ import { installedVersion } from "../../decide/plans/plan-upgrade";
 import { k0sUnitOf } from "../../decide/state/scenario";
 import type { HostFacts } from "../../model/host";
 import type { HostFile, NodeInputs } from "../../model/inputs";
+import type { FileFindings } from "../../model/next-start";
 import { isContainerdDropIn } from "../../model/upgrade";
 import { type HostContext, type HostOperation, runsWorkloads } from "../operation";
 import { onlyIf, stage } from "../stage";
@@ -125,15 +126,19 @@ export async function checkCurrentDropIns(
     await checkDropIns(operation, { ...k0s, files: {}, existingPaths, startsK0s: true, isUpdate: true });
 }
 
-/** The warning for `pulumi refresh` if the host has a drop-in that k0s rejects. */
-export async function invalidDropInsWarning(
+/** For `pulumi refresh`: the host's drop-ins that k0s rejects. */
+export async function inspectDropIns(
     node: Pick<HostContext, "target" | "hostFacts" | "inputs">,
     deadline: Deadline,
-): Promise<string | undefined> {
+): Promise<FileFindings | undefined> {
     if (!runsWorkloads(node) || k0sUnitOf(node.hostFacts) === undefined) return undefined;
     const { dropIns = [] } = node.hostFacts;
     const problems = await findHostDropInProblems(node.target, dropIns, readerOf(node), deadline);
-    return problems.length === 0 ? undefined : describeProblems(problems);
+    if (problems.length === 0) return undefined;
+    const failures = problems
+        .filter(({ isCertain }) => isCertain)
+        .map(({ path }) => ({ path, what: `k0s would reject the containerd drop-in ${path}` }));
+    return { warning: describeProblems(problems), failures };
 }
 
 const FIX_ADVICE = "Correct or remove the file in `files`, or on the host if `files` does not list it";

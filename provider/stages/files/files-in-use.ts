@@ -12,6 +12,7 @@ import { workerProfileOf } from "../../decide/host/worker-config";
 import { k0sUnitOf } from "../../decide/state/scenario";
 import type { HostFacts, FileReference } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
+import type { FileFindings } from "../../model/next-start";
 import { type HostOperation, type InstallContext, runsWorkloads } from "../operation";
 import type { PlannedContent } from "../service/file-content";
 import { readPlannedArguments, type ReconfigurePlan } from "../service/plan-reconfigure";
@@ -123,19 +124,21 @@ export async function warnOfMissingFlagFiles({ inputs, target, log }: InstallCon
     );
 }
 
-/**
- * The warning for `pulumi refresh` if k0s.yaml refers to missing files. They are not reported as drift, because no
- * update can restore them.
- */
-export async function missingFilesWarning(
+/** For `pulumi refresh`: the missing files that k0s.yaml refers to. */
+export async function inspectConfigFiles(
     node: RunningNode & Pick<HostOperation, "cluster" | "inputs">,
     deadline: Deadline,
-): Promise<string | undefined> {
+): Promise<FileFindings | undefined> {
     // Most configurations refer to no files. Returning early keeps their refresh at one SSH command per host.
     if (controllerReferencesIn([node.cluster.config, node.inputs.k0sConfig]).length === 0) return undefined;
     const missing = await findMissingFiles(node, undefined, deadline, {});
     if (missing.length === 0) return undefined;
-    return `k0s.yaml refers to missing files, so k0s will fail at its next start: ${describeReferences(missing)}. ${RESTORE_FILES_ADVICE}`;
+    const warning = `k0s.yaml refers to missing files, so k0s will fail at its next start: ${describeReferences(missing)}. ${RESTORE_FILES_ADVICE}`;
+    return { warning, failures: missing.map(toFailure) };
+}
+
+function toFailure({ path, from }: Reference): FileFindings["failures"][number] {
+    return { path, what: `${path} is missing, and ${from} refers to it` };
 }
 
 /** The files that the node's worker profile names in `config`. `flags`: those of k0s, by default the current ones. */
@@ -151,13 +154,14 @@ export function profileReferencesOf(
     );
 }
 
-/** The warning for `pulumi refresh` if the node's worker profile refers to missing files. */
-export async function missingProfileFilesWarning(
+/** For `pulumi refresh`: the missing files that the node's worker profile refers to. */
+export async function inspectProfileFiles(
     node: RunningNode & Pick<HostOperation, "cluster" | "inputs">,
     deadline: Deadline,
-): Promise<string | undefined> {
+): Promise<FileFindings | undefined> {
     const missing = await selectAbsent(node.target, profileReferencesOf(node, node.cluster.config), deadline);
-    return missing.length === 0 ? undefined : describeMissingProfileFiles(missing);
+    if (missing.length === 0) return undefined;
+    return { warning: describeMissingProfileFiles(missing), failures: missing.map(toFailure) };
 }
 
 export function describeMissingProfileFiles(missing: readonly Reference[]): string {

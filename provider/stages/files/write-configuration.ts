@@ -7,7 +7,7 @@ import { type InstallContext, type HostOperation, declarerOf } from "../operatio
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 
-const CONFIG_MODE = 0o600;
+export const CONFIG_MODE = 0o600;
 
 /**
  * Writes the k0s.yaml of a joining controller, and returns the path for the log. If c2 joins c1, this step starts from
@@ -19,16 +19,21 @@ export const writeConfiguration = stage(
     "writing configuration",
     COMMAND_SECONDS,
     async (operation: InstallContext | HostOperation, deadline: Deadline) => {
-        const { target, cluster, inputs, hostFacts, peerAddress } = operation;
-        // The API server's certificate must also cover the name or address at which SSH reaches this host.
-        const sans = extraSansFor(
-            await resolveServerName(inputs.host, inputs.connection, deadline),
-            hostFacts.addresses,
+        await operation.target.writeFile(
+            CONFIG_PATH,
+            await renderJoinConfig(operation, deadline),
+            CONFIG_MODE,
+            deadline,
         );
-        // A bootstrap or a restore has no running cluster.
-        const declarer = "clusterFacts" in operation ? declarerOf(operation) : undefined;
-        const config = configForJoiner(cluster.config, { address: peerAddress, sans }, inputs.k0sConfig, declarer);
-        await target.writeFile(CONFIG_PATH, config, CONFIG_MODE, deadline);
         return CONFIG_PATH;
     },
 );
+
+export async function renderJoinConfig(operation: InstallContext | HostOperation, deadline: Deadline): Promise<string> {
+    const { cluster, inputs, hostFacts, peerAddress } = operation;
+    // The API server's certificate must also cover the name or address at which SSH reaches this host.
+    const sans = extraSansFor(await resolveServerName(inputs.host, inputs.connection, deadline), hostFacts.addresses);
+    // A bootstrap or a restore has no running cluster.
+    const declarer = "clusterFacts" in operation ? declarerOf(operation) : undefined;
+    return configForJoiner(cluster.config, { address: peerAddress, sans }, inputs.k0sConfig, declarer);
+}

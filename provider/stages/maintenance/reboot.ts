@@ -3,6 +3,7 @@ import { CommandError, ConnectionError, HostKeyError, reasonOf, TimeoutError } f
 import type { HostOperation } from "../operation";
 import { stageValue, loggedStage, onlyIf, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
+import { requireStillStartable } from "../service/require-startable";
 import { reprobe } from "../reprobe";
 import { hostRefusal } from "../refusal";
 
@@ -52,6 +53,7 @@ async function isRebootRequired(operation: HostOperation, deadline: Deadline): P
  */
 export const rebootHost = stage("rebooting", COMMAND_SECONDS, async (operation: HostOperation, deadline: Deadline) => {
     const { target, kind, heldLock, log, clusterFacts } = operation;
+    await requireStillStartable(operation);
     await target.service("enable", kind, deadline);
     await heldLock.assertHeld();
     if (kind === "controller" && clusterFacts.members.length <= 2)

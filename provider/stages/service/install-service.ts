@@ -143,13 +143,6 @@ export async function enableAndStartK0s({ target, kind, heldLock }: LockedHost, 
     await target.service("start", kind, deadline);
 }
 
-/** A removal disables the service before it stops it. A node that stays after all must survive its next reboot. */
-export async function enableAfterRemoval({ target, kind, heldLock, hostFacts }: HostOperation): Promise<void> {
-    if (hostFacts.marker?.operation?.kind !== "remove" || hostFacts.units[kind]?.enabled !== false) return;
-    await heldLock.assertHeld();
-    await target.service("enable", kind, commandDeadline());
-}
-
 export async function restartK0s({ target, kind, heldLock }: HostOperation, deadline: Deadline): Promise<void> {
     await heldLock.assertHeld();
     await target.service("restart", kind, deadline);

@@ -19,6 +19,7 @@ import { requireUnchangedMembership } from "../checks/recheck-membership";
 import { restartK0s, enableAndStartK0s } from "./install-service";
 import { writeOrDeleteFile, type PlannedContent } from "./file-content";
 import type { ReconfigurePlan } from "./plan-reconfigure";
+import { requireStillStartable } from "./require-startable";
 import { loggedStage, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { reprobe } from "../reprobe";
@@ -108,6 +109,7 @@ export const restartWithNewSettings = loggedStage(
         onBeforeRestart: () => void,
         deadline: Deadline,
     ) => {
+        await requireStillStartable(operation);
         const { interruptsApi } = await requireRestartable(operation);
         if (interruptsApi) operation.log.warn("the Kubernetes API is unavailable until this controller has restarted");
         onBeforeRestart();

@@ -17,6 +17,8 @@ export interface DriftRow {
     readonly roles?: readonly Role[];
     /** Default: both. */
     readonly origins?: readonly Origin[];
+    /** Runs before the `up` that applies `inputs`. */
+    readonly prepare?: (scene: Scene) => void;
     /** The inputs of all controllers, or of all workers. An `up` applies them before the change. */
     readonly inputs?: SharedInputs;
     /** Makes the change. May return the administrator's repair, as an alternative to `undo`. */

@@ -67,6 +67,7 @@ function sceneOf(row: DriftRow, role: Role): SceneCase {
         title: `${row.change}: ${origins.join(" and ")} ${role}`,
         start: { cp: "c1 c2", pools: { pool: "w1" } },
         async play(scene) {
+            row.prepare?.(scene);
             await scene.up(program);
             // One of two controllers defers its restart until the third has joined.
             if (storedDrift(scene).length > 0) await scene.up(program);

@@ -55,6 +55,7 @@ export function fakeHost(name: string, calls: Calls, options: FakeHostOptions = 
         putExecutable: installBinary,
         downloadExecutable: (_url, path) => installBinary(path),
         swapExecutable: installBinary,
+        restoreExecutable: installBinary,
         k0sVersion: async (path) => files.get(path),
         sha256: async () => "ab12",
         createJoinToken: async () => ({ token: JOIN_TOKEN, id: "abcdef" }),

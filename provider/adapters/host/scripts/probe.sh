@@ -1,12 +1,13 @@
 #!/bin/sh
 # in:  DATA_DIR, K0S (the binary's current or future path), KUBELET_ROOT_DIR ("" = below the data directory), MARKER,
-#      SKIP_VERSION (optional; yes = never run `k0s version`)
+#      SKIP_VERSION (optional; yes = never run `k0s version`, and do not check the next start)
 # out: `key<TAB>value` lines, parsed by adapters/host/probe.ts. Keys that end in -b64 have base64 values. A missing file
 #      produces no line, and an unreadable file an empty value. The last line is `end`.
 #
 # Collects all facts about a host in one run. Prefers files, the status socket and shell builtins, because starting k0s
 # costs 100 ms of CPU and any other process 2 ms. Never prints a token or a private key. Prints k0s.yaml, which may
 # contain secrets, only if etcd's database is not in its default directory.
+# shellcheck disable=SC2034 # lib-next-start.sh reads the variables that seem unused
 
 emit() {
     printf '%s\t%s\n' "$1" "$2"
@@ -156,22 +157,29 @@ definition() {
     fi
 }
 
-# emit_unit ROLE STATES FILE…: prints a service's state and command. Later checks use the paths found in that command.
-emit_unit() {
-    emit "unit-$1" "$2"
-    unit=$1 command=''
-    shift 2
+# read_command PARTS: sets the command, and the paths in it that later checks use.
+read_command() {
+    command=''
     while read -r what value; do
         case ${value:+$what} in
         token) token_file=$value ;;
         socket) status_socket=$value ;;
-        config) config_file=$value ;;
+        config) config_file=$value names_config=yes ;;
         program) service_program=$value ;;
         command) command=$value ;;
         esac
     done <<END
-$(definition "$@" | sed -n -E "$PARTS_OF_COMMAND")
+$1
 END
+}
+
+# emit_unit ROLE STATES FILE…: prints a service's state and command.
+emit_unit() {
+    emit "unit-$1" "$2"
+    unit=$1
+    shift 2
+    unit_files=$*
+    read_command "$(definition "$@" | sed -n -E "$PARTS_OF_COMMAND")"
     printf '%s' "$command" | emit_encoded "unit-$unit-command-b64"
 }
 
@@ -207,7 +215,13 @@ systemd_unit() {
     # k0s 1.32's reset deletes the unit file without reloading systemd, which may still report the unit as loaded.
     [ -z "$fragment" ] || [ -e "$fragment" ] || load=not-found
     case $load/$active in not-found/inactive | not-found/failed) return 0 ;; esac
-    case $state in enabled*) enabled=yes ;; *) enabled=no ;; esac
+    # `enabled-runtime` ends with the next boot. The other units cannot be enabled, and are started by another unit.
+    case $state in enabled | static | generated | alias | indirect) enabled=yes ;; *) enabled=no ;; esac
+    unit_load=$load
+    # A boot also loads the drop-ins that systemd has not read yet.
+    for file in "/etc/systemd/system/k0s$1.service.d"/*.conf; do
+        case " $drop_ins " in *" $file "*) ;; *) [ ! -f "$file" ] || drop_ins="$drop_ins $file" ;; esac
+    done
     # shellcheck disable=SC2086 # a list of paths
     emit_unit "$1" "$enabled ${active:-unknown} ${sub:-unknown} ${restarts:-0}" \
         "${fragment:-/etc/systemd/system/k0s$1.service}" $drop_ins
@@ -495,7 +509,7 @@ data=$(true_path "$DATA_DIR")
 token_file=/etc/k0s/k0stoken
 config_file=/etc/k0s/k0s.yaml
 status_socket=/run/k0s/status.sock
-service_program=
+service_program='' names_config=no unit='' unit_load=''
 answered=no
 
 emit format 1
@@ -505,6 +519,7 @@ find_program
 status
 controller_processes
 binary
+next_start
 if run_lock_held; then emit run-lock held; else emit run-lock free; fi
 kubelet
 data

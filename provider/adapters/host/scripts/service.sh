@@ -100,7 +100,8 @@ fi
 if [ "$present" = no ]; then
     case $ACTION in
     disable) exit 0 ;;
-    stop) ;;
+    # systemd keeps running a service whose file was deleted, and would restart it.
+    stop) ! has_systemd || systemctl --no-ask-password stop "$SERVICE.service" 2>/dev/null || true ;;
     *) fail "there is no service $SERVICE" ;;
     esac
 elif [ "$ACTION" = reread ]; then
@@ -110,7 +111,9 @@ elif has_systemd; then
     case $ACTION in
     start | restart) systemctl reset-failed "$SERVICE.service" 2>/dev/null || true ;;
     esac
-    systemctl --no-ask-password "$ACTION" "$SERVICE.service"
+    # Until its next reload, systemd lists a deleted unit but cannot disable it.
+    systemctl --no-ask-password "$ACTION" "$SERVICE.service" ||
+        { [ "$ACTION" = disable ] && ! systemctl cat "$SERVICE.service" >/dev/null 2>&1; } || exit 1
 else
     case $ACTION in
     enable) rc-update -q add "$SERVICE" default ;;

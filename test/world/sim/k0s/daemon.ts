@@ -24,6 +24,8 @@ export abstract class K0sDaemon {
     /** The random ID that k0s generates at each start. */
     readonly invocationId: string;
     readonly config: NodeConfig;
+    /** The content of the binary that the process runs, which outlives the file. */
+    readonly executable: Buffer | undefined;
     /** Whether k0s's status socket, which `k0s status` queries, responds. */
     isStatusAvailable = false;
     kubelet: Kubelet | undefined;
@@ -34,6 +36,7 @@ export abstract class K0sDaemon {
         this.world = unit.host.world;
         this.invocationId = this.world.random.hex(32);
         this.config = nodeConfigOf(unit);
+        this.executable = this.host.files.read(unit.args[0] ?? "");
         this.timers = new TimerGroup(this.world.clock);
     }
 

@@ -1,11 +1,16 @@
 /** A model of systemd and the k0s units on a simulated host. */
 import { splitCommandLine } from "../../../../provider/adapters/host/unit-command";
 import type { K0sDaemon, StopSignal } from "../k0s/daemon";
+import { readConfig } from "../k0s/node-config";
 import { TIMING } from "../timing";
 import type { SimTimer } from "./clock";
 import type { SimHost } from "./host";
 
 export type UnitName = "k0scontroller" | "k0sworker";
+
+export function commandLineOf(args: readonly string[]): string {
+    return args.map((arg) => `"${arg.replaceAll("%", "%%")}"`).join(" ");
+}
 
 /** A systemd unit as `k0s install` writes it: Restart=always, RestartSec=10, KillMode=process. */
 export class Unit {
@@ -29,6 +34,11 @@ export class Unit {
         return /^ExecStart=(.*)$/m.exec(this.host.files.text(this.file) ?? "")?.[1] ?? "";
     }
 
+    writeFile(args: readonly string[]): void {
+        const content = `[Service]\nExecStart=${commandLineOf(args)}\nRestart=always\nRestartSec=10\n`;
+        this.host.files.write(this.file, content, 0o644);
+    }
+
     /** Simulates `systemctl daemon-reload`. */
     reload(): void {
         this.args = splitCommandLine(this.command);
@@ -36,6 +46,19 @@ export class Unit {
 
     get file(): string {
         return `/etc/systemd/system/${this.name}.service`;
+    }
+
+    get configPath(): string {
+        return this.flag("config") ?? "/etc/k0s/k0s.yaml";
+    }
+
+    get hasInvalidConfig(): boolean {
+        try {
+            if (this.name === "k0scontroller") readConfig(this.host, this.configPath);
+            return false;
+        } catch {
+            return true;
+        }
     }
 
     get subState(): string {
@@ -87,8 +110,17 @@ export class Unit {
 
     private run(): void {
         this.active = "active";
+        const failure = this.startFailure();
+        if (failure !== undefined) return this.crash(failure);
         this.host.recordEvent(`${this.name} runs`);
         this.spawnDaemon().start();
+    }
+
+    /** Why the process exits before k0s starts any component. */
+    private startFailure(): string | undefined {
+        const [binary = ""] = this.args;
+        if (!this.host.files.isExecutable(binary)) return `Failed at step EXEC spawning ${binary}`;
+        return this.hasInvalidConfig ? "Error: failed to load node config" : undefined;
     }
 
     private stopDaemon(signal: StopSignal): void {
@@ -123,8 +155,7 @@ export class ServiceManager {
     install(name: UnitName, args: readonly string[]): Unit {
         const unit = new Unit(this.host, name, args);
         this.units.set(name, unit);
-        const command = args.map((arg) => `"${arg.replaceAll("%", "%%")}"`).join(" ");
-        this.host.files.write(unit.file, `[Service]\nExecStart=${command}\nRestart=always\nRestartSec=10\n`, 0o644);
+        unit.writeFile(args);
         return unit;
     }
 
@@ -142,6 +173,10 @@ export class ServiceManager {
     }
 
     powerOn(): void {
-        for (const unit of this.units.values()) if (unit.enabled) unit.start();
+        for (const unit of this.units.values()) {
+            unit.reload();
+            if (!this.host.files.exists(unit.file)) this.units.delete(unit.name);
+            else if (unit.enabled && unit.args.length > 0) unit.start();
+        }
     }
 }

@@ -10,6 +10,7 @@ import { sha256Hex } from "../model/checksum";
 import type { SimHost } from "../model/host";
 import { k0sVersionAt, pathsIn } from "./files";
 import type { ScriptHandler } from "./handler";
+import { nextStartFacts } from "./next-start";
 import { memoized } from "../model/memoized";
 
 /** The output of `uname -m` for each of Go's architecture names. */
@@ -20,7 +21,7 @@ const ENVIRONMENT_FILE = "/etc/pulumi-mke/k0s.env";
 const ARBITRARY_OWNER_ID = 7;
 
 /** Each fact is printed as a line `<key>\t<value>`. An array gives one line per item, and undefined gives no line. */
-type Facts = Record<string, FactValue | readonly FactValue[]>;
+export type Facts = Record<string, FactValue | readonly FactValue[]>;
 type FactValue = string | number | undefined;
 
 /** `MARKER` is the path of the JSON file in which the provider records the host's node and the uploaded files. */
@@ -36,6 +37,7 @@ export const probe: ScriptHandler = (host, args) => {
         ...statusFacts(host),
         process: host.units.daemon instanceof ControllerDaemon ? describeProcesses(host.units.daemon) : undefined,
         ...binaryFacts(host, args.get("K0S")),
+        ...(args.all["SKIP_VERSION"] !== "yes" && nextStartFacts(host, dataDir)),
         "run-lock": host.units.daemon === undefined ? "free" : "held",
         ...dataDirFacts(host, dataDir),
         "kubelet-entries-b64": listingBase64(host, args.get("KUBELET_ROOT_DIR")),

@@ -43,11 +43,13 @@ export const SERVICE_SCRIPTS = {
         if (configPath !== undefined) checkConfig(host, configPath);
         if (flags.includes("--force")) host.units.remove(name);
         const existing = host.units.get(name);
-        if (existing !== undefined)
+        if (existing !== undefined && host.files.exists(existing.file))
             throw new ScriptFailure(`Error: failed to install ${role} service: Init already exists: ${existing.file}`);
         // `--env` flags become the service's environment, not its arguments.
         const serviceFlags = flags.filter((flag) => flag !== "--force" && !/^(--env|-e)=/.test(flag));
-        host.units.install(name, [k0sPath, role, ...serviceFlags]);
+        // A process whose unit file was deleted keeps running.
+        if (existing === undefined) host.units.install(name, [k0sPath, role, ...serviceFlags]);
+        else existing.writeFile([k0sPath, role, ...serviceFlags]);
         if (role === "controller") for (const user of K0S_USERS) host.users.add(user);
         host.recordEvent(`${name} installed`);
     },
@@ -59,6 +61,15 @@ export const SERVICE_SCRIPTS = {
         if (unit !== undefined) SERVICE_ACTIONS[action]?.(unit);
         else if (!["disable", "stop", "end"].includes(action))
             throw new ScriptFailure(`there is no service ${args.get("SERVICE")}`);
+    },
+
+    "restore-binary"({ files, units }, args): undefined {
+        const path = args.get("FILE");
+        const { executable } = units.daemon ?? {};
+        if (executable === undefined) throw new ScriptFailure(`process ${args.get("PROCESS")} is no longer k0s`);
+        if (files.read(path) === executable) return void files.setOwner(path, { ...files.owner(path), mode: 0o755 });
+        if (files.exists(path)) throw new ScriptFailure(`ln: ${path}: File exists`);
+        files.write(path, executable, 0o755);
     },
 
     "service-state"({ units }, args) {

@@ -1,0 +1,127 @@
+#!/bin/sh
+# The part of probe.sh that checks what the next start of k0s would read. On a worker that has not changed since k0s started,
+# shell builtins decide everything. A controller also takes one `stat`.
+# shellcheck disable=SC2154,SC3013 # probe.sh sets the variables; dash and BusyBox have -nt and -ef
+
+# fault KIND PATH
+fault() {
+    emit start-fault "$1 $2"
+}
+
+# Sets pid, from k0s's status, or to "".
+find_pid() {
+    pid=''
+    [ "$answered" = yes ] || return 0
+    pid=${answer#*\"Pid\":}
+    pid=${pid# }
+    pid=${pid%%[!0-9]*}
+    [ -z "$pid" ] || [ -r "/proc/$pid/cmdline" ] || pid=''
+}
+
+# k0s creates its status socket at each start. A directory is newer if a file was deleted from it or moved into it.
+is_unit_newer() {
+    for file in $unit_files; do
+        if [ "$file" -nt "$status_socket" ] || [ "${file%/*}" -nt "$status_socket" ]; then return 0; fi
+    done
+    [ "/etc/systemd/system/k0s$unit.service.d" -nt "$status_socket" ]
+}
+
+# Prints the process's arguments in the format of ExecStart.
+running_command() {
+    tr '\0\n' '\n ' <"/proc/$pid/cmdline" | sed 's/[\\"'\'']/\\&/g; s/[$%]/&&/g; s/ /\\x20/g' | tr '\n' ' '
+}
+
+check_unit() {
+    unit_path=${unit_files%% *}
+    if [ ! -e "$unit_path" ]; then
+        fault unit-missing "$unit_path"
+    elif [ "$unit_load" = masked ] || [ ! -s "$unit_path" ]; then
+        fault unit-masked "$unit_path"
+    elif [ -z "$command" ] || [ "$unit_load" = bad-setting ] || [ "$unit_load" = error ]; then
+        fault unit-invalid "$unit_path"
+    elif [ -z "$pid" ] || ! is_unit_newer; then
+        return 0
+    fi
+    [ -n "$pid" ] || return 0
+    parts=$(running_command | sed -n -E "$PARTS_OF_COMMAND")
+    printf '%s' "${parts##*"${NEWLINE}command "}" | emit_encoded running-command-b64
+    # The running k0s shows which binary and configuration a restored service would need.
+    [ -n "$command" ] || read_command "$parts"
+}
+
+# systemd fails the start if one of these is missing. /run is filled during the boot, so it shows nothing.
+check_unit_references() {
+    environment_files='' commands=''
+    for file in $unit_files; do
+        [ -f "$file" ] || continue
+        while IFS='=' read -r key value || [ -n "$key" ]; do
+            case $key=${value%% *} in
+            EnvironmentFile=) environment_files='' ;;
+            ExecStartPre=) commands='' ;;
+            *=/run/* | *=/var/run/* | *=*[!A-Za-z0-9/._-]*) ;;
+            EnvironmentFile=/*) [ "$value" != "${value%% *}" ] || environment_files="$environment_files $value" ;;
+            ExecStartPre=/*) commands="$commands ${value%% *}" ;;
+            esac
+        done <"$file"
+    done
+    for file in $environment_files $commands; do [ -e "$file" ] || fault file-missing "$file"; done
+}
+
+# Prefers a new binary as the validator. A program whose first argument is no role, such as a shell, is not k0s and is never run.
+check_binary() {
+    case $service_program in /*) ;; *) return 0 ;; esac
+    if [ ! -e "$service_program" ]; then
+        fault binary-missing "$service_program"
+        return 0
+    fi
+    case ${command#* } in "$unit"* | [\"\']"$unit"*) ;; *) return 0 ;; esac
+    # The kernel permits no write to a running binary, so the same file has the same version.
+    if [ -n "$pid" ] && [ "$service_program" -ef "/proc/$pid/exe" ]; then
+        [ -x "$service_program" ] || fault binary-mode "$service_program"
+        return 0
+    fi
+    version=$(limited 20 "$service_program" version 2>/dev/null </dev/null) || version=''
+    emit start-version "${version%%[[:space:]]*}"
+    [ -z "$version" ] || validator=$service_program
+}
+
+# Without --config, k0s may never have had a file. The change time also reveals a copy that kept its modification time.
+check_config() {
+    case $config_file in /*) ;; *) return 0 ;; esac
+    if [ ! -e "$config_file" ]; then
+        [ "$names_config" = no ] || fault config-missing "$config_file"
+        return 0
+    fi
+    if [ "$answered" = yes ] && times=$(stat -L -c %Z "$config_file" "$status_socket" 2>/dev/null); then
+        [ "${times%"$NEWLINE"*}" -ge "${times#*"$NEWLINE"}" ] || return 0
+    fi
+    [ -n "$validator" ] || return 0
+    # The output may quote the file. Any other exit code, such as that of a timeout, shows nothing.
+    code=0
+    limited 20 "$validator" config validate --config "$config_file" >/dev/null 2>&1 </dev/null || code=$?
+    [ "$code" != 1 ] || fault config-invalid "$config_file"
+}
+
+# k0s replaces a pair of which one file is missing. The other controllers would not accept the new keys.
+check_keys() {
+    [ -e "$data/etcd/member/snap/db" ] || return 0
+    for file in ca.key sa.key sa.pub etcd/ca.crt etcd/ca.key; do
+        [ -e "$data/pki/$file" ] || fault file-missing "$DATA_DIR/pki/$file"
+    done
+}
+
+next_start() {
+    [ -n "$unit" ] && [ "${SKIP_VERSION-}" != yes ] || return 0
+    NEWLINE='
+'
+    find_pid
+    [ -z "$pid" ] || emit start-pid "$pid"
+    check_unit
+    check_unit_references
+    validator=${pid:+/proc/$pid/exe}
+    # A k0s whose process is hidden cannot be compared with its binary.
+    if [ -n "$pid" ] || [ "$answered" = no ]; then check_binary; fi
+    [ "$unit" = controller ] || return 0
+    check_config
+    check_keys
+}

@@ -1,0 +1,115 @@
+/**
+ * Finds the reasons why a node would not come back from a reboot as it is now. k0s reads its service, its binary, k0s.yaml
+ * and its keys only when it starts, so the node looks healthy until then.
+ */
+import { shortList } from "../../basics/text";
+import { changedFlagNames, lastFlagValue } from "../../model/flags";
+import type { HostFacts, UnitFacts } from "../../model/host";
+import { VERSION_REQUIRING_JOIN_TOKEN } from "../../model/k0s-version";
+import type { StartFault, StartProblem } from "../../model/next-start";
+import { ownershipMarkerOf } from "../state/identity";
+import { isActiveOrActivating, k0sUnitOf } from "../state/scenario";
+import { REGISTRATION_FLAGS } from "./unit-flags";
+
+/** k0s reads these only when the node joins, so they are edited without a restart. */
+const JOIN_FLAGS = [...REGISTRATION_FLAGS, "--token-file"];
+
+/** `knownVersions`: see `StartRepair`. */
+export function findStartProblems(host: HostFacts, knownVersions: readonly string[] = []): StartProblem[] {
+    const unit = k0sUnitOf(host);
+    if (unit === undefined) return [];
+    const service = host.units.controller === undefined ? "k0sworker" : "k0scontroller";
+    const faults = (host.nextStart?.faults ?? []).map((fault) => ({ ...fault, message: describeFault(fault) }));
+    // A stopped service is drift of its own, and is enabled when it is started.
+    const isDisabled =
+        !unit.enabled && isActiveOrActivating(unit) && !faults.some(({ kind }) => kind.startsWith("unit-"));
+    const problemsOf = (kind: StartProblem["kind"], message: string | undefined): StartProblem[] =>
+        message === undefined ? [] : [{ kind, message }];
+    return [
+        ...faults,
+        ...problemsOf("disabled", isDisabled ? `${service} is not enabled, so it would not start at boot` : undefined),
+        ...problemsOf("other-version", describeOtherVersion(host, unit, knownVersions)),
+        ...problemsOf("other-flags", describeOtherFlags(host, unit, service)),
+        ...problemsOf("join-state", describeLostJoinState(host, unit)),
+    ];
+}
+
+/** True if pulumi-mke must not start k0s or reboot the host. Edited flags may be what the restart is meant to apply. */
+export function preventsStart({ kind }: StartProblem): boolean {
+    return kind !== "disabled" && kind !== "other-flags" && kind !== "join-state";
+}
+
+function describeFault({ kind, path }: StartFault): string {
+    switch (kind) {
+        case "unit-missing":
+            return `the service file ${path} is missing`;
+        case "unit-masked":
+            return `the service file ${path} is masked or empty`;
+        case "unit-invalid":
+            return `the service ${path} or one of its drop-ins is invalid`;
+        case "binary-missing":
+            return `the k0s binary ${path} is missing`;
+        case "binary-mode":
+            return `the k0s binary ${path} is not executable`;
+        case "config-missing":
+            return `the configuration ${path} is missing`;
+        case "config-invalid":
+            return `the configuration ${path} is not valid`;
+        case "file-missing":
+            return `${path} is missing, and k0s needs it at its next start`;
+    }
+}
+
+function describeOtherVersion(
+    host: HostFacts,
+    { args }: UnitFacts,
+    knownVersions: readonly string[],
+): string | undefined {
+    const { status, nextStart: { version } = {} } = host;
+    const [path = ""] = args;
+    // An upgrade replaces the binary before it restarts k0s, and finishes or undoes that itself.
+    if (version === undefined || ownershipMarkerOf(host)?.operation?.kind === "upgrade") return undefined;
+    if (version === "") return `the k0s binary ${path} does not run`;
+    const accepted = status.state === "responding" ? [status.version] : knownVersions;
+    const [current] = accepted;
+    if (current === undefined || accepted.includes(version)) return undefined;
+    return `the k0s binary ${path} is ${version}, but the node's version is ${current}`;
+}
+
+function describeOtherFlags(host: HostFacts, { args }: UnitFacts, service: string): string | undefined {
+    const { runningArgs } = host.nextStart ?? {};
+    // A change of settings rewrites the service before it restarts k0s.
+    if (runningArgs === undefined || ownershipMarkerOf(host)?.operation !== undefined) return undefined;
+    // Only the init system knows the result of a wrapper, a variable, a specifier or a continued line.
+    if (args[1] !== runningArgs[1] || args.some((arg) => /[$%]|\\$/.test(arg))) return undefined;
+    const names = changedFlagNames(joinFlagValues(runningArgs), joinFlagValues(args)).filter(
+        (name) => !JOIN_FLAGS.includes(name),
+    );
+    if (names.length === 0) return undefined;
+    return `${service} would start with other flags than k0s runs with: ${shortList(names)}`;
+}
+
+/** Turns `--name value` into `--name=value`, and drops the other words, so that no value can pass for a name. */
+function joinFlagValues(args: readonly string[]): string[] {
+    return args.flatMap((arg, index) => {
+        const next = args[index + 1] ?? "-";
+        if (!arg.startsWith("-")) return [];
+        return arg.includes("=") || next.startsWith("-") ? [arg] : [`${arg}=${next}`];
+    });
+}
+
+/** The files that show k0s that its node has joined. */
+function describeLostJoinState({ status, data, tokenFile }: HostFacts, { args }: UnitFacts): string | undefined {
+    if (status.state !== "responding") return undefined;
+    if (status.role === "controller") {
+        const isLost = !data.etcdDatabase && data.etcdDirectories?.length === 0;
+        return isLost ? describeFault({ kind: "file-missing", path: `${data.dir}/etcd/member/snap/db` }) : undefined;
+    }
+    if (tokenFile === "token") return undefined;
+    if (!data.kubeletConf) return describeFault({ kind: "file-missing", path: `${data.dir}/kubelet.conf` });
+    const tokenPath = lastFlagValue(args, "--token-file");
+    const needsToken = status.version === VERSION_REQUIRING_JOIN_TOKEN && tokenPath !== undefined;
+    return needsToken
+        ? `${tokenPath} holds no join token, and k0s ${status.version} needs one at each start`
+        : undefined;
+}

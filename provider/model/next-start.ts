@@ -1,0 +1,52 @@
+export const START_FAULTS = [
+    "unit-missing",
+    "unit-masked",
+    "unit-invalid",
+    "binary-missing",
+    "binary-mode",
+    "config-missing",
+    "config-invalid",
+    "file-missing",
+] as const;
+
+/** `binary-mode`: the file is the binary that k0s runs, but is no longer executable. */
+export interface StartFault {
+    readonly kind: (typeof START_FAULTS)[number];
+    readonly path: string;
+}
+
+/** What the probe found among the things that the next start of the k0s service reads. */
+export interface NextStartFacts {
+    readonly faults: readonly StartFault[];
+    /** The process ID of k0s, if it responds. */
+    readonly pid?: number;
+    /** The version of the service's binary, or "" if it does not run. Absent if k0s is running that very file. */
+    readonly version?: string;
+    /** argv of the running k0s, without secret values. Absent if the service is unchanged since k0s started. */
+    readonly runningArgs?: readonly string[];
+    /** `runningArgs` lacks a secret value. */
+    readonly hasHiddenArgs?: true;
+}
+
+/** A reason why the node would not come back from a reboot as it is. */
+export interface StartProblem {
+    readonly kind: StartFault["kind"] | "disabled" | "other-version" | "other-flags" | "join-state";
+    /** Never contains a value of a flag or of k0s.yaml. */
+    readonly message: string;
+    readonly path?: string;
+}
+
+export interface StartRepair {
+    readonly problems: readonly StartProblem[];
+    /** Those of `problems` that an update repairs. No such repair starts or stops k0s. */
+    readonly repairs: readonly StartProblem[];
+    /** The versions that a stopped k0s may start with, the one that it last ran first. If empty, any version may start. */
+    readonly knownVersions: readonly string[];
+}
+
+/** What a refresh has found in the files that the configuration refers to. */
+export interface FileFindings {
+    readonly warning: string;
+    /** Each file with which the next start is certain to fail, and the sentence that reports it. */
+    readonly failures: readonly { readonly path: string; readonly what: string }[];
+}

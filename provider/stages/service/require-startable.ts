@@ -1,0 +1,44 @@
+import { findStartProblems, preventsStart } from "../../decide/host/next-start";
+import type { StartProblem } from "../../model/next-start";
+import type { HostContext, InstallContext } from "../operation";
+import { hostRefusal } from "../refusal";
+import { reprobe } from "../reprobe";
+
+type Node = Pick<HostContext, "target" | "inputs" | "hostFacts"> & Pick<InstallContext, "wasAlreadyChanged">;
+
+interface StartOptions {
+    /** See `StartRepair`. */
+    readonly knownVersions?: readonly string[] | undefined;
+    /** The kinds of problem that will be gone by the time that k0s starts. */
+    readonly resolved?: readonly StartProblem["kind"][];
+}
+
+/**
+ * The check before every start, restart or reboot of an existing node: k0s must be able to start, and with the node's
+ * version (safety.md 36). Uses the facts that the operation has.
+ */
+export function requireStartable(node: Node, { knownVersions, resolved = [] }: StartOptions = {}): void {
+    const problems = findStartProblems(node.hostFacts, knownVersions).filter(
+        (problem) => preventsStart(problem) && !resolved.includes(problem.kind),
+    );
+    if (problems.length === 0) return;
+    const advice = problems.some(({ kind }) => kind === "other-version")
+        ? "Put the node's version of the binary back, or finish that upgrade with the tool that began it"
+        : "Repair that on the host";
+    throw hostRefusal(node, {
+        stage: "checking the next start of k0s",
+        what: `k0s would not come back as it was: ${problems.map(({ message }) => message).join("; ")}`,
+        advice: `${advice}, then run \`pulumi up\` again.`,
+        topic: "broken-installation",
+    });
+}
+
+/** Repeats the check on fresh facts, because a hook, a command or another tool may have changed the host since the plan. */
+export async function requireStillStartable(node: Node): Promise<void> {
+    requireStartable({ ...node, hostFacts: await reprobe(node) }, { knownVersions: versionsBeforeStop(node) });
+}
+
+/** The `knownVersions` of a k0s that runs now, and that the operation may upgrade or stop. */
+export function versionsBeforeStop({ hostFacts: { status }, inputs }: Node): string[] {
+    return status.state === "responding" ? [status.version, inputs.k0s.version ?? status.version] : [];
+}
