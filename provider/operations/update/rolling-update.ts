@@ -68,6 +68,9 @@ export async function runUpdate(request: UpdateRequest): Promise<UpdateResult> {
 
 /** Updates a worker with its stored inputs, which points it at a controller that stays. */
 export async function redirectWorker(run: Run, olds: NodeOutputs): Promise<void> {
+    // A departing worker lists only the old controllers, and nothing links those to the ones that this run has created.
+    for (const { outs } of run.outputs.controllers.listInCluster(olds.clusterId))
+        run.controllers.remember({ ...expandControllers(outs) });
     const update = rollingUpdateOf({ run, id: "", olds, newInputs: inputsFromOutputs(olds) });
     const result = await update.rollout.participate(update.participant, async () =>
         takeTurn(update, "redirect", await updateOnHost(update, { work: "redirect", hasTurn: false })),

@@ -57,7 +57,11 @@ async function assertConverged(scene: Scene, cp: string, pool: string): Promise<
     );
 }
 
-const EDITS = [{ what: "new controller hosts", cp: NEW_HOSTS, pool: "w1 w2" }];
+const EDITS = [
+    { what: "new controller hosts", cp: NEW_HOSTS, pool: "w1 w2" },
+    { what: "new hosts for all nodes", cp: NEW_HOSTS, pool: "w1=w3 w2=w4" },
+    { what: "new names for all nodes", cp: "c4 c5 c6", pool: "w3 w4" },
+];
 
 const inOneRun = EDITS.flatMap(({ what, cp, pool }): SceneCase[] => [
     {
@@ -99,6 +103,16 @@ const afterInterruption = (["kill", "cancel"] as const).flatMap((interrupt) =>
 describeScenes("replacing plain controllers without a load balancer", __filename, [
     ...inOneRun,
     ...afterInterruption,
+    {
+        title: "a dropped worker is redirected if Pulumi deletes its controller first",
+        start: START,
+        async play(scene) {
+            const [cp, pool] = ["c4 c5 c6", "w3 w4"];
+            await scene.up({ cp, pools: { pool } }, ONE_AT_A_TIME);
+            assert.ok(scene.erased.indexOf("c1") < scene.erased.indexOf("w1"), scene.erased.join());
+            await assertConverged(scene, cp, pool);
+        },
+    },
     {
         title: "a worker that --target leaves out is not redirected, and its controller stays",
         start: START,
