@@ -4,7 +4,7 @@ import { trackOperation } from "./basics/engine";
 import { type Log, silentLog } from "./basics/log";
 import { expandControllers } from "./inputs/controllers";
 import { awaitsMachine, withMachineDefaults } from "./inputs/machine-defaults";
-import { withSelectedDefaults } from "./model/defaults";
+import { optionsOf, withSelectedDefaults } from "./model/defaults";
 import type { StoredInputs, NodeKind } from "./model/inputs";
 import type { CheckResult } from "./inputs/check";
 import { nodeKey } from "./model/owner";
@@ -78,7 +78,7 @@ function pendingTokenOf(run: Run, olds: RawObject, inputs: RawObject): RawObject
 }
 
 async function diff(kind: NodeKind, run: Run, id: string, stored: RawObject, news: RawObject): Promise<DiffResult> {
-    const olds = await withUnfinishedChanges(run, id, stored, news);
+    const olds = await withUnfinishedChanges(run, id, await withMovedHost(run, stored, news), news);
     const migratedOlds = load.state().readNodeOutputs(olds);
     recordPermissions(kind, run, olds, news);
     const review = load.review().reviewOf(run);
@@ -186,6 +186,17 @@ async function refresh(run: Run, id: string, outs: RawObject): Promise<{ id?: st
     // A result without an ID makes Pulumi remove the resource from its state.
     if (refreshedId === undefined || props === undefined) return {};
     return { id: refreshedId, props: load.state().encodeOutputs(withPendingUpgrade(props)) };
+}
+
+/** Adds `movedTo` to the stored outputs if only a new `host` would replace the node, and that is the node's machine. */
+async function withMovedHost(run: Run, stored: RawObject, news: RawObject): Promise<RawObject> {
+    const phase = run.program.intentOf(parseResourceId(news))?.phase;
+    const mayProbe = phase === "update" || (phase === "preview" && previewsLive(news));
+    if (!mayProbe || stored["host"] === news["host"] || !optionsOf(news).followsMovedHosts) return stored;
+    if (load.diff().diff(stored, news, silentLog).replaces.join() !== "host") return stored;
+    const olds = load.state().readNodeOutputs(stored);
+    const isMoved = !run.program.cascades.has(olds) && (await load.movedHost().followMovedHost(run, olds, news));
+    return isMoved ? { ...stored, movedTo: news["host"] } : stored;
 }
 
 /** With a live preview, adds what an interrupted run has left on the node to its stored outputs, as drift. */
@@ -324,6 +335,7 @@ const load = {
         require("./operations/inventory/abandoned-joins") as typeof import("./operations/inventory/abandoned-joins"),
     settle: () => require("./operations/settle-run") as typeof import("./operations/settle-run"),
     unfinished: () => require("./operations/find-unfinished") as typeof import("./operations/find-unfinished"),
+    movedHost: () => require("./operations/moved-host") as typeof import("./operations/moved-host"),
     read: () => require("./operations/read") as typeof import("./operations/read"),
     update: () => require("./operations/update/update") as typeof import("./operations/update/update"),
     delete: () => require("./operations/delete/delete") as typeof import("./operations/delete/delete"),

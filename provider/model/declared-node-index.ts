@@ -13,13 +13,15 @@ export interface ExistingNode {
     readonly owner: string;
     readonly host?: string | undefined;
     readonly peerAddress?: string | undefined;
+    readonly token?: string | undefined;
+    readonly memberId?: string | undefined;
     /** False if `host` is the node's cluster-internal address, which may differ from its address in the program. */
     readonly isHostFromProgram?: boolean;
 }
 
 /**
  * What the current program does with an existing node:
- * - `kept`: its resource lists its address.
+ * - `kept`: its resource lists its address, or keeps the node under a new address.
  * - `moved`: only other resources list its address, for example after a rename without an alias.
  * - `replaced`: its resource lists another address.
  * - `dropped`: neither its resource nor its address is declared.
@@ -35,7 +37,7 @@ export interface NodeMatch<N> {
     readonly otherResources: readonly N[];
 }
 
-type IndexedNode = Pick<DeclaredNode, "kind" | "owner" | "formerOwner" | "host">;
+type IndexedNode = Pick<DeclaredNode, "kind" | "owner" | "formerOwner" | "host" | "keptNode">;
 
 /** An index of declared nodes. */
 export class DeclaredNodeIndex<N extends IndexedNode = DeclaredNode> {
@@ -53,7 +55,8 @@ export class DeclaredNodeIndex<N extends IndexedNode = DeclaredNode> {
             if (node.formerOwner !== undefined) this.byKey.set(nodeKey(node.kind, node.formerOwner), node);
     }
 
-    match(kind: NodeKind, { owner, host, peerAddress, isHostFromProgram = true }: ExistingNode): NodeMatch<N> {
+    match(kind: NodeKind, node: ExistingNode): NodeMatch<N> {
+        const { owner, host, peerAddress, isHostFromProgram = true } = node;
         const resource = this.byKey.get(nodeKey(kind, owner));
         const addresses = [host, peerAddress].filter((address) => address !== undefined);
         const otherResources: N[] = [];
@@ -62,6 +65,9 @@ export class DeclaredNodeIndex<N extends IndexedNode = DeclaredNode> {
                 if (candidate !== resource && !otherResources.includes(candidate)) otherResources.push(candidate);
         const toMatch = (disposition: NodeDisposition): NodeMatch<N> => ({ disposition, resource, otherResources });
         if (resource?.host !== undefined && haveCommonAddress([resource.host], addresses)) return toMatch("kept");
+        const isKept = (id: "token" | "memberId"): boolean =>
+            node[id] !== undefined && node[id] === resource?.keptNode?.[id];
+        if (isKept("token") || isKept("memberId")) return toMatch("kept");
         if (otherResources.length > 0) return toMatch("moved");
         if (resource === undefined) return toMatch(this.byKey.size > 0 ? "dropped" : "unknown");
         const areAddressesComparable = isHostFromProgram && host !== undefined && resource.host !== undefined;

@@ -25,6 +25,8 @@ export interface SelectedOptions {
     readonly skipsUnreachableWorkers: boolean;
     /** An interrupted turn does not hold up its revert, if its node passes the health checks. */
     readonly revertsInOneRun: boolean;
+    /** A new `host` that proves to be the node's machine does not replace the node. */
+    readonly followsMovedHosts: boolean;
 }
 
 export function optionsOf({ defaults }: { readonly defaults?: unknown }): SelectedOptions {
@@ -41,6 +43,7 @@ export function optionsOf({ defaults }: { readonly defaults?: unknown }): Select
         failsOnObstacles: isV1,
         skipsUnreachableWorkers: isV1,
         revertsInOneRun: isV1,
+        followsMovedHosts: isV1,
     };
 }
 

@@ -88,6 +88,8 @@ export interface DeclaredNode {
     /** `hasKubelet` and `startupTaints` are known only after Pulumi has called `check` for the node. */
     readonly hasKubelet?: boolean;
     readonly startupTaints?: readonly string[];
+    /** Identifies the node that the resource keeps, perhaps under a new `host`. Known after its `diff` or create. */
+    readonly keptNode?: { readonly token: string; readonly memberId: string | undefined };
     /** True if this node replaces the resource's previous node in this run. */
     readonly isReplacement?: boolean;
     /** `diff` has found an upgrade or a maintenance, and the update has not ended yet. */

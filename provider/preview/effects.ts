@@ -7,11 +7,13 @@ import { isDeepStrictEqual } from "node:util";
 import { formatCount } from "../basics/text";
 import { expandControllers } from "../inputs/controllers";
 import { haveCommonAddress } from "../model/addresses";
+import { optionsOf } from "../model/defaults";
 import { needsRebuild } from "../model/drift";
 import { type RawObject, objectOrEmpty, containsUnknown, asKnownString } from "../model/raw-object";
 import type { Role } from "../model/inputs";
 import { isOlder } from "../model/k0s-version";
 import { requestsMaintenance } from "../model/maintenance";
+import { previewsLive } from "../model/preview-mode";
 import type { Disruption } from "../model/rollout-turn";
 import { isContainerdDropIn } from "../model/upgrade";
 import { parseControllers } from "../run/known-controllers";
@@ -45,6 +47,8 @@ export function effectOfUpdate(
         (effect) => effect !== undefined,
     );
     const otherEffects = describeSettingEffects(settings);
+    if (old.movedTo !== undefined)
+        otherEffects.push(`${old.movedTo} is the same machine as ${old.host}, so nothing is erased`);
     if (hasChanged("files")) otherEffects.push("files are written");
     if (hasChanged("files") && changesDropIns(old, news)) otherEffects.push("containerd restarts");
     if (hasChanged("labels", "taints")) otherEffects.push("the Node is patched");
@@ -170,6 +174,13 @@ export interface ReplacementOrder {
 }
 
 export function effectOfReplacement(old: NodeOutputs, news: RawObject, order: ReplacementOrder): string {
+    const isUnprobed = !previewsLive(news) || containsUnknown([news["host"], news["connection"]]);
+    const mayBeMoved = optionsOf(news).followsMovedHosts && news["host"] !== old.host && isUnprobed;
+    const steps = describeReplacement(old, news, order);
+    return mayBeMoved ? `${steps}. A new address of the same machine would not replace it` : steps;
+}
+
+function describeReplacement(old: NodeOutputs, news: RawObject, order: ReplacementOrder): string {
     const { deletesFirst, isCertain, voters } = order;
     const successor = asKnownString(news["host"]) ?? "the new host";
     const removal = `${old.host} is ${order.oldHostOutcome ?? describeRemoval(old.role, old.drain)}`;

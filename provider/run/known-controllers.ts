@@ -29,6 +29,13 @@ interface LinkedSet {
  */
 export class KnownControllers {
     private readonly lists = new Map<string, ControllerList>();
+    /** The new address of each machine that has moved, by its old address. */
+    private readonly moves = new Map<string, string>();
+
+    /** Stored lists still have the old address, where another machine may respond by now. */
+    recordMove(from: string, to: string): void {
+        this.moves.set(from, to);
+    }
 
     /**
      * Records the controllers in a resource's inputs or outputs. Skips incomplete entries and those with unknown
@@ -54,7 +61,10 @@ export class KnownControllers {
      * all hosts that the Pulumi program lists.
      */
     findLinked(clusterId: string | undefined, hosts: readonly string[]): ControllerAddress[] {
-        return this.traverseLinks(clusterId, hosts).controllers;
+        const newAddresses = new Set(this.moves.values());
+        return this.traverseLinks(clusterId, hosts).controllers.filter(
+            ({ host }) => !this.moves.has(host) || newAddresses.has(host),
+        );
     }
 
     /** The ID of a cluster that these hosts are linked to, directly or transitively. */

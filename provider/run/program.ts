@@ -236,7 +236,7 @@ export class Program {
         entry.storedToken = token;
         entry.clusterId = clusterId;
         entry.isReplacement = isReplaced;
-        if (!isReplaced) entry.machineId = machineId;
+        if (!isReplaced) Object.assign(entry, { machineId, keptNode: { token, memberId: olds.memberId } });
         entry.awaitsDrain = !isReplaced && (needsMaintenance(olds, news) || needsUpgrade(olds, news));
         entry.progress = isReplaced || status === "joining" ? "pending" : "joined";
     }
@@ -252,7 +252,8 @@ export class Program {
 
     /** Records a successful create or update. The status "joining" means that the join is still unfinished. */
     recordApplied(outs: NodeOutputs): void {
-        const { status, clusterId, machineId } = outs;
+        const { status, clusterId, machineId, token, memberId } = outs;
+        this.updateEntryIfKnown(outs, { keptNode: { token, memberId } });
         if (status !== "joining")
             this.updateEntryIfKnown(outs, { clusterId, machineId, progress: "joined", awaitsDrain: false });
     }

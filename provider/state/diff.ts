@@ -202,6 +202,7 @@ function isPeerAddressKnown({ olds, news }: Comparison): boolean {
  * 15).
  */
 function matchesRunningValue(property: string, { olds, news }: Comparison): boolean {
+    if (property === "host") return isSetAndEqual(olds["movedTo"], news["host"]);
     if (property === "privateAddress")
         return isSetAndEqual(primaryAddress(olds["peerAddress"]), primaryAddress(news[property]));
     const { dataDir, kubeletRootDir } = objectOrEmpty(olds["directories"]);

@@ -18,6 +18,8 @@ export interface NodeOutputs extends Omit<StoredInputs, "nodeName">, ObservedOut
     readonly requestedNodeName?: string | undefined;
     readonly lifecycle?: Lifecycle | undefined;
     readonly workerSettings?: WorkerSettingsRevision | undefined;
+    /** The new `host`, if `diff` has found the node's machine there. Never stored. */
+    readonly movedTo?: string;
     readonly schemaVersion: number;
 }
 

@@ -116,6 +116,11 @@ export function isExpectedNode(
     return marker !== undefined && (marker.token === token || marker.owner === owner);
 }
 
+/** True if the host has both the machine ID and the marker of a stored node. A full copy of that machine has them too. */
+export function isMachineOfNode(host: HostFacts, { machineId = "", clusterId, token }: KnownNode): boolean {
+    return machineId !== "" && token !== undefined && isExpectedNode(host, { machineId, clusterId, token });
+}
+
 /** Who owns a node, and what a resource that adds this node may do with it (safety.md 6). */
 export interface Ownership {
     /** `unmarked`: no owner is on record. `other`: another resource owns the node. */

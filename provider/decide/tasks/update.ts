@@ -74,7 +74,16 @@ export function decideRepair(facts: Facts, previous = facts.inputs): Repair | un
     // controller. The user can opt out with `allowStrandedWorkers`, which sets `mayStrandWorkers`.
     const shouldRedirect = inputs.role === "worker" && !run.mayStrandWorkers;
     const departing = shouldRedirect ? departingControllers(cluster, inputs.owner, run.departures) : [];
-    const departingAddresses = departing.flatMap(({ peerAddress }) => peerAddress ?? []);
+    // Until its `diff`, a controller with a new `host` may prove to be the same machine.
+    const undecidedOwners = run.departures.declaredNodes
+        .filter(
+            ({ kind, isReplacement, progress }) =>
+                kind === "controller" && isReplacement === undefined && progress !== "joined",
+        )
+        .map(({ owner }) => owner);
+    const departingAddresses = departing
+        .filter(({ owner }) => !undecidedOwners.includes(owner))
+        .flatMap(({ peerAddress }) => peerAddress ?? []);
     if (host === undefined) return undefined;
     const values = facts.actualValues && decideValueDrift({ ...facts, host }, previous);
     return planNodeRepair({

@@ -20,20 +20,23 @@ import { withoutNodes } from "../../decide/plans/predecessors";
 import { isRefusal, type Refusal, refuse, toRefusedError } from "../../decide/plans/refusal";
 import { clusterAfterRemoval, successorOnResetHost } from "../../decide/plans/reuse-host";
 import { isServing } from "../../decide/state/dead-nodes";
-import { isOtherMachine } from "../../decide/state/identity";
+import { isMachineOfNode, isOtherMachine } from "../../decide/state/identity";
 import { type AddPlanWithHost, decideAddReplacingDead, isJoin } from "../../decide/tasks/add";
 import type { Facts } from "../../decide/tasks/facts";
 import { NO_LOCK } from "../../lock/no-lock";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
+import { optionsOf } from "../../model/defaults";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { rehearseJoin } from "../../pipelines/join-checks";
 import { mayRemoveDead } from "../../run/permissions";
 import type { Run } from "../../run/run";
+import { computeDiff } from "../../state/diff";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { type FutureJoin, toFutureJoin, withoutErasedFiles } from "../create/simulate-join";
 import { recordJoiningMachine } from "../create/join";
+import { probeAsNode } from "../moved-host";
 import { buildFacts } from "../reconcile/facts";
 import { reprobeWithMkePaths } from "../reconcile/layout";
 import { hostOperationOf } from "../reconcile/operation";
@@ -130,8 +133,35 @@ export function withPlannedSuccessor<T>(
         // resets no host.
         if (host === undefined) return action({ skipped: "the host is unreachable, or has another SSH host key" });
         if (isSameAddress && !isSameMachine(old, host)) return action({ skipped: "another machine has its address" });
-        return action(await planSuccessor(session, replacement, host));
+        const isMoved = !isSameAddress && isMachineOfNode(host, old) && isSameMachine(old, host);
+        const refusal = isMoved ? await refuseMovedHost(replacement) : undefined;
+        return action(refusal ?? (await planSuccessor(session, replacement, host)));
     });
+}
+
+/** The new `host` is the predecessor's own machine. Refuses unless the program asks for its erasure, and that can work. */
+async function refuseMovedHost({ run, old, inputs, isInService }: Replacement): Promise<Refusal | undefined> {
+    const what = `${inputs.host} is the same machine as ${old.host}`;
+    const refuseWith = (cause: string, advice: string): Refusal => ({
+        ...refuse(`${what}, ${cause}`, [], "replacement-refused"),
+        advice,
+    });
+    const { followsMovedHosts } = optionsOf(inputs);
+    // `--replace` calls no `diff`, and so records no replacement.
+    const isOnlyForHost =
+        run.program.replacements.isSuccessor(inputs) &&
+        computeDiff({ ...old }, { ...inputs }).replaces.join() === "host";
+    if (followsMovedHosts && isOnlyForHost)
+        return refuseWith(
+            "but did not prove that in time",
+            "Run `pulumi up` again. If the machine has a new SSH host key, set `connection.hostKey` to it.",
+        );
+    if (!isInService || (await probeAsNode(old, run.removalInputs(old))) !== undefined) return undefined;
+    return refuseWith(
+        "which no longer responds at that address",
+        `${followsMovedHosts ? "Leave" : 'Set `defaults: "v1"`, and leave'} out other changes that replace the node for one \`pulumi up\`. ` +
+            "That stores the new `host`, and erases nothing.",
+    );
 }
 
 /** Fails if the successor could not join. */
