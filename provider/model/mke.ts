@@ -26,11 +26,19 @@ export interface MkeConfigObject {
     readonly dataDir?: string;
     /** `spec.kubelet`, if present. Each of `extraArgs` has the form `--name=value`. */
     readonly kubelet?: { readonly rootDir: string | undefined; readonly extraArgs: readonly string[] };
+    /** `spec.backup.schedule`, if it is enabled. */
+    readonly backupSchedule?: BackupSchedule;
     /** The generation and version that MKE's operator has applied, if the status reports them. */
     readonly observedGeneration: number | undefined;
     readonly appliedVersion: string | undefined;
     readonly phase: string | undefined;
     readonly conditions: readonly ConditionObject[];
+}
+
+export interface BackupSchedule {
+    readonly path: string | undefined;
+    /** Only one controller writes each backup. By default, all of them do. */
+    readonly isLeaderOnly: boolean;
 }
 
 /** `spec.registries.imageRegistry`: `url` is without a scheme. */

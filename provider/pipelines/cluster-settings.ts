@@ -27,6 +27,7 @@ import { requireReferencedFiles } from "../stages/files/files-in-use";
 import { writeManagedFiles } from "../stages/files/managed-files";
 import { waitForWorkingCluster, observeHarm } from "../stages/health/cluster-trial";
 import { waitForProcesses } from "../stages/health/processes";
+import { waitForMkeDefragmentation } from "../stages/mke/leaving-controller";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import { reconcileControlPlaneTaint } from "../stages/node/mark-node";
 import {
@@ -104,6 +105,7 @@ export async function spreadToKubelets(
         const opened = await controller.open();
         if (listSettingsToLoad(node, inputs, opened.hostFacts.units.controller?.args ?? []).length === 0) continue;
         await checkWorkerProfile(opened);
+        await waitForMkeDefragmentation(opened);
         await restartController(opened, { isOutage: false, awaitsNode: true });
         await clearPendingSettings(opened, node);
     }

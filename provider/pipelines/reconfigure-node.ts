@@ -43,6 +43,7 @@ import {
 import { writeEnvironment } from "../stages/service/environment";
 import { waitForKubelet } from "../stages/node/wait-for-kubelet";
 import { waitForNode } from "../stages/node/wait-for-node";
+import { waitForMkeDefragmentation } from "../stages/mke/leaving-controller";
 import { updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import type { HostOperation } from "../stages/operation";
 import { action } from "../stages/stage";
@@ -69,6 +70,7 @@ export const reconfigureNode = pipeline(
         const wasDynamic = usesDynamicConfig(operation.hostFacts.units.controller?.args ?? []);
         const writeObject = plan.dynamicConfig && step(rewriteDynamicConfig, plan.dynamicConfig);
         return [
+            restart && !stopped && waitForMkeDefragmentation,
             step(recordReconfigure, record),
             !wasDynamic && writeObject,
             step(writeSettings, plan),

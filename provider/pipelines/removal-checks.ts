@@ -13,7 +13,8 @@ import { checkExternalAddress } from "../stages/checks/external-address";
 import { warnOfPinnedAddress } from "../stages/checks/pinned-address";
 import { requireSuccessorProcesses } from "../stages/health/processes";
 import { verifySuccessors } from "../stages/health/successors";
-import type { HostOperation, Operation } from "../stages/operation";
+import { waitForMkeDefragmentation, warnOfScheduledBackups } from "../stages/mke/leaving-controller";
+import { hasMke, type HostOperation, type Operation } from "../stages/operation";
 import { requireResettable } from "../stages/service/reset-scope";
 import {
     checkLossesBeforeDrain,
@@ -75,6 +76,20 @@ const REMOVE_CHECKS: readonly (Check<Operation & Pick<HostOperation, "isDryRun">
             steps.hostCleanup !== "none" && runOn(host && { ...host, log }, requireResettable),
     },
     { name: "versions", requiredAccess: "cluster", phases: ["cluster"], steps: () => checkVersions },
+    {
+        name: "MKE's defragmentation",
+        requiredAccess: "cluster",
+        phases: ["cluster", "erase"],
+        steps: ({ isDryRun }, { host, member }) =>
+            member && isDryRun !== true && runOn(host, waitForMkeDefragmentation),
+    },
+    {
+        name: "MKE's scheduled backups",
+        requiredAccess: "cluster",
+        phases: ["cluster"],
+        steps: (operation, { member, recordAs }) =>
+            member && recordAs !== "rebuild" && hasMke(operation) && warnOfScheduledBackups,
+    },
     {
         name: "the cluster's health",
         requiredAccess: "cluster",

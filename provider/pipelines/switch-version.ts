@@ -7,6 +7,7 @@ import type { Rollback } from "../decide/plans/plan-rollback";
 import type { VersionChange } from "../decide/plans/plan-upgrade";
 import type { Changes } from "../decide/tasks/changes";
 import { isContainerdDropIn } from "../model/upgrade";
+import { waitForMkeDefragmentation } from "../stages/mke/leaving-controller";
 import { relabelSelinux } from "../stages/files/label-selinux";
 import { removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import { moveEtcdLeadership } from "../stages/membership/leave-etcd";
@@ -43,7 +44,11 @@ export const transferEtcdLeadership = pipeline((operation: HostOperation) => {
  * Checks again that the node may stop, because another controller may have failed during the drain. Then transfers etcd
  * leadership away from it.
  */
-export const prepareToStop = pipeline((_: HostOperation) => [requireRestartable, transferEtcdLeadership]);
+export const prepareToStop = pipeline((_: HostOperation) => [
+    waitForMkeDefragmentation,
+    requireRestartable,
+    transferEtcdLeadership,
+]);
 
 /** Restarts k0s with another binary. */
 export const switchVersion = pipeline(

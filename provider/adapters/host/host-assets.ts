@@ -35,6 +35,8 @@ export interface HostAssets {
 
     /** The systemd unit files that run this binary, and their drop-ins. */
     findUnitFiles(binary: string, deadline: Deadline): Promise<readonly string[]>;
+    /** Asks MKE's etcd maintenance binary. False if it is not installed. Fails if its output is not understood. */
+    isDefragmenting(binary: string, deadline: Deadline): Promise<boolean>;
     /**
      * "up" enables and (re)starts the unit. "down" stops and disables it. "forget" makes systemd drop a unit whose file
      * has been deleted.

@@ -149,6 +149,15 @@ export class SshHostAssets implements HostAssets {
         return splitOutputLines(await this.run("find-units", { PROGRAM: binary }, stage, deadline));
     }
 
+    /** The field's name is that of the HTTP API which this command has replaced. */
+    async isDefragmenting(binary: string, deadline: Deadline): Promise<boolean> {
+        const stage = `running ${binary} status`;
+        const output = (await this.run("maintenance-status", { PROGRAM: binary }, stage, deadline)).toString();
+        const [, value] = /"defragInProgress"\s*:\s*(true|false)/i.exec(output) ?? [];
+        if (value === undefined && output !== "") throw this.commandError(stage, "its status has no DefragInProgress");
+        return value === "true";
+    }
+
     /**
      * "up" enables and restarts the systemd unit. "down" disables and stops the unit. "forget" makes systemd drop a
      * unit whose file has been deleted.

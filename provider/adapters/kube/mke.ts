@@ -141,6 +141,7 @@ function parseConfig(json: unknown): MkeConfigObject {
     const status = objectAt(json, "status");
     const registry = spec.object("registries").object("imageRegistry");
     const registryUrl = registry.string("url") || undefined;
+    const schedule = spec.object("backup").object("schedule");
     return {
         resourceVersion: metadata.requiredString("resourceVersion"),
         generation: metadata.integer("generation") ?? 0,
@@ -152,6 +153,12 @@ function parseConfig(json: unknown): MkeConfigObject {
             dataDir: readDirectoryField(spec.object("providerSpecs").object("k0sProviderSpecs"), "k0sDataDir"),
         }),
         ...(spec.has("kubelet") && { kubelet: parseKubelet(spec.object("kubelet")) }),
+        ...(schedule.boolean("enabled") === true && {
+            backupSchedule: {
+                path: readDirectoryField(schedule, "path"),
+                isLeaderOnly: schedule.string("replication") === "LeaderOnly",
+            },
+        }),
         observedGeneration: asNumber(status["observedGeneration"]),
         appliedVersion:
             asNonEmptyString(status["version"]) ??

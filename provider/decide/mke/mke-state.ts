@@ -1,4 +1,5 @@
-import type { MkeConfigObject, MkeReleaseObject, WorkloadObject } from "../../model/mke";
+import { isOlder } from "../../model/k0s-version";
+import type { BackupSchedule, MkeConfigObject, MkeReleaseObject, WorkloadObject } from "../../model/mke";
 import { qualifiedName } from "../../model/workloads";
 
 /** The namespaces of MKE's own workloads. */
@@ -37,6 +38,22 @@ function normalizeVersion(version: string): string {
         .toLowerCase()
         .replaceAll(/[^a-z0-9]+/g, "-")
         .replace(/(^|-)v(?=\d)/, "$1");
+}
+
+/** Before MKE 4.2.2, the etcd maintenance binary has no `status` command. */
+export function reportsDefragmentation(config: MkeConfigObject | undefined): boolean {
+    const version = config?.appliedVersion ?? config?.version;
+    return version !== undefined && !isOlder(version, "v4.2.2");
+}
+
+export function describeBackupLoss(host: string, { path, isLeaderOnly }: BackupSchedule): string {
+    const copies = isLeaderOnly
+        ? "With `replication: LeaderOnly`, no other controller has them"
+        : "Only controllers that existed at the time have copies";
+    return (
+        `MKE's scheduled backups on ${host}${path === undefined ? "" : `, in ${path},`} are LOST with its disk, and are not copied to new controllers. ` +
+        `${copies}: copy them elsewhere before the machine is deleted`
+    );
 }
 
 /** Describes each part of MKE that is still rolling out. Empty once its add-ons have scaled. */

@@ -179,6 +179,7 @@ describe("the guard of an operation", () => {
             "check-flags",
             "selinux-rules",
             "find-units",
+            "maintenance-status",
             "resolve",
             "check-reset",
             "reboot-required",

@@ -93,6 +93,12 @@ export class SimMke {
         this.cluster.store.update(MKE_CONFIGS, "mke", ({ spec }) => change(spec ?? {}), "mke");
     }
 
+    /** Changes only the version of MkeConfig and of its release. */
+    upgradeTo(version: string): void {
+        this.cluster.store.update(MKE_RELEASES, RELEASE_NAME, (release) => (release.spec = { version }));
+        this.edit((spec) => (spec["version"] = version));
+    }
+
     /** k0s publishes a ConfigMap for each worker profile and Kubernetes minor version. */
     private publishProfiles(): void {
         const { daemons, store } = this.cluster;

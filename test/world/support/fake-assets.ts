@@ -66,6 +66,7 @@ export function fakeAssets(
             return "";
         },
         findUnitFiles: async () => [],
+        isDefragmenting: async () => false,
         controlUnit: async (action, unit) => {
             if (action === "forget") state.units.delete(unit);
             else state.units.set(unit, action);

@@ -16,4 +16,5 @@ export const READ_ONLY_SCRIPTS: ReadonlySet<string> = new Set([
     "check-flags",
     "check-reset",
     "reboot-required",
+    "maintenance-status",
 ]);

@@ -105,6 +105,9 @@ export const MANAGED_FILE_SCRIPTS = {
             (path) => path.endsWith(".service") && files.text(path)?.includes(`=${args.get("PROGRAM")}`),
         ),
 
+    /** The simulated binary's content is its output. */
+    "maintenance-status": ({ files }, args) => files.text(args.get("PROGRAM")) ?? "",
+
     /** Units other than k0s's do not run in the simulation, so each action is only logged as an event. */
     unit(host, args): undefined {
         const [name, action] = [args.get("UNIT"), args.get("ACTION")];
