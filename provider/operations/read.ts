@@ -1,4 +1,3 @@
-import { readUnfinishedRecords } from "../lock/read-locks";
 import { otherDrift } from "../model/drift";
 import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { messageOf } from "../basics/errors";
@@ -6,10 +5,8 @@ import { bestEffort } from "../basics/best-effort";
 import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
 import { knownAddressesOf, planHostRemoval } from "../decide/mke/mke-hosts";
 import { isNodeGone } from "../decide/state/node-gone";
-import { hasUnannotatedMember, orphanedMemberWarnings } from "../decide/state/orphaned-members";
 import { type Facts, ownHostOf } from "../decide/tasks/facts";
 import { decideDrift, refreshedOutputs, refreshWarnings, withDrift } from "../decide/tasks/refresh";
-import type { ClusterFacts } from "../model/cluster";
 import type { HostFacts } from "../model/host";
 import type { Run } from "../run/run";
 import { inspectDropIns } from "../stages/files/drop-ins";
@@ -17,7 +14,8 @@ import { inspectConfigFiles, inspectProfileFiles } from "../stages/files/files-i
 import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
 import { commandDeadline } from "../stages/timing";
 import { keepDeferredDrift } from "../state/deferred-update";
-import { inputsFromOutputs, type NodeOutputs } from "../state/outputs";
+import { inputsFromOutputs, type NodeOutputs, withAddedDrift } from "../state/outputs";
+import { reportUnstoredJoins } from "./inventory/join-drift";
 import { probeClusterWarnings } from "./reconcile/cluster-warnings";
 import { gatherSharedFacts } from "./reconcile/facts";
 import { observe } from "./reconcile/loop";
@@ -64,11 +62,12 @@ async function refresh(session: Session, outs: NodeOutputs): Promise<NodeOutputs
     }
     checkLostDefaults(session, facts);
     const nodeWarnings = refreshWarnings(facts, plan);
-    const memberWarnings = await checkOrphanedMembers(session, outs, cluster);
-    for (const warning of [...nodeWarnings, ...memberWarnings]) session.log.warn(warning);
+    for (const warning of nodeWarnings) session.log.warn(warning);
     for (const warning of await probeClusterWarnings(session, facts)) session.log.warn(warning);
     const fileDrift = host === undefined ? [] : await inspectHostFiles(session, facts, host);
-    return refreshedOutputs(outs, facts, { ...plan, reported: [...(plan.reported ?? []), ...fileDrift] });
+    const refreshed = refreshedOutputs(outs, facts, { ...plan, reported: [...(plan.reported ?? []), ...fileDrift] });
+    const joinDrift = (await bestEffort(reportUnstoredJoins(session, outs))) ?? [];
+    return joinDrift.reduce(withAddedDrift, refreshed);
 }
 
 /** Warns of problems in the files that the configuration refers to. Returns those that only an administrator can repair. */
@@ -86,13 +85,6 @@ async function inspectHostFiles(session: Session, { cluster, nodeName }: Facts, 
         );
     }
     return reported;
-}
-
-/** Warnings about etcd members that a killed run may have added before Pulumi stored a resource for them. */
-async function checkOrphanedMembers(session: Session, outs: NodeOutputs, cluster: ClusterFacts): Promise<string[]> {
-    if (outs.role === "worker" || outs.status === "joining") return [];
-    const records = hasUnannotatedMember(cluster) ? await readUnfinishedRecords(session.cluster.kube) : [];
-    return orphanedMemberWarnings(outs, cluster, records);
 }
 
 /** MKE reinstalls any host that its configuration lists, so a removal is incomplete while the host is listed. */

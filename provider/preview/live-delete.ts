@@ -151,8 +151,14 @@ async function checkOnHost(check: LivePreviewContext, removal: PlannedRemoval): 
  * Finds the deleted node in the cluster by its owner annotation. A node without an owner is matched by address, because
  * earlier pulumi-mke releases recorded no owner for a controller without a Node.
  */
-function findRecordedNode({ kind, owner, host }: DeletedNode, cluster: ClusterFacts): DepartingNode | undefined {
-    const recordedNodes = kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, []);
+function findRecordedNode(
+    { kind, owner, host, storedOutputs }: DeletedNode,
+    cluster: ClusterFacts,
+): DepartingNode | undefined {
+    // A replaced node has the same owner as its successor.
+    const recordedNodes = (kind === "worker" ? recordedWorkers(cluster) : recordedControllers(cluster, [])).filter(
+        ({ nodeName }) => typeof storedOutputs?.["nodeName"] !== "string" || nodeName === storedOutputs["nodeName"],
+    );
     const node = recordedNodes.find(
         (candidate) => candidate.owner === owner || (candidate.owner === "" && candidate.host === host),
     );

@@ -22,6 +22,8 @@ export async function claimAbandonedJoins(run: Run, olds: NodeOutputs, running: 
 
 /** For a refresh, which does not see the program. Every refresh selects the same node, so that its result is stable. */
 export async function reportUnstoredJoins({ run, cluster, log }: Session, outs: NodeOutputs): Promise<Drift[]> {
+    // `diff` refreshes nodes too, and knows which joins the program resumes.
+    if (run.program.batchCount > 0) return [];
     const subject = { owner: outs.owner, clusterId: cluster.helperControllerFacts.clusterId };
     const joins = await readUnstoredJoins(run, subject, cluster.kube, { mayRunBesideUpdate: true });
     if (joins.all.length === 0) return [];

@@ -2,11 +2,10 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { OWNER_ANNOTATION } from "../../../provider/decide/host/names";
 import { findUnjoinedNodes } from "../../../provider/decide/state/joined-nodes";
-import { orphanedMemberWarnings } from "../../../provider/decide/state/orphaned-members";
 import { RESOURCE_ANNOTATION } from "../../../provider/decide/state/recorded-nodes";
 import { memberIdToHex } from "../../../provider/model/cluster";
 import type { DeclaredNode } from "../../../provider/model/manifest";
-import { address, cluster, CLUSTER_ID, etcdMember, member, memberId, node, record } from "../build";
+import { address, cluster, CLUSTER_ID, etcdMember, member, memberId, node } from "../build";
 
 const owner = (name: string) => `org/project/dev/${name}`;
 const idOf = (name: string) => memberIdToHex(memberId(name));
@@ -67,28 +66,4 @@ describe("declared nodes that the engine has not checked", () => {
             assert.deepEqual(findUnjoinedNodes(first.kind, surroundings), isMissing ? [first] : []);
         });
     }
-});
-
-describe("the refresh of a controller after a killed run", () => {
-    const members = ["c1", "c2", "c4"].map((name) => member(name));
-    const warnings = (name: string, c4: ReturnType<typeof etcdMember>, resource = owner("c2")) =>
-        orphanedMemberWarnings(
-            { owner: owner(name), memberId: idOf(name) },
-            cluster({ members, etcdMembers: [recorded("c1"), recorded("c2"), c4] }),
-            [record("add", { owner: resource, target: address("c4"), nodeName: "c4" })],
-        ).join();
-
-    it("names the member of this stack's unfinished join, once", () => {
-        assert.match(
-            warnings("c1", etcdMember("c4")),
-            /member c4 \(10\.0\.0\.4\) was added by an unfinished join of "c2"/,
-        );
-        assert.equal(warnings("c2", etcdMember("c4")), "");
-        assert.equal(warnings("c1", etcdMember("c4"), "org/project/other/c2"), "");
-    });
-
-    it("names a second member that a finished join has recorded for the same resource", () => {
-        assert.match(warnings("c2", recorded("c4", "c2")), /member c4 \(10\.0\.0\.4\) also belongs to this resource/);
-        assert.equal(warnings("c2", recorded("c4")), "");
-    });
 });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { findJoiningMembers } from "../../../provider/decide/state/orphaned-members";
+import { findJoiningMembers } from "../../../provider/decide/state/joining-members";
 import type { OperationRecord } from "../../../provider/model/host";
 import { cluster, record } from "../build";
 
