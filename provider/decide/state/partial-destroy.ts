@@ -45,7 +45,8 @@ export function findPartialDestroy(
         const storedNodes = stored?.filter(({ outputs }) => outputs["nodeName"] !== undefined) ?? [];
         const spared = [...others, ...storedNodes].map(({ urn }) => whySpared(urn)).find(Boolean);
         if (spared !== undefined) return spared;
-        if (unresolvedFlag !== undefined) return `the state does not show what \`${unresolvedFlag}\` spares`;
+        if (unresolvedFlag !== undefined)
+            return `the state does not show what \`${unresolvedFlag}\` spares; a full destroy must omit that flag`;
         const kept = others.find(isKept);
         if (kept !== undefined) return `${kept.nodeName} has \`protect\` or \`retainOnDelete\``;
         if (stored === undefined) {
@@ -64,7 +65,8 @@ export function findPartialDestroy(
     const evidence = findReasonToStay();
     if (evidence === undefined) return undefined;
 
-    const isKnown = command.name !== undefined && unresolvedFlag === undefined;
+    const mayHideNodes = unresolvedFlag !== undefined && (resources === undefined || command.name !== "destroy");
+    const isKnown = command.name !== undefined && !mayHideNodes;
     const ownNodes = others.filter(({ owner }) => isOwn(owner));
     const leaving = new Set(ownNodes.filter((one) => isKnown && whySpared(one.urn) === undefined && !isKept(one)));
     return {

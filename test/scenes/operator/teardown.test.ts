@@ -69,7 +69,7 @@ describeScenes("a destroy", __filename, [
             scene.apps.add({ name: "web", on: ["w1", "w2"], readiness: "probe", budget: { minAvailable: 1 } });
             for (const name of ["w1", "w2"]) scene.apps.label(name, { "topology.kubernetes.io/zone": "a" });
             scene.apps.add({ name: "queue", kind: "StatefulSet", on: ["w1", "w2"], volume: "zonal" });
-            assert.equal(await scene.destroy(), "");
+            assert.equal(await scene.destroy({ flags: ["--exclude-protected"], parallel: 1 }), "");
             assert.deepEqual(scene.erased.toSorted(), ["w1", "w2"]);
         },
     },
