@@ -1,3 +1,4 @@
+import { TOKEN_LIFETIME_SECONDS } from "../../model/worker-group";
 import { redactUserValues } from "../../adapters/k0s/redact-values";
 import { buildInstallFlags } from "../../adapters/k0s/install-flags";
 import { JOIN_GUARD_PATH, renderJoinGuard } from "../../adapters/k0s/join-guard";
@@ -17,8 +18,6 @@ import { withMkeDefaults } from "../../decide/mke/node-defaults";
 import { readMkeDefaults } from "../mke/node-defaults";
 import { joinVersionOf } from "../checks/preflight";
 
-/** Long enough for k0s's own retries of a join (4 min), and short enough that a leftover token expires soon. */
-const TOKEN_LIFETIME_SECONDS = 30 * 60;
 const TOKEN_MODE = 0o600;
 const GUARD_MODE = 0o644;
 /**
