@@ -7,7 +7,7 @@ import type { Host } from "../../../provider/adapters/host";
 import { openHost } from "../../../provider/adapters/ssh/pool";
 import { Deadline } from "../../../provider/basics/deadline";
 import { skipWithout } from "../../world/support/prerequisites";
-import { SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
+import { SSHD_PREREQUISITES, type SshdOptions, TestSshd } from "../../world/support/sshd";
 
 export const HOST = "127.0.0.1";
 export const PATHS = { dataDir: "/var/lib/k0s", k0sPath: "/usr/local/bin/k0s" };
@@ -42,15 +42,18 @@ export function describeOverSshd(
             skipWithout(this, ...SSHD_PREREQUISITES);
             scene.directory = mkdtempSync(join(tmpdir(), "mke-host-"));
             clean.push(() => rmSync(scene.directory, { recursive: true, force: true }));
-            const config: string[] = [];
+            let options: SshdOptions = {};
             if (installTools !== undefined) {
                 skipWithout(this, "busybox");
                 const tools = mkdtempSync(join(tmpdir(), "mke-tools-"));
                 clean.push(() => rmSync(tools, { recursive: true }));
                 execFileSync("sh", ["-ec", installTools(tools)]);
-                config.push(`SetEnv PATH=${tools}:/usr/bin:/bin`);
+                options = {
+                    config: ["PermitUserEnvironment yes"],
+                    keyOptions: `environment="PATH=${tools}:/usr/bin:/bin"`,
+                };
             }
-            scene.sshd = await TestSshd.start({ config });
+            scene.sshd = await TestSshd.start(options);
             clean.push(() => scene.sshd.stop());
             scene.host = openHost(HOST, scene.sshd.connection()).bindToMachine(ANY_MACHINE);
         });

@@ -32,7 +32,14 @@ chmod +x ${folder}/${name}`,
 
 /** Shell commands that fill `folder` with what Alpine still takes from BusyBox after `apk add coreutils findutils sed tar`. */
 export function installAlpineMoveTools(folder: string): string {
-    return `for name in sh awk grep gzip fallocate; do ln -s "$(command -v busybox)" ${folder}/$name; done
+    return `for name in sh awk gzip fallocate; do ln -s "$(command -v busybox)" ${folder}/$name; done
+cat >${folder}/grep <<'END OF STAND-IN'
+#!/bin/bash
+# Without CONFIG_EXTRA_COMPAT, which Debian sets and Alpine does not, a NUL ends a line.
+busybox grep "$@" | tr '\\000' '\\n'
+exit "\${PIPESTATUS[0]}"
+END OF STAND-IN
+chmod +x ${folder}/grep
 ${installAlpineStandIns(folder)}`;
 }
 
