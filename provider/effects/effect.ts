@@ -11,8 +11,8 @@ export type RecordSource = Pick<Kube, "nodes" | "etcdMembers" | "leases" | "clus
 
 export type Found<T> = Omit<OpenEffect, "kind"> & {
     readonly record: T;
-    /** The record is too old to justify an update. It is settled only along with others. */
-    readonly hasExpired?: boolean;
+    /** The record does not justify an update, for example because it is too old. It is settled only along with others. */
+    readonly isUnreported?: boolean;
 };
 
 /** One entry of the list of effects. `T` is its record. */

@@ -8,6 +8,7 @@ import { type Operation, runsWorkloads } from "../stages/operation";
 import { retryTransientApiErrors } from "../stages/stage";
 import { cordonEffect } from "./cordon";
 import type { Effect, RecordSource } from "./effect";
+import { leaveEffect } from "./leave";
 import { moveEffect } from "./move";
 import { settingsEffect } from "./settings";
 import { softTaintEffect } from "./soft-taint";
@@ -17,6 +18,7 @@ import { workloadsEffect } from "./workloads";
 
 /** In the reverse of the order in which an operation causes them. */
 const EFFECTS: readonly Effect[] = [
+    leaveEffect,
     moveEffect,
     cordonEffect,
     softTaintEffect,
@@ -30,8 +32,8 @@ export async function findEffects(source: RecordSource): Promise<OpenEffect[]> {
     const effects: OpenEffect[] = [];
     // In sequence, to reuse one connection.
     for (const effect of EFFECTS)
-        for (const { record: _, hasExpired, ...found } of await effect.find(source))
-            if (!hasExpired) effects.push({ ...found, kind: effect.kind });
+        for (const { record: _, isUnreported, ...found } of await effect.find(source))
+            if (!isUnreported) effects.push({ ...found, kind: effect.kind });
     return effects;
 }
 

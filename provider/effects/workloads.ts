@@ -21,7 +21,7 @@ export const workloadsEffect: Effect<DrainRecord> = {
             .map((record) => ({
                 record,
                 nodeName: record.nodeName,
-                hasExpired: isExpired(record, source.now()),
+                isUnreported: isExpired(record, source.now()),
                 drift: otherDrift(`the workloads of Node ${record.nodeName} have not been checked since its drain`),
             })),
     assess: async (operation, record) => ({ canRecover: await mayAwait(operation, record) }),

@@ -14,7 +14,7 @@ import { MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import { memberIdToHex } from "../model/cluster";
 import { readCluster } from "../cluster/cluster-view";
 import type { ClusterConnection } from "../cluster/helper";
-import { forgetLeave } from "../stages/membership/leave-etcd";
+import { recordsOf, settleEffects } from "../effects";
 import { recordResourceOptions } from "../stages/membership/record-resource";
 import type { HostOperation } from "../stages/operation";
 import { ANY_HOST_KEY, type NodeInputs } from "../model/inputs";
@@ -34,7 +34,7 @@ const RETRY_INTERVAL_MS = 1000;
  */
 export async function finishOperation(operation: HostOperation, run: Run): Promise<ObservedOutputs> {
     const outputs = await readReadyOutputs(operation, run);
-    await forgetLeave(operation, outputs.memberId);
+    await settleEffects(operation, "completed", recordsOf(operation.cluster.kube, operation.clusterFacts));
     await recordResourceOptions(operation, outputs.memberId, run.program.lifecycleOf(operation.inputs));
     return outputs;
 }

@@ -22,6 +22,8 @@ export type Occasion =
     | "reverted"
     /** The node has passed all its checks after a change. */
     | "verified"
+    /** A create or an update has succeeded, so its node stays. */
+    | "completed"
     /** A controller's change of settings has been given up. */
     | "rolled-back"
     /** The cluster fails its checks even with the old settings. */
@@ -61,6 +63,7 @@ const endTrial: Rule = ({ isClusterWorking, isKubeletDown }) =>
 
 /** On an occasion without a rule, the effect is left, and its records are not even read. */
 export const SETTLEMENT_RULES: Readonly<Record<EffectKind, Partial<Record<Occasion, Rule>>>> = {
+    leave: { completed: ({ isOwn, isInScope }) => undoIf(isOwn && isInScope) },
     cordon: { returning: undoOwn, failed: ({ isOwn, isKubeletDown }) => undoIf(isOwn && !isKubeletDown) },
     move: {
         returning: undoOwn,

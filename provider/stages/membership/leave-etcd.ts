@@ -1,13 +1,9 @@
 import type { Host } from "../../adapters/host";
 import { connectEtcd } from "../../adapters/etcd/client";
-import {
-    LEAVE_ANNOTATION,
-    LEAVE_OPERATION_ANNOTATION,
-    isProviderRequestedLeave,
-} from "../../decide/state/etcd-verdict";
+import { LEAVE_ANNOTATION, LEAVE_OPERATION_ANNOTATION } from "../../decide/state/etcd-verdict";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import { type EtcdMemberObject, type Member, memberIdToHex, tryParseMemberId } from "../../model/cluster";
+import { type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";
 import { readMembers } from "../../cluster/members";
 import type { Operation } from "../operation";
 import { requireRemovable } from "../checks/recheck-membership";
@@ -92,14 +88,6 @@ async function requestLeave(operation: Operation, etcdMember: EtcdMemberObject, 
 /** Records the operation and the member, so that a later run recognises its own interrupted removal (safety.md 11). */
 function leaveAnnotations({ id }: Operation, memberId: bigint): Readonly<Record<string, string>> {
     return { [LEAVE_ANNOTATION]: memberIdToHex(memberId), [LEAVE_OPERATION_ANNOTATION]: id };
-}
-
-/** Undoes `leaveAnnotations` for a member that stays, because its removal was interrupted and then reverted. */
-export async function forgetLeave({ cluster, clusterFacts }: Operation, memberId: string | undefined): Promise<void> {
-    const object = clusterFacts.etcdMembers.find((candidate) => candidate.memberId === tryParseMemberId(memberId));
-    if (object?.leave !== false || !isProviderRequestedLeave(object)) return;
-    const annotations = { [LEAVE_ANNOTATION]: null, [LEAVE_OPERATION_ANNOTATION]: null };
-    await cluster.kube.patchEtcdMember(object.name, object.uid, { annotations });
 }
 
 async function checkLeave(
