@@ -17,6 +17,7 @@ import type { NodeOutputs } from "./state/outputs";
 import { withoutDuplicateError } from "./basics/duplicate-error";
 import type { UpdateResult } from "./operations/update/update-attempt";
 import type { Run } from "./run/run";
+import { withGhostRemoval } from "./state/ghost-removal";
 import { requireInstallableSuccessor, versionFailures } from "./state/preview-version";
 import { findNewTargetVersion, requireUpgradePath, withPendingUpgrade } from "./state/pending-upgrade";
 import { warnOfLostDefaults } from "./run/lost-defaults";
@@ -78,7 +79,7 @@ function pendingTokenOf(run: Run, olds: RawObject, inputs: RawObject): RawObject
 }
 
 async function diff(kind: NodeKind, run: Run, id: string, stored: RawObject, news: RawObject): Promise<DiffResult> {
-    const olds = await withUnfinishedChanges(run, id, await withMovedHost(run, stored, news), news);
+    const olds = withGhostRemoval(await withUnfinishedChanges(run, id, await withMovedHost(run, stored, news), news));
     const migratedOlds = load.state().readNodeOutputs(olds);
     recordPermissions(kind, run, olds, news);
     const review = load.review().reviewOf(run);

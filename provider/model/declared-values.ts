@@ -31,3 +31,9 @@ export interface ValueChanges {
     /** The next value of `HostMarker.lacking`. */
     readonly lacking: readonly string[] | undefined;
 }
+
+export interface ValueDrift extends ValueChanges {
+    /** A message for each value that an update restores. */
+    readonly restored: readonly string[];
+    readonly reported: readonly string[];
+}

@@ -105,6 +105,8 @@ export interface DepartingNode extends KnownNode {
     readonly host: string;
     readonly nodeName: string;
     readonly lifecycle?: Lifecycle | undefined;
+    /** A dead voter without a resource. It may have no EtcdMember object either. */
+    readonly isGhost?: true;
 }
 
 /**
@@ -174,4 +176,9 @@ export const REMOVE_UNREACHABLE_ENV = "PULUMI_MKE_REMOVE_UNREACHABLE";
 /** The command that permits removing exactly these hosts, for one run. */
 export function removeUnreachableCommand(hosts: readonly string[]): string {
     return `${REMOVE_UNREACHABLE_ENV}=${shellQuoteIfNeeded([...new Set(hosts)].join(","))} pulumi up`;
+}
+
+/** The hosts of the `removeUnreachableCommand` in a message, if it has one. */
+export function hostsInRemoveCommand(message: string): string[] {
+    return new RegExp(`${REMOVE_UNREACHABLE_ENV}='?([^' ]+)`).exec(message)?.[1]?.split(",") ?? [];
 }

@@ -1,9 +1,9 @@
 import { omitUndefined } from "../../basics/omit-undefined";
 import { withField } from "../../model/config-fields";
+import type { ValueDrift } from "../../model/declared-values";
 import type { NodeInputs } from "../../model/inputs";
 import { withoutMissingFlags } from "../host/flag-drift";
 import { type Changes, settingsWithVariables } from "../tasks/changes";
-import type { ValueDrift } from "./values";
 
 /**
  * Restores declared values as a change of settings, whose old settings are those that the host has now. A rollback

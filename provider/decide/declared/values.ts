@@ -11,7 +11,7 @@ import { isDeepStrictEqual } from "node:util";
 import { deepPrintable, shortList } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
 import { type Field, formatPath, listFields, readField } from "../../model/config-fields";
-import type { ValueChanges } from "../../model/declared-values";
+import type { ValueDrift } from "../../model/declared-values";
 import { environmentHash } from "../../model/environment";
 import { desiredSha256 } from "../../model/files";
 import { allFlagValues, changedFlagNames, flagNames } from "../../model/flags";
@@ -20,6 +20,7 @@ import type { NodeInputs } from "../../model/inputs";
 import { findSettingRow } from "../../model/settings/table";
 import { differingNames, settingsOf } from "../host/applied-inputs";
 import { missingFlags } from "../host/flag-drift";
+import { findStartProblems, preventsStart } from "../host/next-start";
 import { listUnappliedTaints } from "../host/taints";
 import { versionProblems } from "../state/cluster-health";
 import { departingControllers } from "../state/departing-nodes";
@@ -36,12 +37,6 @@ import {
 import { findDifferingFlags } from "./flags";
 
 type NodeFacts = Facts & { readonly host: HostFacts };
-
-export interface ValueDrift extends ValueChanges {
-    /** A message for each value that an update restores. */
-    readonly restored: readonly string[];
-    readonly reported: readonly string[];
-}
 
 interface Difference {
     readonly kind: "field" | "flag" | "variable" | "file";
@@ -235,6 +230,7 @@ function findRestartObstacle(facts: NodeFacts, changed: readonly Difference[]): 
     if (changed.length === 0) return undefined;
     const fixed = changed.find(({ field }) => field?.risk === FIXED_SETTING_RISK);
     if (fixed !== undefined) return `a restart would also apply the changed ${fixed.name}`;
+    if (findStartProblems(facts.host).some(preventsStart)) return "k0s would not come back from a restart";
     if (versionProblems(cluster, { nodeNames: [], memberIds: [] }).length > 0)
         return "the controllers run different versions";
     if (inputs.role === "worker") return undefined;

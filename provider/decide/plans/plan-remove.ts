@@ -279,8 +279,11 @@ function chooseClusterOnlyOutline(
         const order = livenessState === "alive" ? runningNodeRemovalOrder(steps) : steps.order;
         return resumeRequestedLeave({ ...planOutline, steps: { ...steps, drain, order } }, record);
     }
-    const etcdSteps = record === undefined ? undefined : remainingEtcdSteps(record, verdict);
-    if (etcdSteps !== undefined && record !== undefined) {
+    // The table refuses a member without a matching EtcdMember, which is normal for a ghost.
+    const isGhost = situation.isGhost === true && verdict.member !== undefined;
+    const ghostSteps = isGhost ? ({ leave: "leave", deleteObject: true } as const) : undefined;
+    const etcdSteps = (record && remainingEtcdSteps(record, verdict)) ?? ghostSteps;
+    if (etcdSteps !== undefined) {
         const steps = {
             ...etcdSteps,
             drain: false,
@@ -288,7 +291,7 @@ function chooseClusterOnlyOutline(
             hostCleanup: "none",
             order: "leave-first",
         } as const;
-        return { ...planOutline, steps, resumedOperation: record };
+        return { ...planOutline, steps, ...(record && { resumedOperation: record }) };
     }
     const what = `${verdict.verdict}: ${describeRefusedCell(cell)}`;
     return refuse(what, verdict.evidence, runbookTopicForCell(cell), verdict.isTransientState === true);

@@ -47,6 +47,8 @@ export type RemovalSituation = Omit<ReachableSituation, "host"> & {
      * has written. They let a delete detect that a replacement resource has just claimed the same machine.
      */
     readonly tokensOfThisProcess?: readonly string[];
+    /** See `DepartingNode.isGhost`. */
+    readonly isGhost?: boolean;
 };
 
 export interface TargetEtcd {

@@ -54,6 +54,8 @@ export interface ReplacementContext {
     readonly keptAddresses: readonly string[];
     /** Hosts whose removal the user has permitted in the environment variable `PULUMI_MKE_REMOVE_UNREACHABLE`. */
     readonly removeUnreachableHosts: readonly string[];
+    /** The dead voters without a resource, except those of other stacks. */
+    readonly ghosts?: readonly DepartingNode[];
     /** The interrupted operations that are recorded on the lock's Lease. */
     readonly records: readonly OperationRecord[];
 }
@@ -70,6 +72,7 @@ export interface Predecessor {
  */
 export function findDownPredecessors(context: ReplacementContext, cluster: ClusterFacts): Predecessor[] {
     const { kind, replaced, keptAddresses, component, records } = context;
+    const ghosts = selectPermittedGhosts(context);
     // `token` is the unique ID that a resource writes to its Node.
     const isReplacedInRun = ({ memberId, token }: DepartingNode): boolean =>
         replaced.some(({ node }) => (kind === "worker" ? node.token === token : node.memberId === memberId));
@@ -80,12 +83,18 @@ export function findDownPredecessors(context: ReplacementContext, cluster: Clust
     const desiredAddresses = [...keptAddresses, ...componentAddresses];
     const recordedPredecessors = recordedNodes
         .filter((node) => isDown(node, cluster) && !isReplacedInRun(node))
+        .filter(({ memberId }) => !ghosts.some((ghost) => ghost.memberId === memberId))
         .flatMap((node) => asPredecessor(node, context, isErased(node, cluster)) ?? []);
     const replacedPredecessors = replaced.filter(({ node }) => isDown(node, cluster));
     // Spare a node whose address the program still uses, unless k0s was erased from its host.
-    return [...replacedPredecessors, ...recordedPredecessors].filter(
+    const obsolete = [...replacedPredecessors, ...recordedPredecessors].filter(
         ({ node }) => isErased(node, cluster) || !haveCommonAddress(addressesOf(node), desiredAddresses),
     );
+    return [...obsolete, ...ghosts.map((node) => ({ node, mayRemoveUnreachable: true }))];
+}
+
+function selectPermittedGhosts({ ghosts = [], removeUnreachableHosts }: ReplacementContext): DepartingNode[] {
+    return ghosts.filter((node) => haveCommonAddress(addressesOf(node), removeUnreachableHosts));
 }
 
 /** True if the node is an unhealthy etcd member whose host is reachable but no longer has k0s. */

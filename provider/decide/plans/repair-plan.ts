@@ -1,7 +1,8 @@
 import type { HostPort } from "../../model/addresses";
 import type { OpenEffect } from "../../model/effects";
+import type { Ghost } from "../../model/ghost";
 import type { RawObject } from "../../model/raw-object";
-import type { ValueDrift } from "../declared/values";
+import type { ValueDrift } from "../../model/declared-values";
 import type { ApiAddresses } from "../settings/workers";
 import type { RepairAction } from "../tables/repair-actions";
 import { omitUndefined } from "../../basics/omit-undefined";
@@ -91,6 +92,7 @@ export interface RepairSituation extends Omit<ReachableSituation, "inputs" | "is
     /** Peer addresses of the controllers that this run is going to remove. */
     readonly departingAddresses?: readonly string[];
     readonly values?: ValueDrift | undefined;
+    readonly ghosts?: readonly Ghost[];
     /** The inputs as the program specifies them. */
     readonly requested?: Pick<NodeInputs, "k0s">;
     readonly hasPartialInputs?: true;

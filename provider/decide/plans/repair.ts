@@ -26,6 +26,7 @@ import { findDriftedFiles } from "../host/file-drift";
 import { findDriftedFlags, hasEnvironmentDrift } from "../host/flag-drift";
 import { podNetworkDrift } from "../host/pod-network";
 import { processDrift } from "../host/processes";
+import { describeGhosts } from "../inventory/ghosts";
 import { explainRetiredServer, listSettingsToLoad } from "../settings/workers";
 import { isBrieflyNotReady } from "../state/cluster-health";
 import type { VerdictReport } from "../state/etcd-verdict";
@@ -83,9 +84,10 @@ export function planNodeRepair(situation: RepairSituation): Repair {
         planSettingsRepair(situation, scenario.scenario),
         planValueRepair(situation, scenario.scenario),
     );
+    const ghostReport = reportOnly(describeGhosts(situation.ghosts ?? [], cluster, situation.owner));
     const repair = mergeRepairs(
         mergeRepairs(mergeRepairs(repairWithRedirect, settingsRepair), planPendingSettings(situation)),
-        planMetadataRepair(situation, scenario.scenario),
+        mergeRepairs(planMetadataRepair(situation, scenario.scenario), ghostReport),
     );
     return isInstalledInThisCluster(scenario.scenario) ? withStartRepair(repair, situation) : repair;
 }

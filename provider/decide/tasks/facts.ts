@@ -7,6 +7,7 @@ import { firstLine } from "../../basics/text";
 import type { ClusterFacts } from "../../model/cluster";
 import type { ActualValues } from "../../model/declared-values";
 import type { OpenEffect } from "../../model/effects";
+import type { Ghost } from "../../model/ghost";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { DepartingNode } from "../../model/intent";
@@ -44,6 +45,8 @@ export interface Situation {
     readonly peerAddress: string;
     /** The node's open effects. Not read for a join or a removal, whose plans do not depend on them. */
     readonly effects?: readonly OpenEffect[];
+    /** Only for a controller. */
+    readonly ghosts?: readonly Ghost[];
     /** Not read for a removal. */
     readonly actualValues?: ActualValues;
     /** What the host's own etcd reports, or why it could not be queried. */
@@ -179,13 +182,15 @@ export function decideWithoutDeadNodes<P extends Plan>(
         // A dead node that could not be removed may be the cause, so add advice about that node. A refusal with
         // `failsWithoutWaiting` has another cause, such as a configured limit.
         const mayBeCausedByDeadNode =
-            plan.failsWithoutWaiting !== true && (plan.topic === "quorum" || plan.topic === "name-taken");
+            plan.failsWithoutWaiting !== true && ["quorum", "name-taken", "ghost-member"].includes(plan.topic ?? "");
         return mayBeCausedByDeadNode
             ? withPredecessorAdvice(plan, replacement, cluster, blocking, attemptedHosts)
             : plan;
     }
     if (blockingDeadNodes.length === 0) return plan;
-    return needsDeadNodesRemoved(plan) ? { ...plan, blockingDeadNodes } : decide(facts);
+    // No delete would ever remove a ghost, so any operation does.
+    const isDue = needsDeadNodesRemoved(plan) || blockingDeadNodes.some(({ isGhost }) => isGhost);
+    return isDue ? { ...plan, blockingDeadNodes } : decide(facts);
 }
 
 /** The host's facts, unless the host is unreachable or its address now leads to another machine. */

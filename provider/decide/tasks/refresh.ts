@@ -39,6 +39,8 @@ export type DriftDecision = Pick<
 
 export function decideDrift(facts: Facts): DriftDecision {
     const repair = decideRepair(facts);
+    if (repair !== undefined && facts.ghosts?.some(({ mayBeStarting }) => mayBeStarting) === true)
+        return { ...repair, shouldRecheck: true, recheckSeconds: LIVENESS_RECHECK_SECONDS };
     if (repair !== undefined) return repair;
     // `decideRepair` returns undefined only if SSH failed: the host is unreachable, or has an unexpected host key.
     if (facts.hasHostKeyMismatch !== true) return { drift: [UNREACHABLE_DRIFT], action: "fail", shouldRecheck: false };

@@ -31,8 +31,10 @@ export interface DestroyClusterPlan extends Plan {
 }
 
 /** Plans the removal of a node from a cluster that keeps running, by the decision table in docs/node-matrix.md. */
-export function decideRemoveFromCluster(facts: Facts): RemovalDecision {
-    return decideWithGuards(facts, () => refuseIfRemovingHelper(facts, planRemove(toMatrixSituation(facts))));
+export function decideRemoveFromCluster(facts: Facts, isGhost = false): RemovalDecision {
+    return decideWithGuards(facts, () =>
+        refuseIfRemovingHelper(facts, planRemove({ ...toMatrixSituation(facts), isGhost })),
+    );
 }
 
 /**
@@ -96,7 +98,7 @@ export function decideRemovalIfDead(observed: Facts, deadNode: DepartingNode): R
     if (respondsToSsh(facts, deadNode))
         return skip(`${deadNode.host} responds to SSH, so its successor does not remove it`);
     const { livenessState, why } = livenessOf(deadNode, facts.cluster);
-    if (livenessState === "dead") return decideRemoveFromCluster(facts);
+    if (livenessState === "dead") return decideRemoveFromCluster(facts, deadNode.isGhost);
     return {
         // "living-node" is the runbook section.
         ...refuse(`the host is unreachable, but not proven dead: ${why}`, [], "living-node"),

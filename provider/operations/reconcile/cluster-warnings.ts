@@ -1,6 +1,10 @@
 import { redactComponentMessage } from "../../adapters/k0s/redact-values";
 import { bestEffort } from "../../basics/best-effort";
+import { documentPath } from "../../basics/docs-path";
+import { unfinishedPlans } from "../../decide/host/component-versions";
 import { clusterHealthOf, findHarm } from "../../decide/settings/cluster-checks";
+import { versionProblems } from "../../decide/state/cluster-health";
+import { controllerVersions } from "../../decide/state/controller-versions";
 import { collectReasons, failingChecks } from "../../decide/state/health";
 import { type Facts, ownHostOf } from "../../decide/tasks/facts";
 import { listDisabledComponents } from "../../model/flags";
@@ -13,8 +17,22 @@ import type { Session } from "./session";
 /** The warnings of a refresh and of `inspect` that need probes of their own. */
 export async function probeClusterWarnings(session: Session, facts: Facts): Promise<string[]> {
     return (
-        await Promise.all([checkExternalApiAddress(session, facts), checkClusterComponents(session, facts)])
+        await Promise.all([
+            checkExternalApiAddress(session, facts),
+            checkClusterComponents(session, facts),
+            checkVersions(session, facts),
+        ])
     ).flat();
+}
+
+/** Warns if the controllers' versions differ, unless an upgrade explains it. */
+async function checkVersions({ cluster: { kube } }: Session, { cluster, inputs }: Facts): Promise<string[]> {
+    if (inputs.role === "worker" || versionProblems(cluster, { nodeNames: [], memberIds: [] }).length === 0) return [];
+    if (unfinishedPlans((await bestEffort(kube.mke.plans())) ?? []).length > 0) return [];
+    return [
+        `the controllers run k0s ${controllerVersions(cluster).join(" and ")}, although no upgrade is running. Until they match, ` +
+            `every join, removal, repair and change of settings is refused; see ${documentPath("runbook.md")}#version-mismatch`,
+    ];
 }
 
 /**

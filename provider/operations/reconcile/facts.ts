@@ -36,6 +36,7 @@ import type { Action } from "../../run/in-flight";
 import type { Run } from "../../run/run";
 import { withActualValues } from "./actual-values";
 import { withResolvedServers } from "./api-servers";
+import { withGhosts } from "./ghosts";
 import { reprobeWithMkePaths, probePaths } from "./layout";
 import { queryTargetEtcd, probeTargetEtcd } from "./probe-etcd";
 import { READ_CLUSTER_SECONDS, type ProbeResult, probeHost, probePossiblyDeadHost } from "./probe-host";
@@ -240,7 +241,7 @@ async function gatherSituation(
         peerAddress: requireAddress(inputs, addressOfExistingNode(host, inputs, { ...state, nodeName }, cluster)),
         targetEtcd: await probeTargetEtcd(session, host, pendingEtcdQuery),
     };
-    return action === "remove" ? situation : withActualValues(session, situation);
+    return withGhosts(session, action === "remove" ? situation : await withActualValues(session, situation));
 }
 
 /**

@@ -3,6 +3,7 @@
  * controller c1 with c4. Pulumi creates c4 before it deletes c1, but c1 must leave etcd before c4 can join. The create
  * of c4 therefore removes c1 itself.
  */
+import { listRemovableGhosts } from "../../decide/inventory/ghosts";
 import type { RemovePlan } from "../../decide/plans/plan";
 import type { ReplacementContext } from "../../decide/plans/predecessors";
 import { findNodeAndMember } from "../../decide/state/dead-nodes";
@@ -25,7 +26,7 @@ import type { Task } from "./task";
  */
 export function replacementContextOf(
     run: Run,
-    { inputs, host, cluster, records }: Pick<Facts, "inputs" | "host" | "cluster" | "records">,
+    { inputs, host, cluster, records, ghosts = [] }: Pick<Facts, "inputs" | "host" | "cluster" | "records" | "ghosts">,
     component: Component | undefined = run.program.componentOf(inputs),
 ): ReplacementContext {
     const { program } = run;
@@ -35,6 +36,7 @@ export function replacementContextOf(
         owner,
         records,
         removeUnreachableHosts: unreachableHostsFromEnv(),
+        ghosts: listRemovableGhosts(ghosts, owner),
         lifecycle: program.lifecycleOf(inputs),
         mayRemoveUnreachable: permitsDeadRemoval(inputs),
         ...(component && {

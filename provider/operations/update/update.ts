@@ -7,6 +7,7 @@ import { otherClusterError } from "../../model/refusals";
 import { upgradeTarget } from "../../model/upgrade";
 import type { Run } from "../../run/run";
 import { markRetainedInputsSecret } from "../../state/deferred-update";
+import { permitsGhostRemoval } from "../../state/ghost-removal";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import { needsUpgrade } from "../../state/pending-upgrade";
 import { isBehind } from "../../state/worker-settings";
@@ -73,6 +74,7 @@ function isStateOnlyUpdate(olds: NodeOutputs, news: NodeInputs): boolean {
     if (news.role !== "worker" && upgradeTarget(olds) !== undefined && upgradeTarget(news) === undefined) return false;
     // A user who switches to `adopt: "takeOver"` expects this update to take ownership of the host.
     if (news.adopt === "takeOver" && olds.adopt !== "takeOver" && olds.status === "ready") return false;
+    if (permitsGhostRemoval(olds)) return false;
     return olds.status === "ready" && olds.drift.length === 0 && changesOnlyStateInputs(olds, news);
 }
 

@@ -3,6 +3,7 @@ import { extraSansFor } from "../../adapters/k0s/host-sans";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
 import { resolveServerName } from "../../adapters/ssh/server-name";
 import type { Deadline } from "../../basics/deadline";
+import { PRESERVE_DIRECTORY } from "../../model/directory-entries";
 import { type InstallContext, type HostOperation, declarerOf } from "../operation";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
@@ -28,6 +29,19 @@ export const writeConfiguration = stage(
         return CONFIG_PATH;
     },
 );
+
+/** Keeps a copy of a k0s.yaml with manual changes that are about to be overwritten. */
+export async function preserveConfig(
+    { target, hostFacts, log }: HostOperation,
+    path: string,
+    deadline: Deadline,
+): Promise<void> {
+    const content = await target.readFile(path, deadline);
+    if (content === undefined) return;
+    const copyPath = `${PRESERVE_DIRECTORY}/k0s.yaml.${hostFacts.clock}`;
+    await target.writeFile(copyPath, content, CONFIG_MODE, deadline);
+    log.warn(`${path} is replaced; its copy is ${copyPath}`);
+}
 
 export async function renderJoinConfig(operation: InstallContext | HostOperation, deadline: Deadline): Promise<string> {
     const { cluster, inputs, hostFacts, peerAddress } = operation;

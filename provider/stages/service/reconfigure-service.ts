@@ -14,6 +14,7 @@ import type { Topic } from "../../basics/topics";
 import type { Member } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";
 import type { RawObject } from "../../model/raw-object";
+import { preserveConfig } from "../files/write-configuration";
 import type { HostOperation } from "../operation";
 import { requireUnchangedMembership } from "../checks/recheck-membership";
 import { restartK0s, enableAndStartK0s } from "./install-service";
@@ -37,6 +38,8 @@ export const rewriteConfig = stage(
     COMMAND_SECONDS,
     async (operation: HostOperation, config: PlannedContent, deadline: Deadline) => {
         await operation.heldLock.assertHeld();
+        if ((operation.valueChanges?.restoredFields ?? []).length > 0)
+            await preserveConfig(operation, config.path, deadline);
         await writeOrDeleteFile(operation, config, deadline);
         return config.path;
     },

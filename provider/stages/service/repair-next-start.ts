@@ -9,12 +9,11 @@ import { shortList } from "../../basics/text";
 import { readYaml, type RuntimeConfig } from "../../cluster/controller";
 import { ENVIRONMENT_FLAGS } from "../../decide/host/unit-flags";
 import { findLostSettings } from "../../decide/plans/repair-next-start";
-import { PRESERVE_DIRECTORY } from "../../model/directory-entries";
 import { splitFlag } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { StartProblem, StartRepair } from "../../model/next-start";
 import { helperBinary } from "../files/stage-binary";
-import { CONFIG_MODE, renderJoinConfig } from "../files/write-configuration";
+import { CONFIG_MODE, preserveConfig, renderJoinConfig } from "../files/write-configuration";
 import type { HostOperation } from "../operation";
 import { reprobe } from "../reprobe";
 import { loggedStage, onlyIf } from "../stage";
@@ -86,7 +85,7 @@ async function restoreConfig(
     path: string,
     deadline: Deadline,
 ): Promise<void> {
-    const { target, cluster, hostFacts } = operation;
+    const { target, cluster } = operation;
     const refusal = (what: string): RefusedError => new RefusedError({ stage: STAGE, host: target.address, what });
     if (path !== CONFIG_PATH) throw refusal("pulumi-mke did not write that file");
     if (cluster.missingConfigPath !== undefined) throw refusal(`${cluster.helperController.address} has none either`);
@@ -100,12 +99,7 @@ async function restoreConfig(
     const lost = own === undefined ? [] : findLostSettings(parseK0sYaml(content), { own, helper });
     if (lost.length > 0)
         throw refusal(`k0s runs with settings of its own, which ${RUNTIME_CONFIG} still has: ${shortList(lost)}`);
-    const invalidContent = await target.readFile(path, deadline);
-    if (invalidContent !== undefined) {
-        const copyPath = `${PRESERVE_DIRECTORY}/k0s.yaml.${hostFacts.clock}`;
-        await target.writeFile(copyPath, invalidContent, CONFIG_MODE, deadline);
-        operation.log.warn(`${path} is replaced; its copy is ${copyPath}`);
-    }
+    await preserveConfig(operation, path, deadline);
     await target.writeFile(path, content, CONFIG_MODE, deadline);
 }
 

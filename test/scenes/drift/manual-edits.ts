@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { stringify } from "yaml";
 import { withField } from "../../../provider/model/config-fields";
+import type { Scene } from "../../world/engine/scene";
 import { K0S_YAML } from "../../world/engine/settings";
 import type { SimHost } from "../../world/sim";
 import { readConfig } from "../../world/sim/k0s/node-config";
@@ -30,4 +31,13 @@ export function editUnit(host: SimHost, edit: (text: string) => string): Undo {
         undo();
         unit.reload();
     };
+}
+
+/** Joins c4 without the stack. */
+export async function addUnmanagedController(scene: Scene): Promise<SimHost> {
+    scene.sim.addJoinedNode("c4", "controller+worker", {
+        spec: { network: { nodeLocalLoadBalancing: { enabled: true } } },
+    });
+    await scene.wait(60);
+    return scene.sim.getHost("c4");
 }

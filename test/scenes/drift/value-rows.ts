@@ -82,4 +82,15 @@ export const VALUE_ROWS: readonly DriftRow[] = [
                 node.spec = { ...node.spec, taints: [] };
             }),
     },
+    {
+        change: "An etcd voter without a resource is dead",
+        message: "no resource of this stack manages it",
+        up: "Reports it; see [ghosts](#ghosts)",
+        outcome: "reported",
+        roles: ["controller"],
+        make: (_, { sim }) => {
+            const { id } = sim.cluster.etcd.add("10.93.0.99", false);
+            return () => sim.removeEtcdMember(id);
+        },
+    },
 ];

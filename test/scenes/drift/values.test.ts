@@ -81,6 +81,8 @@ describeScenes("declared values that differ on the host", __filename, [
                 "w1: variable GOGC of the k0s service differs from the program",
             ]);
             assert.equal(await restartsOfUp(scene, program), "c2 w1");
+            const [, copy = ""] = /its copy is (\S+)/.exec(scene.warnings) ?? [];
+            assert.doesNotMatch(c2.files.text(copy) ?? assert.fail("there is no copy"), /maxage/);
             assert.deepEqual([valueOn(scene, "c2", MAX_AGE), valueOn(scene, "c2", EVENT_TTL)], ["30", "own-secret"]);
             assert.deepEqual(
                 ["debug", "iptables-mode"].map((name) => w1.units.installed?.flag(name)),

@@ -1,0 +1,91 @@
+/**
+ * A ghost is a dead etcd voter that no resource of this stack manages. No node's own checks would notice it, but it
+ * counts towards the quorum, and blocks joins and restarts.
+ */
+import { formatCount } from "../../basics/text";
+import { haveCommonAddress } from "../../model/addresses";
+import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
+import type { Ghost } from "../../model/ghost";
+import { heartbeatAge } from "../../model/heartbeats";
+import { type DepartingNode, removeUnreachableCommand } from "../../model/intent";
+import { majority } from "../../model/majority";
+import { isNodeOfMember } from "../../model/node-identity";
+import { areInSameStack, stackOfOwner } from "../../model/owner";
+import { countVoters } from "../plans/plan-common";
+import { describeMember } from "../state/cluster-health";
+import { livenessOf } from "../state/dead-nodes";
+import { recordedControllers } from "../state/recorded-nodes";
+import type { StoredNode } from "./stored-nodes";
+
+/** A controller that was last heard from within this time may be rebooting. */
+const REBOOT_MS = 300_000;
+
+/** The voters that are proven dead (safety.md 25). Each is a ghost, unless it is managed or joining. */
+export function listDeadVoters(cluster: ClusterFacts, owner: string): Ghost[] {
+    return cluster.members
+        .filter(({ learner, health }) => !learner && health === "unhealthy")
+        .map((member) => toGhost(member, cluster, owner))
+        .filter(({ node }) => livenessOf(node, cluster).livenessState === "dead");
+}
+
+/** `stored` is undefined if the state cannot be read. Whatever the cluster records as this stack's then counts as managed. */
+export function isManaged(
+    { member }: Ghost,
+    cluster: ClusterFacts,
+    stackOwner: string,
+    stored: readonly StoredNode[] | undefined,
+): boolean {
+    const recordedOwner = findRecordedOwner(member, cluster);
+    if (stored === undefined) return recordedOwner !== undefined && areInSameStack(recordedOwner, stackOwner);
+    return stored.some(({ kind, owner, host = "", memberId }) =>
+        memberId === undefined
+            ? kind === "controller" && (owner === recordedOwner || haveCommonAddress([host], member.peerHosts))
+            : memberId === memberIdToHex(member.id),
+    );
+}
+
+function findRecordedOwner({ id }: Member, cluster: ClusterFacts): string | undefined {
+    return recordedControllers(cluster, []).find(({ memberId }) => memberId === memberIdToHex(id))?.owner || undefined;
+}
+
+function toGhost(member: Member, cluster: ClusterFacts, owner: string): Ghost {
+    const { id, name, peerHosts } = member;
+    const [host = ""] = peerHosts;
+    const node = cluster.nodes.find((candidate) => isNodeOfMember(candidate, member));
+    const age = heartbeatAge(member, cluster);
+    return {
+        member,
+        node: {
+            owner: findRecordedOwner(member, cluster) ?? owner,
+            host,
+            peerAddress: host,
+            nodeName: node?.name ?? (name.toLowerCase() || `member-${memberIdToHex(id)}`),
+            memberId: memberIdToHex(id),
+            machineId: node?.machineId,
+            isGhost: true,
+        },
+        // A member without any heartbeat may be joining by other means.
+        mayBeStarting: age < REBOOT_MS || age === cluster.now,
+    };
+}
+
+/** The drift of each of `owner`'s controllers. */
+export function describeGhosts(ghosts: readonly Ghost[], cluster: ClusterFacts, owner: string): string[] {
+    const { voters, healthy } = countVoters(cluster);
+    const tolerated = formatCount(Math.max(0, healthy - majority(voters)), "more failure");
+    const ownHosts = listRemovableGhosts(ghosts, owner).map(({ host }) => host);
+    return ghosts.map(({ member, node }) => {
+        const advice = areInSameStack(node.owner, owner)
+            ? `If its machine is gone for good, run \`${removeUnreachableCommand(ownHosts)}\``
+            : `Repair or remove it in the stack ${stackOfOwner(node.owner)}`;
+        return (
+            `etcd member ${describeMember(member)} is dead, and no resource of this stack manages it: ` +
+            `${healthy} of ${voters} voters are healthy, so etcd tolerates ${tolerated}. ${advice}`
+        );
+    });
+}
+
+/** The ghosts that `PULUMI_MKE_REMOVE_UNREACHABLE` can remove: all but another stack's controllers. */
+export function listRemovableGhosts(ghosts: readonly Ghost[], owner: string): DepartingNode[] {
+    return ghosts.map(({ node }) => node).filter((node) => areInSameStack(node.owner, owner));
+}
