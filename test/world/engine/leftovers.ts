@@ -14,11 +14,10 @@ const LASTING_ANNOTATIONS = [
 const PREFIX = "pulumi-mke/";
 const EXCLUSION_LABEL = "node.kubernetes.io/exclude-from-external-load-balancers";
 
-/** Lists the leftovers in the cluster and on these machines, apart from those on the `ignored` nodes. */
-export function leftovers(sim: Simulation, machines: readonly string[], ignored: readonly string[] = []): string[] {
+/** Lists the leftovers in the cluster and on these machines. */
+export function leftovers(sim: Simulation, machines: readonly string[]): string[] {
     const inCluster = sim.cluster.store
         .all()
-        .filter(({ metadata, spec }) => !ignored.some((name) => name === metadata.name || name === spec?.["nodeName"]))
         .flatMap((object) => leftOnObject(object).map((what) => `${object.kind} ${object.metadata.name} ${what}`));
     const onHosts = machines.flatMap((name) => leftOnHost(sim.getHost(name)).map((what) => `host ${name} ${what}`));
     return [...inCluster, ...onHosts];

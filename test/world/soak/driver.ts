@@ -7,7 +7,7 @@ import type { Outcome, Stack, UpOptions } from "../engine/stack";
 import type { Simulation } from "../sim";
 import type { SimulationOptions } from "../sim/simulation";
 import { Checker } from "./checker";
-import { Recovery, RETRY_SECONDS } from "./invariants/recovery";
+import { RETRY_SECONDS } from "./invariants/recovery";
 import type { PlantedFault } from "./planted-faults";
 import { TrialRandom } from "./random";
 import type { Protection } from "./workloads/intent";
@@ -81,7 +81,6 @@ export function runTrial(
 
 export class Trial {
     readonly checker: Checker;
-    readonly recovery: Recovery;
     /** The history that is printed with a violation. */
     readonly trace: string[] = [];
     /** The titles of the edits and faults that occurred, which the soak's summary counts. */
@@ -96,7 +95,6 @@ export class Trial {
         readonly options: TrialOptions,
     ) {
         this.checker = new Checker(sim);
-        this.recovery = new Recovery(sim, stack);
         subscribe(sim, (event) => this.checker.notify((invariant) => invariant.onEvent?.(event)));
     }
 
@@ -159,7 +157,6 @@ export class Trial {
         this.note(`${stack.name} is killed`);
         this.checker.faults.kills += 1;
         this.checker.faults.interruptions += 1;
-        this.recovery.noteKill();
         return stack.kill();
     }
 

@@ -6,6 +6,8 @@ import { connectionVia } from "../../engine/setup";
 import type { Outcome, Stack, UpOptions } from "../../engine/stack";
 import type { Cluster } from "../cluster";
 import { testsRecovery, type Trial } from "../driver";
+import { Membership } from "../invariants/membership";
+import { recoveryViolations } from "../invariants/recovery";
 import { type ComponentKind, declare, describeProgram, machinesOf, type ProgramSpec } from "./program";
 
 /** After this time, new Nodes are stable and the cluster has noticed a removal. */
@@ -17,8 +19,6 @@ export class Editor {
     /** The blank machines that no program has listed yet. */
     readonly spares: Readonly<Record<ComponentKind, string[]>>;
     readonly usesV1: boolean;
-    /** The lines that the provider logged during the latest `up`. */
-    private log: string[] = [];
 
     /** `program` is the version that the next `up` runs. */
     constructor(
@@ -27,6 +27,7 @@ export class Editor {
         public program: ProgramSpec,
     ) {
         this.usesV1 = testsRecovery(trial.options);
+        trial.checker.add(new Membership(trial.sim, trial.stack, trial.checker));
         const isBlank = (name: string): boolean => !cluster.running.includes(name);
         this.spares = { controlPlane: cluster.controllers.filter(isBlank), pool: cluster.workers.filter(isBlank) };
     }
@@ -42,19 +43,12 @@ export class Editor {
             connection: connectionVia(sim, stack.bastion),
             ...(this.usesV1 && { defaults: "v1" as const }),
         };
-        this.log = [];
-        const onOutput = (text: string): void => {
-            this.log.push(text);
-            process.stdout.write(text);
-        };
         const { program: resources, ...registered } = await tryRegister(stack.name, () =>
             declare(program, cluster, common),
         );
         followAliases(stack, program.aliasPrefix ?? "", [...resources.keys()]);
         const description = `${title}: up ${JSON.stringify(options)} of ${describeProgram(program)}`;
-        const outcomes = await trial.runCommand(description, () =>
-            stack.up(resources, { ...registered, onOutput, ...options }),
-        );
+        const outcomes = await trial.runCommand(description, () => stack.up(resources, { ...registered, ...options }));
         await trial.settle(outcomes.length > 0 ? SETTLE_SECONDS : 0);
         const error = registered.programError;
         if (error === undefined) return outcomes;
@@ -78,10 +72,10 @@ export class Editor {
 
     /** Requires that the cluster consists of the program's machines, and that another `up` has nothing to do. */
     async requireConverged(): Promise<void> {
-        const { checker, sim, recovery } = this.trial;
+        const { checker, sim } = this.trial;
         if (!checker.isClean) return;
         const machines = machinesOf(this.program);
-        if (this.usesV1) checker.report(...recovery.violations(machines, this.log));
+        if (this.usesV1) checker.report(...recoveryViolations(sim, machines));
         else checker.report(...differences(sim, machines).map((text) => `after one up, ${text}`));
         checker.requireNoWork(await this.up("again"));
     }

@@ -6,6 +6,7 @@ import { BootstrapFixture } from "../../engine/bootstrap-fixture";
 import { isChange } from "../../engine/events";
 import { type Mode, runTrial, testsRecovery } from "../driver";
 import { cutPower } from "../faults/temporary";
+import { recoveryViolations } from "../invariants/recovery";
 
 const HOSTS = ["c1", "c2", "c3"];
 const ROUNDS = 4;
@@ -41,5 +42,5 @@ export const bootstrapMode: Mode = (options) =>
         await fixture.wait();
         checker.requireSuccess(await trial.runCommand("up", () => fixture.run(HOSTS, inputs)));
         fixture.assertCluster(HOSTS);
-        if (testsRecovery(options)) checker.report(...trial.recovery.violations(HOSTS));
+        if (testsRecovery(options)) checker.report(...recoveryViolations(sim, HOSTS));
     });

@@ -9,6 +9,7 @@ import { type Mode, runTrial, SCANNED_OUTPUT, type Trial } from "../driver";
 import { claimDeletions } from "../invariants/claim-deletions";
 import { clusterInvariants } from "../invariants/cluster";
 import { errorViolations } from "../invariants/errors";
+import { Membership } from "../invariants/membership";
 import { leakedLocks } from "../invariants/outcomes";
 import type { Reaction } from "../invariants/recovery";
 import { volumeContents } from "../invariants/volume-contents";
@@ -37,6 +38,7 @@ async function scenario(trial: Trial, cell: Cell): Promise<void> {
         agreement,
         ...clusterInvariants(checker),
         losses,
+        new Membership(sim, trial.stack, checker),
         claimDeletions(scene, intent, trial),
         volumeContents(scene, losses, trial),
     );

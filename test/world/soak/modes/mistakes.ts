@@ -9,13 +9,7 @@ import type { Mode } from "../driver";
 import { DISRUPTED_EDITS } from "../edits/disrupted";
 import { Editor } from "../edits/editor";
 import { type Attempt, MISTAKES, type RiskyEdit } from "../edits/mistakes";
-import {
-    type ComponentKind,
-    type ComponentSpec,
-    initialComponent,
-    machinesOf,
-    type ProgramSpec,
-} from "../edits/program";
+import { type ComponentKind, type ComponentSpec, initialComponent, type ProgramSpec } from "../edits/program";
 import { upWithIncident } from "../faults/incidents";
 import { ProgramInvariants } from "../invariants/program";
 import { TrialRandom } from "../random";
@@ -51,15 +45,12 @@ function modeOf(catalogue: readonly RiskyEdit[]): Mode {
             const editor = new Editor(trial, cluster, { ...drawProgram(cluster, random), ...focus?.program });
             checker.add(new ProgramInvariants(checker, editor));
             await editor.converge("the first program");
-            // Only an administrator can remove the node of a killed join that the program has dropped.
-            const mayContinue = (): boolean =>
-                checker.isClean && trial.recovery.strays(machinesOf(editor.program)).length === 0;
-            for (let round = 0; round < ROUNDS && mayContinue(); round += 1) {
+            for (let round = 0; round < ROUNDS && checker.isClean; round += 1) {
                 // Consecutive seeds walk through the catalogue, so that a short soak covers all of it.
                 const first = (options.seed * ROUNDS + round) % edits.length;
                 if (random.step()) await runFirstApplicable(editor, [...edits.slice(first), ...edits.slice(0, first)]);
             }
-            if (mayContinue() && random.step(0.6)) await destroy(editor);
+            if (checker.isClean && random.step(0.6)) await destroy(editor);
         });
     };
 }

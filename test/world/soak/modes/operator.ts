@@ -12,7 +12,9 @@ import { WORKLOAD_TRIGGERS } from "../faults/triggers";
 import { WORKLOAD_FAULTS } from "../faults/workloads";
 import { claimDeletions } from "../invariants/claim-deletions";
 import { LossInvariants } from "../invariants/losses";
+import { Membership } from "../invariants/membership";
 import { PreviewAgreement } from "../invariants/preview";
+import { recoveryViolations } from "../invariants/recovery";
 import { volumeContents } from "../invariants/volume-contents";
 import { WorkloadInvariants } from "../invariants/workloads";
 import { claimsOn, deployApplications, describeApplication, GPU, MANAGED } from "../workloads/applications";
@@ -78,6 +80,7 @@ class SimulatedUser {
         trial.checker.add(
             this.losses,
             this.workloads,
+            new Membership(trial.sim, trial.stack, trial.checker),
             claimDeletions(scene, intent, trial),
             volumeContents(scene, this.losses, trial),
         );
@@ -344,7 +347,7 @@ class SimulatedUser {
         if (this.errors !== "" || trial.checker.faults.interruptions > interruptions) return false;
         await trial.settle(SETTLE_SECONDS);
         if (this.usesV1 && this.workloads.active === undefined)
-            trial.checker.report(...trial.recovery.violations(hostsOf(program), scene.log));
+            trial.checker.report(...recoveryViolations(trial.sim, hostsOf(program)));
         return true;
     }
 }

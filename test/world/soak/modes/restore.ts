@@ -16,6 +16,7 @@ import { K0S_VERSION } from "../../sim";
 import { splitBrainViolations } from "../../sim/invariants";
 import { temporaryFolder } from "../../support/server-process";
 import { type Mode, runTrial, type Trial } from "../driver";
+import { Membership } from "../invariants/membership";
 
 const OLD_HOSTS = ["c1", "c2", "c3"];
 const NEW_HOSTS = ["c4", "c5", "c6"];
@@ -44,6 +45,7 @@ export const restoreMode: Mode = (options) => {
 async function scenario(trial: Trial, backupPath: string): Promise<void> {
     const { sim, stack, random, checker } = trial;
     const fixture = new BootstrapFixture(sim, stack);
+    checker.add(new Membership(sim, stack, checker));
     checker.requireSuccess(await trial.runCommand("up", () => fixture.run(OLD_HOSTS, PROGRAM)));
     const { files } = sim.getHost("c1");
     const latestBackup = `${BACKUP_DIRECTORY}/${files.list(BACKUP_DIRECTORY).at(-1)}`;

@@ -15,7 +15,7 @@ import {
 import { atNth, isHostChange } from "../../engine/events";
 import { numbered } from "../cluster";
 import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, testsRecovery } from "../driver";
-import { RETRY_SECONDS } from "../invariants/recovery";
+import { recoveryViolations, RETRY_SECONDS } from "../invariants/recovery";
 
 const RUNS = 4;
 
@@ -59,6 +59,6 @@ export const rolloutsMode: Mode = (options) =>
         const isReverted = usesV1 && program.all.k0s === undefined && trial.drawTestCase(0.5, "a revert");
         const finalProgram = isReverted ? {} : program;
         await fleet.up(finalProgram);
-        if (usesV1) checker.report(...trial.recovery.violations([...controllers, ...workers]));
+        if (usesV1) checker.report(...recoveryViolations(trial.sim, [...controllers, ...workers]));
         await assertRolledOut(fleet, finalProgram);
     });

@@ -21,6 +21,7 @@ import { Manifests } from "../../sim/k0s/manifests";
 import { helmChart, patchCoreDns, withCharts } from "../../support/k0s-config";
 import { type Mode, runTrial } from "../driver";
 import { PreviewAgreement } from "../invariants/preview";
+import { recoveryViolations } from "../invariants/recovery";
 
 interface SettingsEdit {
     readonly title: string;
@@ -135,7 +136,7 @@ export const settingsMode: Mode = (options) =>
             await scene.wait();
             const faults = clusterFaults(scene, manifests);
             checker.require(faults.length === 0, `after ${name}: ${faults.join(", ")}`);
-            if (errors === "") checker.report(...trial.recovery.violations(hostsOf(start)));
+            if (errors === "") checker.report(...recoveryViolations(trial.sim, hostsOf(start)));
             return errors;
         };
 

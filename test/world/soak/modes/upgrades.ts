@@ -16,7 +16,7 @@ import {
 import { ipv4Prefix, numbered } from "../cluster";
 import { LOCK_EXPIRY_SECONDS, type Mode, runTrial, testsRecovery, type Trial } from "../driver";
 import { baseInputs } from "../edits/node-programs";
-import { RETRY_SECONDS } from "../invariants/recovery";
+import { recoveryViolations, RETRY_SECONDS } from "../invariants/recovery";
 
 /** The k0s versions before and after an upgrade. */
 const UPGRADE_PATHS = [
@@ -85,7 +85,7 @@ async function scenario(trial: Trial): Promise<void> {
     const machines = [...program.machines.values()];
     for (const name of machines)
         checker.require(runningVersion(sim.getHost(name)) === newVersion, `${name} does not run ${newVersion}`);
-    checker.report(...(program.usesV1 ? trial.recovery.violations(machines) : differences(sim, machines)));
+    checker.report(...(program.usesV1 ? recoveryViolations(sim, machines) : differences(sim, machines)));
     checker.report(...upgradeLeftovers(sim).map((leftover) => `${leftover} is left over`));
     checker.requireNoWork(await up(trial, program, newVersion));
 }

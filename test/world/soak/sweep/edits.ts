@@ -14,6 +14,8 @@ export interface SweptEdit {
     readonly start: SceneStart;
     /** Prepares the adopted cluster, and returns the changes to the program. */
     readonly prepare: (scene: Scene) => Partial<SceneProgram>;
+    /** A worker that the stack joins before the edit, and releases as `pulumi state delete` does. It must stay. */
+    readonly released?: string;
     /** The different edit that may follow the interrupted one. Default: w4 replaces w2. */
     readonly other?: (scene: Scene) => Partial<SceneProgram>;
     /** The signs of the edit on a declared host. A retry must leave all of them true, and a revert all false. */
@@ -109,4 +111,5 @@ export const SWEPT_EDITS = {
         },
     },
     join: { start: SMALL, prepare: () => ({ pools: { pool: "w1 w2 w3" } }) },
+    release: { start: SMALL, released: "w5", prepare: () => ({ pools: { pool: "w1 w2 w3" } }) },
 } satisfies Record<string, SweptEdit>;

@@ -1,4 +1,5 @@
 /** Interrupts an edit at one step, follows it with one plain `up`, and inspects the simulation. */
+import assert from "node:assert/strict";
 import { strandedWorkers } from "../../engine/convergence";
 import { isStep, type Matcher } from "../../engine/events";
 import { isControllerName } from "../../engine/queries";
@@ -7,7 +8,8 @@ import { hostsOf, type SceneProgram } from "../../engine/scene-program";
 import { withSimulation } from "../../engine/setup";
 import type { SimEvent } from "../../sim";
 import { invariantViolations } from "../../sim/invariants";
-import { type Reaction, Recovery, RETRY_SECONDS } from "../invariants/recovery";
+import { Membership } from "../invariants/membership";
+import { type Reaction, recoveryViolations, RETRY_SECONDS } from "../invariants/recovery";
 import { type Setup, withSetup } from "../setup";
 import type { SweptEdit } from "./edits";
 
@@ -54,14 +56,17 @@ export async function interruptAndRecover(
     interruption: Interruption,
 ): Promise<SweepResult> {
     const { at, next, cancels, grace, refreshes, pause = RETRY_SECONDS, release } = interruption;
+    const violations: string[] = [];
+    const membership = new Membership(scene.sim, scene.stack, { report: (...found) => violations.push(...found) });
+    scene.on((event) => membership.onEvent(event));
+    const up: Scene["tryUp"] = async (program, options) => {
+        membership.beforeCommand();
+        return scene.tryUp(program, options).finally(() => membership.afterCommand());
+    };
+    if (edit.released !== undefined) await joinAndRelease(scene, edit.released, up);
     scene.apps.add({ name: "web", replicas: 2, on: ["w1", "w2"], budget: { minAvailable: 1 } });
     const changes = edit.prepare(scene);
     const steps: SimEvent[] = [];
-    const recovery = new Recovery(scene.sim, scene.stack);
-    const kill = (): void => {
-        recovery.noteKill();
-        scene.kill();
-    };
     let interruptions = 0;
     let killTimer: NodeJS.Timeout | undefined;
     const disarm = scene.on((event) => {
@@ -69,23 +74,31 @@ export async function interruptAndRecover(
         if (typeof at === "number" ? steps.length < at : !at(event)) return;
         disarm();
         interruptions += 1;
-        if (grace !== undefined) killTimer = setTimeout(kill, grace * 1000);
+        if (grace !== undefined) killTimer = setTimeout(scene.kill, grace * 1000);
         if (cancels || grace !== undefined) scene.cancel();
-        else kill();
+        else scene.kill();
     });
-    const errors = await scene.tryUp(changes, { release });
+    const errors = await up(changes, { release });
     disarm();
     clearTimeout(killTimer);
     if (interruptions === 0 && (errors !== "" || typeof at !== "number"))
         return { steps, violations: [`the edit ended before its interruption: ${errors}`] };
     await scene.wait(pause);
     if (refreshes) await scene.refresh();
-    return { steps, violations: await recover(scene, recovery, edit, changes, next) };
+    const unrecovered = await recover(scene, up, edit, changes, next);
+    return { steps, violations: [...violations, ...unrecovered] };
+}
+
+async function joinAndRelease(scene: Scene, worker: string, up: Scene["tryUp"]): Promise<void> {
+    const { state } = scene.stack;
+    const before = new Set(state.keys());
+    assert.equal(await up({ pools: { pool: `w1 w2 - ${worker}` } }), "");
+    for (const name of state.keys()) if (!before.has(name)) state.delete(name);
 }
 
 async function recover(
     scene: Scene,
-    recovery: Recovery,
+    up: Scene["tryUp"],
     edit: SweptEdit,
     edited: Partial<SceneProgram>,
     next: Reaction,
@@ -95,10 +108,10 @@ async function recover(
     const reverted = next === "other" ? (edit.other?.(scene) ?? OTHER_EDIT) : {};
     const changes = isRevert ? reverted : edited;
     const refusal = isRevert ? edit.refusalOfRevert?.(scene) : undefined;
-    const errors = (await scene.preview(changes)) || (await scene.tryUp(changes));
+    const errors = (await scene.preview(changes)) || (await up(changes));
     if (refusal !== undefined)
         return refusal.test(errors || scene.warnings)
-            ? recover(scene, recovery, edit, edited, "retry")
+            ? recover(scene, up, edit, edited, "retry")
             : [`the revert was not refused: ${errors}`];
     if (errors !== "") return [`up failed: ${errors}`];
     await scene.wait(SETTLE_SECONDS);
@@ -109,7 +122,7 @@ async function recover(
     const unserved = declared.filter((name) => isControllerName(name) && !scene.served.includes(name));
     const violations = [
         ...invariantViolations(sim.world),
-        ...recovery.violations(declared, scene.log),
+        ...recoveryViolations(sim, declared.concat(edit.released ?? [])),
         ...strandedWorkers(sim, declared),
         ...wrongHosts.map((name) => `${name} ${isRevert ? "still has" : "lacks"} the edit`),
         ...unserved.map((name) => `${name} is out of the load balancer`),
