@@ -22,6 +22,8 @@ export interface Focus {
     readonly edits?: RegExp;
     /** Runs `--mode operator` with this `drain.protection`, instead of `--mode faults`. */
     readonly protection?: Protection;
+    /** Selects cells by title, and runs `--mode days` instead of `--mode faults`. */
+    readonly days?: string;
     /** Uses `defaults: "v1"`, kills runs and never refreshes. */
     readonly testsRecovery?: true;
     readonly program?: Pick<ProgramSpec, "onDestroy" | "minControllers" | "maxUnavailable">;

@@ -1,5 +1,6 @@
 /** `--planted` tests the invariant checker: it plants one bug at a time in the provider, and runs trials until one detects it. */
 import { type Mode, runConcurrently } from "./driver";
+import { daysMode } from "./modes/days";
 import { faultsMode } from "./modes/faults";
 import { plantedMistakesMode } from "./modes/mistakes";
 import { operatorMode } from "./modes/operator";
@@ -15,7 +16,8 @@ interface PlantedOptions {
     readonly only: string | undefined;
 }
 
-function modeFor({ protection, edits }: Focus): Mode {
+function modeFor({ protection, edits, days }: Focus): Mode {
+    if (days !== undefined) return (options) => daysMode({ ...options, only: days });
     if (protection !== undefined) return (options) => operatorMode({ ...options, drainProtection: protection });
     return edits === undefined ? faultsMode : plantedMistakesMode;
 }
