@@ -411,4 +411,16 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         focus: { protection: "strict", testsRecovery: true },
         seed: 25,
     },
+    {
+        title: "the node of a killed join stays after the program has dropped it",
+        patches: [
+            stub(
+                "decide/inventory/abandoned-joins",
+                "selectUndeclaredJoins",
+                "return { abandoned: [], undecided: [] };",
+            ),
+        ],
+        focus: { days: "^none add" },
+        seed: 250,
+    },
 ];
