@@ -20,14 +20,12 @@ describeScenes("one plain up after a killed edit", __filename, [
         play: (scene) => assertReverted(scene, move, MOVE_STEPS["the check without a volume"]),
     },
     {
-        title: "reports a controller whose join had yielded the lock, and the advice removes it",
+        title: "removes a controller whose join had yielded the lock",
         start: join.start,
         async play(scene) {
             const grown = { cp: "c1 c2 c3" };
             const isAfterBothJoins: Matcher = (event) => isScript("backup")(event) && scene.sim.members().length === 3;
             await assertReverted(scene, { ...join, prepare: () => grown }, isAfterBothJoins);
-            await scene.up(grown);
-            await scene.up();
             assert.deepEqual(scene.erased.toSorted(), ["c2", "c3"]);
         },
     },
