@@ -100,8 +100,7 @@ export interface RepairSituation extends Omit<ReachableSituation, "inputs" | "is
 }
 
 /** The defaults that most repairs share. */
-export const REPAIR_DEFAULTS = { uncordon: false, shouldRecheck: false } as const;
-export const NO_REPAIR: Repair = { ...REPAIR_DEFAULTS, drift: [], action: "nothing" };
+export const NO_REPAIR: Repair = { drift: [], action: "nothing", uncordon: false, shouldRecheck: false };
 
 /**
  * The drift message for each verdict. A verdict is the result of comparing a controller's entry in etcd's member list
@@ -157,7 +156,7 @@ export function repairFromRefusal({ what, evidence, topic, shouldRecheck, advice
 }
 
 export function unrepairableDrift(messages: readonly string[], topic: Topic | undefined): Repair {
-    return { ...REPAIR_DEFAULTS, drift: messages.map(otherDrift), action: "fail", ...omitUndefined({ topic }) };
+    return { ...NO_REPAIR, drift: messages.map(otherDrift), action: "fail", ...omitUndefined({ topic }) };
 }
 
 /**

@@ -1,7 +1,7 @@
 import { otherDrift } from "../../model/drift";
 import { type HostFacts, registeredNodeName } from "../../model/host";
 import type { RepairAction } from "../tables/repair-actions";
-import { REPAIR_DEFAULTS, type Repair, type RepairSituation } from "../plans/repair-plan";
+import { NO_REPAIR, type Repair, type RepairSituation } from "../plans/repair-plan";
 import { type Refusal, refuse } from "../plans/refusal";
 import type { Scenario } from "../tables/matrix";
 import { runsWorker } from "./role";
@@ -65,7 +65,7 @@ export function failRepairIfRenamed(
     const newName = findChangedNodeName(host, nodeName);
     if (newName === undefined || !INEFFECTIVE_ACTIONS.includes(action)) return undefined;
     return {
-        ...REPAIR_DEFAULTS,
+        ...NO_REPAIR,
         drift: [otherDrift(describeHostRename(newName, nodeName)), ...drift],
         action: "fail",
         topic: "renamed-machine",

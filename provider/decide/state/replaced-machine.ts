@@ -7,7 +7,7 @@ import {
     etcdDrift,
     unrepairableDrift,
     mergeRepairs,
-    REPAIR_DEFAULTS,
+    NO_REPAIR,
     type Repair,
     type RepairSituation,
 } from "../plans/repair-plan";
@@ -37,7 +37,7 @@ export function planReplacedMachineRepair(
         const repair = planOrdinaryRepair({ ...situation, state: { token: state.token } });
         return mergeRepairs(repair, {
             ...repair,
-            ...REPAIR_DEFAULTS,
+            ...NO_REPAIR,
             drift: [otherDrift(MACHINE_ID_DRIFT)],
             action: "adopt",
         });
@@ -58,7 +58,7 @@ export function planReplacedMachineRepair(
     const inputs = { owner: situation.owner, host: host.address };
     const wasInterrupted = interruptedMembershipChange({ ...situation, host: undefined, inputs }) !== undefined;
     const baseRepair = {
-        ...REPAIR_DEFAULTS,
+        ...NO_REPAIR,
         drift: [otherDrift(MACHINE_ID_DRIFT)],
         shouldRecheck: verdict.isTransientState === true,
     };
