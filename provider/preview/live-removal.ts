@@ -15,6 +15,7 @@ import type { Handover } from "../model/handover";
 import { conditionOf, isStillInService } from "../operations/delete/handover";
 import { withDryRun } from "../operations/dry-run";
 import type { Component } from "../run/program";
+import type { Run } from "../run/run";
 import type { ObservedOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
 import type { LivePreviewContext } from "./live-report";
@@ -63,7 +64,7 @@ export function checkRemoval(preview: LivePreviewContext, removal: PlannedRemova
     let hostsJoiningFirst: readonly string[] = [];
     return withDryRun(run, withPreviewTimeouts(inputs), state, {
         predictCluster: ({ cluster }) => {
-            hostsJoiningFirst = [...new Set([...earlierChanges.joined, ...pendingJoins(removal, cluster)])];
+            hostsJoiningFirst = [...new Set([...earlierChanges.joined, ...pendingJoins(run, removal, cluster)])];
             return predictCluster(cluster, { removed: earlierChanges.removed, joined: hostsJoiningFirst });
         },
         // The successors have not joined yet, so only `pulumi up` can check them.
@@ -150,11 +151,16 @@ function refuseOverAbsentMachine(
 }
 
 /** The listed controllers that are not etcd members yet. They join before Pulumi starts its final deletes. */
-function pendingJoins({ component, inputs, runsLast }: PlannedRemoval, cluster: ClusterFacts): string[] {
-    if (!runsLast || component === undefined || inputs.role === "worker") return [];
+function pendingJoins(run: Run, { component, inputs, runsLast }: PlannedRemoval, cluster: ClusterFacts): string[] {
+    if (!runsLast || inputs.role === "worker") return [];
     // The controllers that have a k0s EtcdMember object. The empty list leaves out interrupted removals.
     const recordedNodes = recordedControllers(cluster, []);
-    return component.hosts
+    const listedHosts = inputs.cluster.controllers.map(({ host }) => host);
+    const standalone = run.program
+        .nodes()
+        .filter((node) => node.kind === "controller" && node.component === undefined)
+        .flatMap(({ host }) => (host !== undefined && listedHosts.includes(host) ? { key: host, host } : []));
+    return (component?.hosts ?? standalone)
         .filter(({ host }) => !recordedNodes.some((node) => node.host === host))
         .map(({ key, host }) => host ?? key);
 }
