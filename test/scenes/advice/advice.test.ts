@@ -13,9 +13,9 @@ describe("the advice of a refusal", () => {
     after(() => cases.close());
 
     it("is tested for every topic", () => {
-        // Advice that edits a whole program is followed through the real engine.
-        const edits = ["declared-cluster", "listed-hosts"].map((name) =>
-            readFileSync(join(__dirname, `../e2e/${name}.test.js`), "utf8"),
+        // Advice that edits a whole program is followed in a scene of its own.
+        const edits = ["e2e/declared-cluster", "e2e/listed-hosts", "interrupted/abandoned-joins"].map((name) =>
+            readFileSync(join(__dirname, `../${name}.test.js`), "utf8"),
         );
         const untested = TOPICS.filter(
             (topic) => ![...CASES, ...BOOTSTRAP_CASES, ...ROLLOUT_CASES].some((one) => one.topic === topic),

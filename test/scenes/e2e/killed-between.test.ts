@@ -59,6 +59,33 @@ describeKills("a replacement whose run is killed after its create half", (start)
     });
 });
 
+describeKills("a join whose run is killed before Pulumi stores it", (start) => {
+    const isLockRelease: Moment = ({ detail }) => /^DELETE .*\/leases\/pulumi-mke-control-plane$/.test(detail);
+
+    it("is removed by the revert, but not once a retry has stored it and it was released @long", async () => {
+        const scene = await start(["c2", "w1"], OPTIONS);
+        const { sim, engine, program } = scene;
+        sim.addJoinedNode("w1", "worker");
+        const [before, after] = [program([], ["w1"]), program(["c2"], ["w1"])];
+        await engine.up(before);
+        await killed(scene, "cli and provider", isLockRelease, () => engine.up(after));
+        await engine.cancel();
+        assert.deepEqual(sim.memberNames(), ["c1", "c2"]);
+        await engine.refresh();
+        assert.match(String((await engine.outputsOf("w1"))["drift"]), /the cluster has the controller c2/);
+        await engine.up(before);
+        assert.deepEqual([sim.memberNames(), leftOn(sim.getHost("c2"))], [["c1"], []]);
+
+        // The pending create is still in the state.
+        await engine.up(after);
+        await engine.command("state", "delete", await engine.urnOf("c2"), "--yes");
+        assert.equal((await engine.state()).deployment.pending_operations?.length, 1);
+        await engine.refresh();
+        await engine.up(before);
+        assert.deepEqual([sim.memberNames(), (await engine.outputsOf("w1"))["drift"]], [["c1", "c2"], []]);
+    });
+});
+
 describeKills("a change of k0s settings whose run is killed", (start) => {
     it("while a controller is restarted is finished by the next up, one controller at a time @long", async () => {
         const scene = await start(["c2", "c3", "w1"], OPTIONS);

@@ -1,0 +1,308 @@
+/** A run is killed before Pulumi stores a node that it has joined (safety.md 41). */
+import assert from "node:assert/strict";
+import { differences } from "../../world/engine/convergence";
+import { isEviction, isScript, type Matcher } from "../../world/engine/events";
+import { leftovers } from "../../world/engine/leftovers";
+import { markerText } from "../../world/engine/queries";
+import type { Scene, SceneStart } from "../../world/engine/scene";
+import { namesIn, registerProgram, type SceneProgram, workersOf } from "../../world/engine/scene-program";
+import { describeScenes } from "../operator/scenes";
+
+const PLAIN: SceneStart = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1 w2" }, role: "controller+worker" };
+const COMPONENTS: SceneStart = { ...PLAIN, plain: false, plane: { defaults: "v1" } };
+const OFFLINE: SceneStart = { ...PLAIN, all: { preview: "offline" } };
+const NEW_C3 = { cp: "c1 c2 c3=c4" };
+const WITH_W3 = { pools: { pool: "w1 w2 w3" } };
+
+/** The node has started, and its join has not finished. */
+const isStarted = isScript("token-invalidate");
+/** The join has finished, and no record of it remains. */
+function isLockRelease({ sim }: Scene, name: string): Matcher {
+    const lease = name.startsWith("c") ? "pulumi-mke-control-plane" : `pulumi-mke-node-${name}`;
+    const isClaimed = (): boolean => markerText(sim.getHost(name)) !== "";
+    return ({ detail }) => detail.startsWith("DELETE ") && detail.includes(`/leases/${lease}`) && isClaimed();
+}
+
+async function killAt(scene: Scene, matches: Matcher, edit: Partial<SceneProgram>): Promise<void> {
+    let isKilled = false;
+    const disarm = scene.once(matches, () => {
+        isKilled = true;
+        scene.kill();
+    });
+    await scene.tryUp(edit);
+    disarm();
+    assert.ok(isKilled, "the run must be killed");
+    await scene.wait(120);
+}
+
+async function assertCluster(scene: Scene, hosts = "c1 c2 c3 w1 w2"): Promise<void> {
+    await scene.wait(60);
+    assert.deepEqual([...differences(scene.sim, namesIn(hosts)), ...leftovers(scene.sim, namesIn(hosts))], []);
+}
+
+/** Kills a replacement of all controllers once etcd has six voters. */
+function killAtSixVoters(scene: Scene, cp: string): Promise<void> {
+    const isLast: Matcher = (event) => isStarted(event) && scene.sim.members().length === 6;
+    return killAt(scene, isLast, { cp });
+}
+
+/** Runs the first program, and a second batch with w3 that arrives only once w1 has been processed. */
+async function upWithLateWorker(scene: Scene): Promise<string> {
+    const { sim, stack } = scene;
+    const first = await registerProgram(sim, stack, { ...PLAIN, plane: { role: "controller+worker" } });
+    const second = await registerProgram(sim, stack, {
+        ...PLAIN,
+        pools: { pool: "w3" },
+        cp: "",
+        plane: { cluster: { controllers: [sim.getHost("c1").address] } },
+    });
+    const dependencies = new Map([["w3", [...first.program.keys()]]]);
+    const outcomes = await stack.up(new Map([...first.program, ...second.program]), { dependencies });
+    return outcomes.flatMap(({ error }) => error?.message ?? []).join("\n");
+}
+
+describeScenes("a join that Pulumi has not stored", __filename, [
+    ...(
+        [
+            ["new hosts", PLAIN, "c1=c4 c2=c5 c3=c6"],
+            ["new names", PLAIN, "c4 c5 c6"],
+            ["new names in a stack without workers", { ...PLAIN, pools: {} }, "c4 c5 c6"],
+            ["a component", COMPONENTS, "c4 c5 c6"],
+        ] as const
+    ).map(([name, start, cp]) => ({
+        title: `is named in the preview and removed by the revert of a replacement with ${name}`,
+        start,
+        async play(scene: Scene) {
+            await killAtSixVoters(scene, cp);
+            assert.equal(await scene.preview(), "");
+            assert.match(scene.log.join("\n"), /the controller c6 .* is not in the program, and will be .* ERASED/);
+            await scene.up();
+            await assertCluster(scene, ["c1 c2 c3", ...workersOf(start)].join(" "));
+            assert.equal(await scene.preview(), "");
+            assert.deepEqual([scene.outcomes, scene.warnings], [[], ""]);
+        },
+    })),
+    {
+        title: "leaves before the controllers of a different edit join",
+        start: PLAIN,
+        async play(scene) {
+            await killAt(scene, isStarted, NEW_C3);
+            await scene.up({ cp: "c1 c2 c3=c5" });
+            assert.deepEqual(scene.erased, ["c4", "c3"]);
+            await assertCluster(scene, "c1 c2 c5 w1 w2");
+        },
+    },
+    ...[NEW_C3, WITH_W3].flatMap((edit) => {
+        const [kind, name] = edit === NEW_C3 ? ["controller", "c4"] : ["worker", "w3"];
+        return [
+            {
+                title: `is removed without permission if the ${kind}'s machine is dead`,
+                start: PLAIN,
+                async play(scene: Scene) {
+                    await killAt(scene, isStarted, edit);
+                    scene.sim.getHost(name).powerOff();
+                    await scene.up();
+                    await assertCluster(scene);
+                },
+            },
+            {
+                title: `is recognised by its pending create if the ${kind} had finished it`,
+                start: { ...PLAIN, role: "controller" as const },
+                async play(scene: Scene) {
+                    await killAt(scene, isLockRelease(scene, name), edit);
+                    await scene.up();
+                    assert.deepEqual(scene.erased, [name]);
+                    await assertCluster(scene);
+                },
+            },
+            {
+                title: `is not erased if a retry stored the ${kind}, which was then released from the state`,
+                start: PLAIN,
+                async play(scene: Scene) {
+                    const addition = edit === NEW_C3 ? { cp: "c1 c2 c3 c4" } : edit;
+                    await killAt(scene, isStarted, addition);
+                    await scene.up(addition);
+                    scene.stack.state.delete(name);
+                    assert.equal(scene.stack.pendingCreates.size, 1);
+                    await scene.up({ cp: "c1 c2 c3=c5" });
+                    assert.deepEqual(scene.erased, ["c3"]);
+                },
+            },
+            {
+                title: `is not erased if it was the adoption of a ${kind}`,
+                start: PLAIN,
+                async play(scene: Scene) {
+                    const config = { spec: { network: { nodeLocalLoadBalancing: { enabled: true } } } };
+                    if (edit === NEW_C3) scene.sim.addJoinedNode(name, "controller+worker", config);
+                    else scene.sim.addJoinedNode(name, "worker");
+                    await scene.wait(60);
+                    await killAt(scene, isLockRelease(scene, name), edit);
+                    await scene.up({ pools: { pool: "w1 w2 w4" } });
+                    assert.deepEqual(scene.erased, []);
+                    assert.doesNotMatch(scene.warnings, /interrupted/);
+                },
+            },
+        ];
+    }),
+    {
+        title: "is removed by its record if the pending creates were cleared",
+        start: PLAIN,
+        async play(scene) {
+            await killAt(scene, isStarted, NEW_C3);
+            scene.stack.pendingCreates.clear();
+            await scene.up();
+            await assertCluster(scene);
+        },
+    },
+    {
+        title: "is removed after its removal was killed, and then failed",
+        start: PLAIN,
+        async play(scene) {
+            await killAt(scene, isStarted, WITH_W3);
+            scene.stack.pendingCreates.clear();
+            scene.apps.add({ name: "web", replicas: 2, on: ["w1", "w3"] });
+            await killAt(scene, isEviction, {});
+            const hooks = { beforeStop: ["false"] };
+            scene.sim.getHost("w3").failingScripts.set("run-command", "it failed");
+            assert.match(await scene.tryUp({ args: { pool: { hooks } } }), /it failed[^]*the worker w3/);
+            scene.sim.getHost("w3").failingScripts.clear();
+            await scene.up();
+            await assertCluster(scene);
+        },
+    },
+    {
+        title: "keeps its data and fails the run, until the program declares it again as advised",
+        start: { ...PLAIN, all: { drain: { deleteLocalData: true } } },
+        async play(scene) {
+            await killAt(scene, isStarted, WITH_W3);
+            scene.apps.add({ name: "db", kind: "StatefulSet", on: ["w3"], volume: "local" });
+            assert.match(await scene.preview(), /data-db-0/);
+            assert.match(await scene.tryUp(), /data-db-0[^]*declare 10\.93\.0\.20 as "w3" again/);
+            assert.deepEqual(scene.erased, []);
+            await scene.up(WITH_W3);
+            await assertCluster(scene, "c1 c2 c3 w1 w2 w3");
+        },
+    },
+    {
+        title: "fails the run if its host is unreachable but alive",
+        start: PLAIN,
+        async play(scene) {
+            await killAt(scene, isStarted, NEW_C3);
+            scene.sim.getHost("c4").addFirewallRule({ port: 22 });
+            assert.match(await scene.tryUp({ cp: "c1 c2 c3=c5" }), /not proven dead/);
+            assert.deepEqual([scene.erased, scene.sim.memberNames()], [[], ["c1", "c2", "c3", "c4"]]);
+        },
+    },
+    {
+        title: "is drift without a live preview, and the next up removes it",
+        start: OFFLINE,
+        async play(scene) {
+            await killAt(scene, isStarted, NEW_C3);
+            assert.equal(await scene.preview(), "");
+            assert.match(scene.warnings, /killed while it created "c3" on 10\.93\.0\.14.* ERASED/);
+            assert.equal(await scene.refresh(), "");
+            const drift = [...scene.stack.state.values()].flatMap(({ outs }) => outs["drift"]);
+            assert.match(drift.join("\n"), /^the cluster has the controller c4 [^\n]*$/);
+            await scene.up();
+            await assertCluster(scene);
+        },
+    },
+    ...(
+        [
+            ["--target", { targets: ["c3"] }, /without `--target`/],
+            ["an unreadable state", { failsExport: true }, /`pulumi` is not on PATH/],
+        ] as const
+    ).map(([name, options, advice]) => ({
+        title: `stays under ${name}, where no controller may join or leave`,
+        start: PLAIN,
+        async play(scene: Scene) {
+            await killAt(scene, isStarted, NEW_C3);
+            await scene.up({}, options);
+            assert.match(scene.warnings, /the controller c4 .* cannot be removed/);
+            assert.match(await scene.preview({ cp: "c1 c2 c3=c5" }, options), advice);
+            const error = await scene.tryUp({ cp: "c1 c2 c3=c5" }, options);
+            assert.match(error, advice);
+            assert.match(error, /#abandoned-join$/m);
+            assert.deepEqual([scene.erased, scene.sim.members().length], [[], 4]);
+            await scene.up({ cp: "c1 c2 c3=c5" });
+            await assertCluster(scene, "c1 c2 c5 w1 w2");
+        },
+    })),
+    {
+        title: "is not erased if it failed, was stored, and was then released from the state",
+        start: PLAIN,
+        async play(scene) {
+            scene.sim.getHost("w3").failingScripts.set("run-command", "it failed");
+            assert.match(
+                await scene.tryUp({ ...WITH_W3, per: { w3: { hooks: { afterAdd: ["false"] } } } }),
+                /it failed/,
+            );
+            scene.stack.state.delete("w3");
+            await scene.up({ pools: { pool: "w1 w2 w4" } });
+            assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
+        title: "is resumed if the program declares it after an await",
+        start: PLAIN,
+        async play(scene) {
+            const disarm = scene.once(isStarted, scene.kill);
+            await upWithLateWorker(scene);
+            disarm();
+            await scene.wait(120);
+            scene.stack.pendingCreates.clear();
+            assert.equal(await upWithLateWorker(scene), "");
+            assert.deepEqual(scene.erased, []);
+            await assertCluster(scene, "c1 c2 c3 w1 w2 w3");
+        },
+    },
+    {
+        title: "is resumed if its resource has another address of the same machine",
+        start: PLAIN,
+        async play(scene) {
+            await killAt(scene, isStarted, WITH_W3);
+            scene.sim.world.network.dnsRecords.set("w3.example.test", [scene.sim.getHost("w3").address]);
+            await scene.up({ ...WITH_W3, per: { w3: { host: "w3.example.test" } as object } });
+            assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
+        title: "leaves in a destroy, which can then end the cluster",
+        start: { ...PLAIN, plain: false, plane: { defaults: "v1", onDestroy: "reset" } },
+        async play(scene) {
+            await killAt(scene, isStarted, { cp: "c1 c2 c4" });
+            assert.equal(await scene.destroy(), "");
+            assert.deepEqual(scene.erased.toSorted(), ["c1", "c2", "c3", "c4", "w1", "w2"]);
+        },
+    },
+    ...(
+        [
+            ["join", WITH_W3, isStarted],
+            ["drain", { pools: { pool: "w1" } }, isEviction],
+        ] as const
+    ).map(([name, edit, isMoment]) => ({
+        title: `is not what a preview makes of a running ${name}`,
+        start: PLAIN,
+        async play(scene: Scene) {
+            scene.apps.add({ name: "web", replicas: 2, on: ["w1", "w2"] });
+            const moment = new Promise((resolve) => scene.once(isMoment, resolve));
+            const update = scene.tryUp(edit);
+            await moment;
+            const { program } = await registerProgram(
+                scene.sim,
+                scene.stack,
+                { ...PLAIN, plane: { role: "controller+worker" }, all: { timeouts: { ready: 60, api: 70 } } },
+                "preview",
+            );
+            const log: string[] = [];
+            const steps = await scene.stack.preview(program, { onOutput: (text) => log.push(text) });
+            assert.equal(await update, "");
+            assert.match(log.join(""), /another update of this stack is running/);
+            assert.doesNotMatch(log.join(""), /interrupted|did not complete/);
+            assert.deepEqual(
+                steps.filter(({ method }) => method === "update"),
+                [],
+            );
+        },
+    })),
+]);
