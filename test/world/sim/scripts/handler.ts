@@ -17,7 +17,11 @@ export type ScriptHandlers = Partial<Record<ScriptName, ScriptHandler>>;
 
 /** The shell variables that the provider passes to a script. */
 export class ScriptArguments {
-    constructor(readonly all: Readonly<Record<string, string>>) {}
+    constructor(
+        readonly all: Readonly<Record<string, string>>,
+        /** The script's text, which differs between releases. */
+        readonly body = "",
+    ) {}
 
     /** Throws if the variable is missing, because that is a bug in the simulation or the provider. */
     get(name: string): string {

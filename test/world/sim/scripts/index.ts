@@ -50,7 +50,8 @@ export async function runScript(host: SimHost, script: DecodedScript): Promise<S
     if (injectedError !== undefined) return failure(1, injectedError);
     try {
         const handler = HANDLERS[name as ScriptName];
-        const stdout = (await host.world.runAtomically(() => handler(host, new ScriptArguments(values)))) ?? "";
+        const stdout =
+            (await host.world.runAtomically(() => handler(host, new ScriptArguments(values, script.body)))) ?? "";
         return { exitCode: 0, stdout: typeof stdout === "string" ? stdout : joinLines(stdout), stderr: "" };
     } catch (error) {
         if (error instanceof ScriptFailure) return failure(error.exitCode, error.message);

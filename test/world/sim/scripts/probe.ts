@@ -37,7 +37,8 @@ export const probe: ScriptHandler = (host, args) => {
         ...statusFacts(host),
         process: host.units.daemon instanceof ControllerDaemon ? describeProcesses(host.units.daemon) : undefined,
         ...binaryFacts(host, args.get("K0S")),
-        ...(args.all["SKIP_VERSION"] !== "yes" && nextStartFacts(host, dataDir)),
+        // The probe of an earlier release lacks this check, and its parser rejects unknown facts.
+        ...(args.all["SKIP_VERSION"] !== "yes" && args.body.includes("next_start") && nextStartFacts(host, dataDir)),
         "run-lock": host.units.daemon === undefined ? "free" : "held",
         ...dataDirFacts(host, dataDir),
         "kubelet-entries-b64": listingBase64(host, args.get("KUBELET_ROOT_DIR")),

@@ -40,6 +40,7 @@ export function decodeCommand(line: string): DecodedCommand | undefined {
 export interface DecodedScript {
     readonly name: string;
     readonly values: ScriptVariables;
+    readonly body?: string;
 }
 
 const END_OF_VALUES = "# end of values\n";
@@ -59,7 +60,7 @@ export function decodeScript(text: string): DecodedScript {
         values[key] = quotedValue.replaceAll("'\\''", "'");
         unparsed = unparsed.slice(assignment.length);
     }
-    return { name: text.slice(SCRIPT_HEADER_PREFIX.length, headerEnd), values };
+    return { name: text.slice(SCRIPT_HEADER_PREFIX.length, headerEnd), values, body: unparsed };
 }
 
 /** Frames a script's output and exit code as the real shell wrapper does. */
