@@ -93,6 +93,12 @@ export function findDownPredecessors(context: ReplacementContext, cluster: Clust
     return [...obsolete, ...ghosts.map((node) => ({ node, mayRemoveUnreachable: true }))];
 }
 
+/** A removal that was killed after the member had left is known only from its record, and from the user's permission. */
+export function isGhostOrItsRemains(node: DepartingNode, context: ReplacementContext, cluster: ClusterFacts): boolean {
+    const hasLeft = node.memberId !== undefined && findNodeAndMember(node, cluster).member === undefined;
+    return node.isGhost ?? (hasLeft && haveCommonAddress([node.host], context.removeUnreachableHosts));
+}
+
 function selectPermittedGhosts({ ghosts = [], removeUnreachableHosts }: ReplacementContext): DepartingNode[] {
     return ghosts.filter((node) => haveCommonAddress(addressesOf(node), removeUnreachableHosts));
 }

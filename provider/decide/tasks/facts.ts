@@ -18,6 +18,7 @@ import { hasInterruptedOperation } from "../plans/plan-common";
 import type { RemovalSituation, TargetEtcd, UnresponsiveEtcd } from "../plans/plan-types";
 import {
     blockingPredecessors,
+    isGhostOrItsRemains,
     selectRemovableNodes,
     type ReplacementContext,
     withoutNodes,
@@ -189,7 +190,9 @@ export function decideWithoutDeadNodes<P extends Plan>(
     }
     if (blockingDeadNodes.length === 0) return plan;
     // No delete would ever remove a ghost, so any operation does.
-    const isDue = needsDeadNodesRemoved(plan) || blockingDeadNodes.some(({ isGhost }) => isGhost);
+    const isDue =
+        needsDeadNodesRemoved(plan) ||
+        blockingDeadNodes.some((node) => isGhostOrItsRemains(node, replacement, facts.cluster));
     return isDue ? { ...plan, blockingDeadNodes } : decide(facts);
 }
 

@@ -54,6 +54,20 @@ describeScenes("drift of the control plane", __filename, [
         },
     },
     {
+        title: "the removal of a ghost that is killed after its member has left is finished by the same command",
+        start: THREE,
+        async play(scene) {
+            (await addUnmanagedController(scene)).powerOff();
+            await scene.wait(400);
+            const permission = advisedOverride(await refreshedDrift(scene));
+            scene.once(() => scene.sim.members().length === 3, scene.kill);
+            await scene.tryUp({}, permission);
+            assert.notEqual(scene.node("c4"), undefined);
+            await scene.up({}, permission);
+            assert.deepEqual([await refreshedDrift(scene), scene.node("c4")], ["", undefined]);
+        },
+    },
+    {
         title: "a dead controller is no ghost while it has a resource, but is after `pulumi state delete`",
         start: { ...THREE, cp: "c1 c2 c3 c4" },
         async play(scene) {
