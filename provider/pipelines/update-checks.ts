@@ -167,7 +167,10 @@ const UPDATE_CHECKS: readonly Check<HostOperation, UpdateContext>[] = [
         dependsOnInfrastructure: true,
         steps: (operation, context) => {
             const { sequence, repair, reconfigure, upgrade } = withComparedSettings(operation, context);
-            const mayStart = causesDisruption(sequence, "restart") || repair.action === "start";
+            const mayStart =
+                causesDisruption(sequence, "restart") ||
+                repair.action === "start" ||
+                repair.staleApiServer !== undefined;
             if (!mayStart || repair.nextStart === undefined || mayCommandsChangeFiles(operation, context)) return false;
             const { repairs, knownVersions } = repair.nextStart;
             // A dry run has repaired nothing. A new k0s.yaml is validated separately.

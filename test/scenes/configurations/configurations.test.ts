@@ -15,6 +15,8 @@ interface Expected {
     readonly c1?: RegExp;
     /** The error with which the removal of c1 is refused. */
     readonly removalError?: RegExp;
+    /** The drift of c1 after its adoption. */
+    readonly drift?: readonly string[];
     /** Patterns that must appear in the log of c2 or w1. */
     readonly logged?: readonly RegExp[];
     /** The API server URL in the annotation of w1's Node. */
@@ -77,6 +79,7 @@ const EXPECTED: Readonly<Record<string, Expected>> = {
     "32-mke4": {},
     "33-airgap": { logged: [/pulls no images .*\/var\/lib\/k0s\/images is empty/] },
     "37-config-gone": {
+        drift: ["not repaired by up: the configuration /tmp/k0s.yaml is missing"],
         c2: /k0s on 10\.0\.0\.11 was started with \/tmp\/k0s\.yaml, and that file is gone/,
         repair: (cluster) => cluster.sim.getHost("c1").files.write("/tmp/k0s.yaml", cluster.fixture.text),
     },
@@ -123,17 +126,19 @@ async function runLifecycle(cluster: ConfiguredCluster, expected: Expected): Pro
         for (const name of ["c1", "c2", "w1"] as const) await assertRefused(cluster, name, expected.c1);
         return;
     }
+    const { drift = [] } = expected;
     const c1 = await cluster.create("c1");
-    assert.equal(c1.outs["status"], "ready");
+    assert.deepEqual([c1.outs["drift"], await cluster.driftOf("c1", c1)], [drift, drift]);
     if (expected.c2 !== undefined) await assertRefused(cluster, "c2", expected.c2);
     expected.repair?.(cluster);
     const isJoining = expected.c2 === undefined || expected.repair !== undefined;
     const c2 = isJoining ? await cluster.create("c2") : undefined;
     const w1 = await cluster.create("w1");
-    assert.equal(w1.outs["status"], "ready");
+    assert.deepEqual([w1.outs["status"], await cluster.driftOf("w1", w1)], ["ready", []]);
     if (expected.server !== undefined) assert.equal(cluster.serverOf("w1"), expected.server);
     if (c2 !== undefined) {
         checkJoined(cluster);
+        assert.deepEqual(await cluster.driftOf("c2", c2), []);
         await expected.verify?.(cluster, c2);
         await removeController(cluster, { c1, c2 }, expected);
     }

@@ -110,6 +110,12 @@ export class ConfiguredCluster {
         return this.createNode(name, { ...this.fixture.node[name], ...overrides });
     }
 
+    /** Refreshes the node, and returns its `drift` output. */
+    async driftOf(name: string, { id, outs }: CreatedNode): Promise<unknown> {
+        newRun();
+        return (await this.roleOf(name).kind.read(id, outs)).props?.["drift"];
+    }
+
     /** Returns the node's k0s.yaml. */
     configOf(name: string): string {
         return this.sim.getHost(name).files.text("/etc/k0s/k0s.yaml") ?? "";
