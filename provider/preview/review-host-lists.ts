@@ -41,6 +41,8 @@ const UNPROTECTED_NOTE = '; persistent volumes there are not protected unless `d
 
 /** The review for one Pulumi run. */
 export class HostListReview {
+    /** The owners of the stored nodes that the manifests have dropped. */
+    unlistedOwners: readonly string[] = [];
     private readonly knownLists = new Set<unknown>();
     private readonly storedNodes: StoredNode[] = [];
     /** By kind and prefix. */
@@ -77,10 +79,12 @@ export class HostListReview {
         return [...this.pendingChanges].flatMap((change) => this.takePendingDeletes(change, inputs));
     }
 
-    /** The owners of the stored nodes that the manifests have dropped. */
-    listUnlistedOwners(): string[] {
+    /** Records the stored nodes that the manifests have dropped. */
+    private recordUnlisted(): void {
         const { isUnlisted } = takeInventory(declaredOf(this.run), this.storedNodes);
-        return [...new Set(this.storedNodes.filter(isUnlisted).map(({ owner }) => owner))].sort();
+        const unlisted = this.storedNodes.filter(isUnlisted);
+        this.unlistedOwners = [...new Set(unlisted.map(({ owner }) => owner))].sort();
+        this.run.program.droppedControllerCount = unlisted.filter(({ kind }) => kind === "controller").length;
     }
 
     /**
@@ -125,6 +129,7 @@ export class HostListReview {
         const isNews = MANIFEST_INPUT in inputs || olds["owner"] !== inputs["owner"];
         if (!isNews || this.run.program.batchCount === 0) return [];
         await this.addStoredGroups(olds, inputs);
+        if (MANIFEST_INPUT in inputs) this.recordUnlisted();
         if (this.undecidedGroups.size === 0) return [];
         const declared = declaredOf(this.run);
         const inventory = takeInventory(declared, this.storedNodes);

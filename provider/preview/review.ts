@@ -112,7 +112,7 @@ class ChangeReview {
 
     /** The hidden inputs that let the next preview find what this run fails to delete. */
     notesForLaterRuns(inputs: RawObject): RawObject {
-        const departing = MANIFEST_INPUT in inputs ? this.hostListReview.listUnlistedOwners() : [];
+        const departing = MANIFEST_INPUT in inputs ? this.hostListReview.unlistedOwners : [];
         return departing.length > 0 ? { [DEPARTING_INPUT]: departing } : {};
     }
 

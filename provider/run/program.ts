@@ -112,6 +112,8 @@ export class Program {
     batchCount = 0;
     /** Pulumi has begun its final deletes, so the program declares nothing more. */
     isComplete = false;
+    /** How many stored controllers the manifests have dropped. */
+    droppedControllerCount = 0;
     /** Pulumi has checked a resource that is in the state. */
     hasStoredNodes = false;
     private readonly entries = new Map<string, ResourceEntry>();
@@ -419,13 +421,16 @@ export class Program {
     /**
      * Raises the default `cluster.maxControllers`, because new controllers may join before old controllers leave. For
      * example, replacing all three hosts of a control plane needs room for three extra controllers (the surge). For a
-     * standalone resource, the limit is doubled during its replacement. An explicit limit is never raised.
+     * standalone resource, the limit is doubled during its replacement, and otherwise raised by the controllers that the
+     * program drops. An explicit limit is never raised.
      */
     withSurgeLimit(inputs: NodeInputs): NodeInputs {
         if (this.findEntry(inputs)?.checked?.usesDefaultMaxControllers !== true) return inputs;
         const { cluster } = inputs;
         const limit = cluster.maxControllers;
-        const surge = this.componentOf(inputs)?.hosts.length ?? (this.replacements.isSuccessor(inputs) ? limit : 0);
+        const surge =
+            this.componentOf(inputs)?.hosts.length ??
+            (this.replacements.isSuccessor(inputs) ? limit : this.droppedControllerCount);
         // Keep the limit if the program lists more controllers than it allows, because that excess is not temporary.
         return surge > limit ? inputs : { ...inputs, cluster: { ...cluster, maxControllers: limit + surge } };
     }

@@ -67,6 +67,16 @@ describeScenes("the erasures that a preview shows", __filename, [
             assert.deepEqual(scene.sim.memberNames(), ["c4", "c5", "c6"]);
         },
     },
+    {
+        title: "make room under the default maxControllers for as many controllers with new names",
+        start: { plain: true, cp: "c1 c2 c3 c4", role: "controller" },
+        async play(scene) {
+            scene.addMachine("c8");
+            assert.equal(await scene.preview({ cp: "c5 c6 c7 c8" }), "");
+            await scene.up({ cp: "c5 c6 c7 c8" });
+            assert.deepEqual(scene.sim.memberNames().toSorted(), ["c5", "c6", "c7", "c8"]);
+        },
+    },
     ...[1, 2, 3, 4].map((seed) => ({
         title: `are those of the run that renames all controllers and back, in order ${seed} of calls`,
         start: PLAIN,
