@@ -15,10 +15,11 @@ import { haveCommonAddress } from "../model/addresses";
 import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs, NodeKind } from "../model/inputs";
 import type { DepartingNode } from "../model/intent";
-import { containsMatch, containsUnknown, isObject, type RawObject } from "../model/raw-object";
+import { containsUnknown, type RawObject } from "../model/raw-object";
 import { buildNodeUrn } from "../model/owner";
 import { matchesUrn } from "../model/selection";
 import { readPulumiCommand } from "../operations/reconcile/pulumi-command";
+import { containsCiphertext } from "../model/stack-state";
 import { unreachableHostsFromEnv } from "../run/permissions";
 import type { Component } from "../run/program";
 import { type NodeOutputs, type ObservedOutputs, readNodeOutputs } from "../state/outputs";
@@ -103,7 +104,9 @@ export async function checkDelete(
             hasExactSettings:
                 isSelected &&
                 stored !== undefined &&
-                TOLERANCES.every((name) => !isEncrypted(stored[name]) && !containsUnknown(component?.settings[name])),
+                TOLERANCES.every(
+                    (name) => !containsCiphertext(stored[name]) && !containsUnknown(component?.settings[name]),
+                ),
             handover: { kind: isReplaced ? "replacement" : "shrink", isStillDeclared: component !== undefined },
             // Pulumi runs this delete after all creates and updates.
             runsLast: true,
@@ -207,13 +210,9 @@ function withReadableOutputs(approximate: RawObject, stored: RawObject | undefin
     if (stored === undefined)
         return { ...approximate, requestedNodeName: approximate["nodeName"] } as unknown as NodeOutputs;
     const isBorrowed = (name: string): boolean =>
-        name === "connection" || name === "cluster" || isEncrypted(stored[name]);
+        name === "connection" || name === "cluster" || containsCiphertext(stored[name]);
     const borrowed = Object.keys(stored).filter(isBorrowed);
     return readNodeOutputs({ ...stored, ...Object.fromEntries(borrowed.map((name) => [name, approximate[name]])) });
-}
-
-function isEncrypted(value: unknown): boolean {
-    return containsMatch(value, (nested) => isObject(nested) && "ciphertext" in nested);
 }
 
 /** Builds a node's outputs from the cluster's annotations. */

@@ -10,13 +10,17 @@ import {
     selectRemovableNodes,
     withoutNodes,
 } from "../decide/plans/predecessors";
-import { type Refusal, toRefusedError } from "../decide/plans/refusal";
+import { type Refusal, refuse, toRefusedError } from "../decide/plans/refusal";
+import { apiAccessAfterRemoval, findStrandedWorkers } from "../decide/plans/stranded-workers";
 import type { HealthExemptions, Problem } from "../decide/state/cluster-health";
-import { findNodeAndMember } from "../decide/state/dead-nodes";
+import { findNodeAndMember, isServing } from "../decide/state/dead-nodes";
+import { departingControllers } from "../decide/state/departing-nodes";
 import { assessLiveness } from "../decide/state/liveness";
 import type { Facts } from "../decide/tasks/facts";
 import { optionsOf } from "../model/defaults";
 import type { NodeInputs } from "../model/inputs";
+import { isTargeted } from "../model/pulumi-command";
+import { readPulumiCommand } from "../operations/reconcile/pulumi-command";
 import { replacementContextOf } from "../operations/reconcile/remove-dead";
 import type { Component } from "../run/program";
 import type { NodeOutputs } from "../state/outputs";
@@ -106,6 +110,30 @@ export function failOnChangedHostKey(
     if (assessLiveness(findNodeAndMember(state, cluster), cluster).livenessState === "undecided") return false;
     report.fail(subject, inputs.host, refusal);
     return true;
+}
+
+/** Call for a worker without SSH, which this run cannot point at another controller (safety.md 20). */
+export function reportUnredirectableWorker({ run, report }: LivePreviewContext, facts: Facts): void {
+    const { inputs, cluster, state, api, nodeName } = facts;
+    if (!optionsOf(inputs).failsOnObstacles || facts.run.mayStrandWorkers || isTargeted(readPulumiCommand())) return;
+    const replaced = run.program.replacements.listConfirmed().map(({ old }) => old);
+    const leaving = [...departingControllers(cluster, inputs.owner, facts.run.departures), ...replaced]
+        .filter((node) => node.lifecycle?.retainOnDelete !== true)
+        .flatMap((node) => findNodeAndMember(node, cluster).member ?? [])
+        .flatMap(({ health, peerHosts }) => (health === "healthy" ? peerHosts : []));
+    if (leaving.length === 0 || !isServing(state, cluster)) return;
+    const stranded = findStrandedWorkers(cluster, leaving, apiAccessAfterRemoval(leaving, api), leaving);
+    const reasons = stranded.filter(({ node }) => node.name === nodeName).map(({ reason }) => reason);
+    if (reasons.length === 0) return;
+    const refusal = refuse(
+        "its host is unreachable, so it cannot be pointed at a controller that stays",
+        reasons,
+        "stranded-workers",
+    );
+    report.fail(`the removal of the controller that ${nodeName} uses`, inputs.host, {
+        ...refusal,
+        advice: `Run again once SSH works. ${OTHER_RESOURCES_ADVICE}`,
+    });
 }
 
 /** Call for an update that only stores its inputs, because the host is unreachable. */

@@ -22,7 +22,7 @@ import { withoutNewMaintenance } from "../state/pending-maintenance";
 import { describeAdd, reportDeadNodeRemovals } from "./live-create";
 import { withPreviewTimeouts } from "./live-inputs";
 import { forecastTiming } from "./live-order";
-import { failOnChangedHostKey, reportObstacles, reportSkippedHost } from "./live-obstacles";
+import { failOnChangedHostKey, reportObstacles, reportSkippedHost, reportUnredirectableWorker } from "./live-obstacles";
 import { type LivePreviewContext, OTHER_RESOURCES_ADVICE } from "./live-report";
 import { describeWork } from "./live-work";
 import { optionsOf } from "../model/defaults";
@@ -65,6 +65,7 @@ export async function checkUpdate(check: LivePreviewContext, inputs: NodeInputs,
             const changes = inputChangesOf(old, expandControllers(withoutNewMaintenance(inputs, old)));
             if (canUpdateWithoutHost(facts, { ...changes, work: needsTurn ? "repair" : "ordinary" })) {
                 reportSkippedHost(check, inputs, old, needsTurn);
+                reportUnredirectableWorker(check, facts);
                 return true;
             }
             if (inputs.role !== "worker" && !isRefusal(plan) && plan.blockingDeadNodes !== undefined)

@@ -338,7 +338,7 @@ function refuseStrandingWorkers(situation: RemovalSituation, { verdict }: Remova
 }
 
 const STRANDED_ADVICE =
-    "A run redirects its own workers if a controller stays. If `--target` or `--exclude` left them out, run again without it. " +
+    "A run redirects its own workers if a controller stays and their SSH works. If `--target` or `--exclude` left them out, run again without it. " +
     DELETE_ORDER_ADVICE;
 
 /**

@@ -3,7 +3,8 @@ import type { UnstoredJoin } from "../../decide/inventory/unstored-joins";
 import { completeInputs } from "../../inputs/check";
 import { listedHostsOf } from "../../inputs/controllers";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
-import { containsMatch, containsUnknown, isObject, objectOrEmpty, type RawObject } from "../../model/raw-object";
+import { containsUnknown, objectOrEmpty, type RawObject } from "../../model/raw-object";
+import { containsCiphertext } from "../../model/stack-state";
 import type { Run } from "../../run/run";
 import { guessConnection } from "../../run/sibling-connection";
 
@@ -57,6 +58,5 @@ export function borrowInputs(run: Run, join: UnstoredJoin, via: NodeInputs): Nod
 }
 
 function isReadable(value: unknown): boolean {
-    const isEncrypted = containsMatch(value, (part) => isObject(part) && "ciphertext" in part);
-    return value !== undefined && !isEncrypted && !containsUnknown(value);
+    return value !== undefined && !containsCiphertext(value) && !containsUnknown(value);
 }

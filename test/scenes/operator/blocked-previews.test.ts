@@ -53,6 +53,15 @@ function changeHostKey(scene: Scene, name: string): void {
 }
 
 describeScenes("a live preview and its update agree", __filename, [
+    {
+        title: "refuses to remove the controller of a worker that cannot be redirected, because it has no SSH",
+        start: { ...PLAIN, balancer: "none" },
+        async play(scene) {
+            scene.sim.getHost("w2").addFirewallRule({ port: 22 });
+            await assertBothPass(scene, { cp: "c1 c2 c3=c4" });
+            await assertBothRefuse(scene, { cp: "c1=c5 c2 c3=c4" }, /cannot be pointed at a controller that stays/);
+        },
+    },
     ...Object.entries({ "plain resources": PLAIN, components: COMPONENTS }).flatMap(([kind, start]) => [
         {
             title: `on a shrink of ${kind} while a worker is dead, unless the run removes that worker`,

@@ -11,6 +11,8 @@ export interface Condition {
     readonly arrange?: (day: Day) => unknown;
     /** Going on would do harm, or is forbidden. The preview must fail. */
     readonly refused?: readonly ChangeName[];
+    /** Like `refused`, if the workers connect to one controller. */
+    readonly refusedWithoutBalancer?: readonly ChangeName[];
     /** A pass and a refusal by the preview are both right. A failure during the update is not. */
     readonly either?: readonly ChangeName[];
     /** A host that a passing run may leave unchanged. */
@@ -54,6 +56,7 @@ export const CONDITIONS: Readonly<Record<string, Condition>> = {
     },
     "no-ssh-worker": {
         refused: ["workers"],
+        refusedWithoutBalancer: ["controllers"],
         either: ["upgrade", "reboot"],
         absent: "w2",
         arrange({ sim }) {

@@ -14,6 +14,7 @@ export interface Cell {
     readonly change: Change;
     readonly mayPass: boolean;
     readonly mayBeRefused: boolean;
+    readonly isRefusedWithoutBalancer: boolean;
 }
 
 const ROWS = Object.entries(CONDITIONS);
@@ -31,20 +32,23 @@ const ORDERS = ["1 2 3", "1 3 2", "2 1 3", "2 3 1", "3 1 2", "3 2 1"];
 const CELLS = Array.from({ length: ROWS.length * COLUMNS.length }, (_, index): Cell => {
     const [row, condition] = ROWS[index % ROWS.length] ?? assert.fail();
     const column = COLUMNS[((index % ROWS.length) + Math.floor(index / ROWS.length)) % COLUMNS.length] ?? assert.fail();
-    const { refused = [], either = [] } = condition;
+    const { refused = [], either = [], refusedWithoutBalancer = [] } = condition;
     return {
         title: `${row} ${column}`,
         condition,
         change: CHANGES[column],
         mayPass: !refused.includes(column),
         mayBeRefused: [...refused, ...either].includes(column),
+        isRefusedWithoutBalancer: refusedWithoutBalancer.includes(column),
     };
 });
 
 /** Returns what follows a killed run of the cell's change. It is a retry if the condition may forbid anything else. */
 export function cellAfterKill(cell: Cell, reaction: Reaction, random: TrialRandom): Cell {
     const { title, condition, change } = cell;
-    const mustPass = CELLS.filter((other) => other.condition === condition && !other.mayBeRefused);
+    const mustPass = CELLS.filter(
+        (other) => other.condition === condition && !other.mayBeRefused && !other.isRefusedWithoutBalancer,
+    );
     const inverse = mustPass.find((other) => change.inverse !== undefined && other.change === CHANGES[change.inverse]);
     if (reaction === "retry" || inverse === undefined) return cell;
     const others = mustPass.filter((other) => other !== cell && other.change.inverse !== undefined);

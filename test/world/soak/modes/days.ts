@@ -44,8 +44,10 @@ async function scenario(trial: Trial, cell: Cell): Promise<void> {
     );
     const budgeted = day.apps.all.filter((app) => app.options.budget !== undefined && app.serving > 0);
     for (const app of budgeted) app.minServing = Infinity;
+    const strandsWorker = day.start.balancer === "none" && cell.isRefusedWithoutBalancer;
+    const expected = strandsWorker ? { ...cell, mayPass: false, mayBeRefused: true } : cell;
     // A change that may be refused may also be refused after a kill.
-    await runChange(trial, day, cell, cell.mayBeRefused ? undefined : variation.afterKill);
+    await runChange(trial, day, expected, expected.mayBeRefused ? undefined : variation.afterKill);
 
     for (const { title, minServing } of budgeted) checker.require(minServing > 0, `all pods of ${title} were down`);
     checker.require(!scene.usable.includes(condition.cordoned ?? ""), "an administrator's cordon was lifted");
