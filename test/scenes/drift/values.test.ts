@@ -4,6 +4,7 @@ import { serviceActionOf } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
 import { controllersOf, holdersOf, K0S_YAML, storedDrift, withSpec } from "../../world/engine/settings";
+import type { SimHost } from "../../world/sim";
 import { defineResource } from "../../world/sim/apps/custom-resources";
 import { Manifests } from "../../world/sim/k0s/manifests";
 import { readConfig } from "../../world/sim/k0s/node-config";
@@ -34,6 +35,12 @@ async function restartsOfUp(scene: Scene, program: Partial<SceneProgram>): Promi
     return restarts.map(({ host }) => host).join(" ");
 }
 
+async function restartK0s(scene: Scene, host: SimHost): Promise<void> {
+    host.stopService();
+    host.startService();
+    await scene.wait(60);
+}
+
 /** Makes the next `up` adopt the nodes as if no stack had managed them. */
 function forgetNodes({ sim, stack }: Scene): void {
     stack.state.clear();
@@ -50,6 +57,7 @@ describeScenes("declared values that differ on the host", __filename, [
             editConfig(c2, MAX_AGE, "30");
             editConfig(c2, EVENT_TTL, "own-secret");
             editUnit(w1, (text) => `${text.replace(/^ExecStart=.*/m, "$& --debug=true")}Environment="GOGC=50"\n`);
+            await restartK0s(scene, w1);
             w1.files.write("/etc/motd", "hello");
             const worker = {
                 installFlags: ["--debug", "--iptables-mode=nft"],
@@ -71,6 +79,7 @@ describeScenes("declared values that differ on the host", __filename, [
 
             editConfig(c2, MAX_AGE, undefined);
             editUnit(w1, (text) => text.replace(" --debug=true", "").replace("GOGC=50", "GOGC=400"));
+            await restartK0s(scene, w1);
             editFile(w1, "/etc/motd", () => "goodbye");
             const reported =
                 "w1: not repaired by up: file /etc/motd differs from the program (pulumi-mke did not create it)";
