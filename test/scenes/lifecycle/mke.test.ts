@@ -71,6 +71,7 @@ describe("the provider on a simulated MKE cluster", () => {
             ...existingEntries,
             {
                 role: "controller+worker",
+                installFlags: ["--labels=zone=a"],
                 ssh: {
                     ...{ address: "10.77.0.13", user: "root", port: 22, keyPath: "/keys/cluster.pem" },
                     bastion: { address: host, user, port, keyPath: "/keys/cluster.pem" },
