@@ -12,6 +12,7 @@
  * that resource may fix the problem.
  */
 import { ConnectionError } from "../basics/errors";
+import { omitUndefined } from "../basics/omit-undefined";
 import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
 import { expandControllers } from "../inputs/controllers";
 import { optionsOf } from "../model/defaults";
@@ -225,12 +226,15 @@ async function previewDelete(context: LivePreviewContext, change: Change<"delete
     // Pulumi passes no inputs for a delete in a preview, so reach the cluster with another node's inputs.
     const { remainingNodeInputs, host } = change;
     const subject = removalSubject(host);
-    const resolvedInputs = resolvePreviewInputs(
+    const borrowed = resolvePreviewInputs(
         nodeKindOf(remainingNodeInputs["role"]),
         remainingNodeInputs,
         guessClusterInput(context),
     );
-    if (resolvedInputs.cluster.controllers.length === 0) {
+    // The stored controllers of that cluster lead to it, even if the program lists only new machines.
+    const id = asKnownString(change.storedOutputs?.["clusterId"]);
+    const resolvedInputs = { ...borrowed, cluster: { ...omitUndefined({ id }), ...borrowed.cluster } };
+    if (resolvedInputs.cluster.controllers.length === 0 && resolvedInputs.cluster.id === undefined) {
         context.report.logNotChecked(subject, "its `cluster` is not known");
         return;
     }

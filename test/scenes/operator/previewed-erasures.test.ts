@@ -1,7 +1,9 @@
 /** Pulumi does not call the provider to preview a delete, and a failed run has already stored the new manifest. */
 import assert from "node:assert/strict";
+import { UNKNOWN } from "../../../provider/model/raw-object";
 import { isEviction, isScript } from "../../world/engine/events";
 import type { Scene, SceneStart } from "../../world/engine/scene";
+import { registerProgram } from "../../world/engine/scene-program";
 import { describeScenes } from "./scenes";
 
 const PLAIN: SceneStart = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1 w2" }, role: "controller+worker" };
@@ -36,6 +38,19 @@ describeScenes("the erasures that a preview shows", __filename, [
             await failJoinOfW5(scene);
             addDatabase(scene);
             assert.match(await scene.preview({ pools: { pool: "w1 w5" } }), /data-db-0/);
+        },
+    },
+    {
+        title: "are checked while the addresses of all new controllers are unknown",
+        start: PLAIN,
+        async play(scene) {
+            addDatabase(scene);
+            const { sim, stack } = scene;
+            const { program } = await registerProgram(sim, stack, { ...PLAIN, pools: { pool: "w1" } }, "preview");
+            const cluster = { controllers: [UNKNOWN] };
+            const workerFirst = [...program].reverse().map(([name, inputs]) => [name, { ...inputs, cluster }] as const);
+            const outcomes = await stack.preview(new Map(workerFirst), { onOutput: () => undefined });
+            assert.match(outcomes.flatMap(({ error }) => error?.message ?? []).join(), /data-db-0/);
         },
     },
     {
