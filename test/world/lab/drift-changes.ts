@@ -53,7 +53,7 @@ export const REPAIRED: readonly (readonly RepairedChange[])[] = [
             title: "a disabled service",
             on: c1,
             command: "systemctl disable k0scontroller",
-            drift: /./,
+            drift: /is not enabled/,
             check: "systemctl is-enabled k0scontroller",
         },
         {
@@ -63,13 +63,12 @@ export const REPAIRED: readonly (readonly RepairedChange[])[] = [
             drift: /audit-log-maxage/,
             check: HAS_SETTING,
         },
-        { title: "a deleted binary", on: c3, command: `rm ${BINARY}`, drift: /./, check: "k0s version" },
         {
-            title: "a deleted worker unit",
-            on: w1,
-            command: `rm ${WORKER_UNIT} && ${RELOAD}`,
-            drift: /./,
-            check: `test -s ${WORKER_UNIT} && systemctl is-enabled k0sworker`,
+            title: "a deleted binary",
+            on: c3,
+            command: `rm ${BINARY}`,
+            drift: /binary \S+ is missing/,
+            check: "k0s version",
         },
         {
             title: "a removed flag",
@@ -80,7 +79,13 @@ export const REPAIRED: readonly (readonly RepairedChange[])[] = [
         },
     ],
     [
-        { title: "a deleted k0s.yaml", on: c2, command: `rm ${CONFIG}`, drift: /k0s\.yaml/, check: HAS_SETTING },
+        {
+            title: "a deleted k0s.yaml",
+            on: c2,
+            command: `rm ${CONFIG}`,
+            drift: /k0s\.yaml is missing/,
+            check: HAS_SETTING,
+        },
         {
             title: "a stopped service",
             on: w1,
@@ -95,27 +100,49 @@ export const REPAIRED: readonly (readonly RepairedChange[])[] = [
             title: "a deleted controller unit",
             on: c2,
             command: `rm ${CONTROLLER_UNIT} && ${RELOAD}`,
-            drift: /./,
+            drift: /service file \S+ is missing/,
             check: `test -s ${CONTROLLER_UNIT} && systemctl is-enabled k0scontroller`,
         },
         {
             title: "invalid YAML",
             on: c3,
             command: `echo 'spec: [' >> ${CONFIG}`,
-            drift: /k0s\.yaml/,
+            drift: /k0s\.yaml is not valid/,
             check: HAS_SETTING,
         },
-        { title: "a deleted worker binary", on: w1, command: `rm ${BINARY}`, drift: /./, check: "k0s version" },
+        {
+            title: "a deleted worker unit",
+            on: w2,
+            command: `rm ${WORKER_UNIT} && ${RELOAD}`,
+            drift: /service file \S+ is missing/,
+            check: `test -s ${WORKER_UNIT} && systemctl is-enabled k0sworker`,
+        },
+        {
+            title: "a deleted worker binary",
+            on: w1,
+            command: `rm ${BINARY}`,
+            drift: /binary \S+ is missing/,
+            check: "k0s version",
+        },
     ],
 ];
 
-/** Changes the last digit of the version that the binary reports. */
-export const OTHER_BINARY: UndoneChange = {
-    title: "a binary of another version",
-    on: c3,
-    ...editing(BINARY, `v=$(k0s version) && LC_ALL=C sed -i "s/$v/\${v%?}9/g" ${BINARY}`),
-    drift: /k0s\.9/,
-};
+/** Changes that `up` must leave as they are. */
+export const REPORTED: readonly UndoneChange[] = [
+    {
+        title: "a binary of another version",
+        on: c3,
+        // Changes the last digit of the version that the binary reports.
+        ...editing(BINARY, `v=$(k0s version) && LC_ALL=C sed -i "s/$v/\${v%?}9/g" ${BINARY}`),
+        drift: /binary \S+ is v\S+9, but/,
+    },
+    {
+        title: "the deleted unit of an adopted worker",
+        on: w1,
+        ...editing(WORKER_UNIT, `rm ${WORKER_UNIT}`),
+        drift: /service file \S+ is missing/,
+    },
+];
 
 /** What an administrator, a package upgrade or a configuration tool might do besides. Each round takes one refresh. */
 export const FURTHER: readonly (readonly UndoneChange[])[] = [
@@ -130,16 +157,18 @@ export const FURTHER: readonly (readonly UndoneChange[])[] = [
             on: c2,
             ...editing(CONFIG, `sed -i 's/${c2.address}/${c1.address}/' ${CONFIG}`),
         },
-        { title: "an empty k0s.yaml", on: c3, ...editing(CONFIG, `: > ${CONFIG}`) },
+        { title: "an empty k0s.yaml", on: c3, drift: /k0s\.yaml/, ...editing(CONFIG, `: > ${CONFIG}`) },
         {
             title: "a binary that is not executable",
             on: w1,
+            drift: /is not executable/,
             command: `chmod 644 ${BINARY}`,
             undo: `chmod 755 ${BINARY}`,
         },
         {
             title: "a drop-in with another data directory",
             on: w2,
+            drift: /--data-dir/,
             ...adding(
                 `${WORKER_UNIT}.d/override.conf`,
                 "[Service]",
@@ -152,35 +181,51 @@ export const FURTHER: readonly (readonly UndoneChange[])[] = [
         {
             title: "an unknown flag",
             on: c1,
+            drift: /--enable-metric-scraper/,
             ...editing(CONTROLLER_UNIT, `sed -i '/^ExecStart=/s/$/ --enable-metric-scraper/' ${CONTROLLER_UNIT}`),
         },
         {
             title: "a misspelt field in k0s.yaml",
             on: c2,
+            drift: /is not valid/,
             ...editing(CONFIG, `sed -i 's/telemetry:/telemetri:/' ${CONFIG}`),
         },
-        { title: "a deleted CA key", on: c3, ...editing("/var/lib/k0s/pki/ca.key", "rm /var/lib/k0s/pki/ca.key") },
+        {
+            title: "a deleted CA key",
+            on: c3,
+            drift: /ca\.key is missing/,
+            ...editing("/var/lib/k0s/pki/ca.key", "rm /var/lib/k0s/pki/ca.key"),
+        },
         {
             title: "a drop-in that requires a missing file",
             on: w1,
+            drift: /proxy\.env is missing/,
             ...adding(`${WORKER_UNIT}.d/proxy.conf`, "[Service]", "EnvironmentFile=/etc/proxy.env"),
         },
         {
             title: "an invalid drop-in for containerd",
             on: w2,
+            drift: /registry\.toml/,
             ...adding("/etc/k0s/containerd.d/registry.toml", "[plugins"),
         },
     ],
     [
-        { title: "a masked service", on: c1, ...editing(CONTROLLER_UNIT, `ln -sf /dev/null ${CONTROLLER_UNIT}`) },
+        {
+            title: "a masked service",
+            on: c1,
+            drift: /is masked/,
+            ...editing(CONTROLLER_UNIT, `ln -sf /dev/null ${CONTROLLER_UNIT}`),
+        },
         {
             title: "a drop-in that overrides a declared variable",
             on: c2,
+            drift: /differs from the program/,
             ...adding(`${CONTROLLER_UNIT}.d/zz-site.conf`, "[Service]", "Environment=LAB=elsewhere"),
         },
         {
             title: "another host name from the next boot on",
             on: c3,
+            drift: /renamed/,
             ...editing("/etc/hostname", "echo renamed > /etc/hostname"),
         },
         {
@@ -188,6 +233,11 @@ export const FURTHER: readonly (readonly UndoneChange[])[] = [
             on: w1,
             ...editing("/var/lib/k0s/kubelet.conf", "rm /var/lib/k0s/kubelet.conf"),
         },
-        { title: "another mode of a declared file", on: w2, ...editing(FILE, `chmod 666 ${FILE}`) },
+        {
+            title: "another mode of a declared file",
+            on: w2,
+            drift: /differs from the program/,
+            ...editing(FILE, `chmod 666 ${FILE}`),
+        },
     ],
 ];

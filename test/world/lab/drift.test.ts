@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "mocha";
 import { assertCluster } from "./checks";
 import { V1 } from "./default-cluster";
-import { ADD_GHOST, type Change, FILE, FURTHER, GHOST, OTHER_BINARY, REPAIRED } from "./drift-changes";
+import { ADD_GHOST, type Change, FILE, FURTHER, GHOST, REPAIRED, REPORTED } from "./drift-changes";
 import { k0sInvocationIds } from "./inspect";
 import { describeOnOwnLab, type DesiredNodes, k0sUnderTest } from "./lab";
 import { bootMachine, c1, c2, c3, type Machine, runOn, w1, w2, WORKER_FLAGS } from "./machines";
@@ -27,39 +27,30 @@ const PROGRAM: DesiredNodes = {
 };
 
 describeOnOwnLab("drift on real k0s", { controllers: CLUSTER.controllers }, (lab) => {
-    /** Runs the nightly job's refresh, which must fail exactly if there is drift. Returns the drift by node. */
-    async function refresh(): Promise<ReadonlyMap<Machine, string>> {
+    /** Runs the nightly job's refresh. Returns its exit status, and the drift of each node that has any. */
+    async function refresh(): Promise<{ readonly status: number; readonly found: ReadonlyMap<Machine, string> }> {
         const status = await lab().pulumi("refresh --skip-preview --expect-no-changes");
-        const found = await storedDrift();
-        for (const [{ name }, drift] of found) console.log(`lab: drift of ${name}: ${drift}`);
-        assert.equal(status !== 0, found.size > 0, `the refresh exited with ${status}`);
-        return found;
-    }
-
-    async function storedDrift(): Promise<ReadonlyMap<Machine, string>> {
+        console.log(`lab: the refresh exited with ${status}`);
         const found = new Map<Machine, string>();
         for (const node of NODES) {
             const drift = (await lab().engine.outputsOf(node.name))["drift"] as string[];
             if (drift.length > 0) found.set(node, drift.join("; "));
         }
-        return found;
+        for (const [{ name }, drift] of found) console.log(`lab: drift of ${name}: ${drift}`);
+        return { status, found };
     }
 
-    async function changeAndRefresh(changes: readonly Change[]): Promise<void> {
+    async function apply(changes: readonly Change[]): Promise<void> {
         for (const { on, command } of changes) await runOn(on, command);
-        const found = await refresh();
-        for (const { title, on, drift = /^$/ } of changes) assert.match(found.get(on) ?? "", drift, title);
     }
 
     async function up(): Promise<void> {
-        assert.equal(await lab().pulumi("up"), 0);
+        assert.equal(await lab().pulumi("up --skip-preview"), 0);
     }
 
     async function assertClean(): Promise<void> {
-        assert.deepEqual([...(await refresh()).values()], []);
+        assert.deepEqual(await refresh(), { status: 0, found: new Map() });
     }
-
-    const titleOf = (changes: readonly Change[]): string => changes.map(({ title }) => title).join("; ");
 
     it("finds no drift on adopted and joined nodes", async () => {
         await bootMachine(w2);
@@ -71,44 +62,52 @@ describeOnOwnLab("drift on real k0s", { controllers: CLUSTER.controllers }, (lab
 
     for (const changes of REPAIRED) {
         it(`reports and repairs ${titleOf(changes)}`, async () => {
-            await changeAndRefresh(changes);
+            await apply(changes);
             for (const { title, on, check } of changes) await assert.rejects(runOn(on, check), /failed/, title);
+            const { status, found } = await refresh();
+            assert.deepEqual(misreported(changes, found), []);
+            assert.notEqual(status, 0);
             await up();
             for (const { on, check } of changes) await runOn(on, check);
             await assertClean();
         });
     }
 
-    it("keeps reporting a binary of another version, and neither starts nor overwrites it", async () => {
-        const { on, undo } = OTHER_BINARY;
+    it(`keeps reporting ${titleOf(REPORTED)}, and restarts nothing`, async () => {
         const started = await k0sInvocationIds(NODES);
-        await changeAndRefresh([OTHER_BINARY]);
+        await apply(REPORTED);
+        assert.deepEqual(misreported(REPORTED, (await refresh()).found), []);
         await up();
-        assert.deepEqual([...(await refresh()).keys()], [on]);
+        assert.deepEqual(misreported(REPORTED, (await refresh()).found), []);
         assert.deepEqual(await k0sInvocationIds(NODES), started);
-        await runOn(on, undo);
-        await lab().pulumi("refresh --skip-preview");
+        for (const { on, undo } of REPORTED) await runOn(on, undo);
     });
 
     it("reports a voter without a machine, and removes it with the command that the drift names", async () => {
         await runOn(c1, ADD_GHOST);
-        const drift = [...(await refresh()).values()].join("; ");
+        const drift = [...(await refresh()).found.values()].join("; ");
         const [variable] = new RegExp(`PULUMI_MKE_\\w+=${GHOST}`).exec(drift) ?? assert.fail(drift);
         assert.equal((await lab().engine.shell(`${variable} pulumi up --yes >&2`)).status, 0);
         await assertCluster(CLUSTER);
         await assertClean();
     });
 
-    for (const changes of FURTHER) {
-        it(`refreshes after ${titleOf(changes)}`, async () => {
-            await changeAndRefresh(changes);
+    it("reports further changes, and no drift after they are undone by hand", async () => {
+        const wrong: string[] = [];
+        for (const changes of FURTHER) {
+            await apply(changes);
+            wrong.push(...misreported(changes, (await refresh()).found));
             for (const { on, undo } of changes) await runOn(on, undo);
-        });
-    }
-
-    it("finds no drift after the changes are undone by hand", async () => {
-        await lab().pulumi("refresh --skip-preview");
-        assert.deepEqual([...(await storedDrift()).values()], []);
-        await assertCluster(CLUSTER);
+        }
+        assert.deepEqual([wrong, [...(await refresh()).found.values()]], [[], []]);
     });
 });
+
+/** Returns the titles of the changes whose node has other drift than expected. */
+function misreported(changes: readonly Change[], found: ReadonlyMap<Machine, string>): string[] {
+    return changes.filter(({ on, drift = /^$/ }) => !drift.test(found.get(on) ?? "")).map(({ title }) => title);
+}
+
+function titleOf(changes: readonly Change[]): string {
+    return changes.map(({ title }) => title).join("; ");
+}

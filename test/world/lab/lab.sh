@@ -119,7 +119,7 @@ EOF
 pod_network() {
   local n config=$1/etc/cni/net.d/10-lab.conflist
   [ ! -e "$config" ] || sed -i "s/10\.244\.0\.0/10.245.${2##*.}.0/" "$config"
-  for n in $(seq 11 39); do
+  for n in $(seq 11 254); do
     [ "$n" = "${2##*.}" ] || printf '[Route]\nDestination=10.245.%s.0/24\nGateway=%s.%s\n' "$n" "${2%.*}" "$n"
   done >> "$1/etc/systemd/network/10-host0.network"
 }
