@@ -8,6 +8,7 @@ import { selectPreviousControllers } from "../../decide/inventory/previous-contr
 import type { StoredNode } from "../../decide/inventory/stored-nodes";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { Connection, ControllerAddress, NodeInputs } from "../../model/inputs";
+import type { DeclaredNode } from "../../model/manifest";
 import { asNonEmptyString } from "../../model/raw-object";
 import type { Run } from "../../run/run";
 import { declaredOf, readStoredNodes } from "./lists";
@@ -31,6 +32,16 @@ export async function readPreviousControllers(
         candidates: controllers.flatMap((controller) => addressOf(controller, connection) ?? []),
         stack: stored.nodes.length > 0 ? "has-nodes" : "new",
     };
+}
+
+/**
+ * If a standalone controller's `host` is an output, only its `check` shows that its stored node is being replaced. A worker
+ * with fewer dependencies gets its create first, and finds no previous controller until then.
+ */
+export function awaitsControllerAddresses({ program }: Run, { role }: NodeInputs): boolean {
+    const isUnchecked = ({ kind, component, host, progress }: DeclaredNode): boolean =>
+        kind === "controller" && component === undefined && host === undefined && progress === "declared";
+    return role === "worker" && program.nodes().some(isUnchecked);
 }
 
 /** The stored credentials are encrypted. The current ones are offered only to a host that has the stored host key. */

@@ -1,5 +1,6 @@
 /** Plain controllers are replaced in a cluster without a load balancer, so every worker uses c1. */
 import assert from "node:assert/strict";
+import { output } from "@pulumi/pulumi";
 import { MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { differences } from "../../world/engine/convergence";
 import { type Matcher, serviceActionOf } from "../../world/engine/events";
@@ -103,6 +104,34 @@ const afterInterruption = (["kill", "cancel"] as const).flatMap((interrupt) =>
 describeScenes("replacing plain controllers without a load balancer", __filename, [
     ...inOneRun,
     ...afterInterruption,
+    {
+        title: "a new worker waits until Pulumi has passed the new addresses of the controllers, which are outputs",
+        start: START,
+        async play(scene) {
+            const addressOf = (name: string) => output(scene.sim.getHost(name).address);
+            await scene.up({
+                declare: (inputs) => {
+                    const cluster = { controllers: namesIn(NEW_HOSTS).map(addressOf) };
+                    const shared = { ...inputs, defaults: "v1", cluster } as const;
+                    // The restart delays the controllers, as their attachments to a load balancer would.
+                    const slow = new MkeWorkerNode("w2", { ...shared, host: addressOf("w2"), restartTriggers: [1] });
+                    return [
+                        slow,
+                        new MkeWorkerNode("w1", { ...shared, host: addressOf("w3") }),
+                        ...resourcesIn(NEW_HOSTS).map(
+                            ({ name, host }) =>
+                                new MkeControllerNode(
+                                    name,
+                                    { ...shared, host: addressOf(host), role: "controller+worker" },
+                                    { dependsOn: slow },
+                                ),
+                        ),
+                    ];
+                },
+            });
+            await assertConverged(scene, NEW_HOSTS, "w3 w2");
+        },
+    },
     {
         title: "a dropped worker is redirected if Pulumi deletes its controller first",
         start: START,
