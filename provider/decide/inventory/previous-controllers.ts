@@ -22,9 +22,12 @@ export function selectPreviousControllers(
     const awaitsStandalone = declared.nodes.some(
         ({ kind, component, progress }) => kind === "controller" && component === undefined && progress !== "joined",
     );
-    const isLeaving = (node: StoredNode): boolean =>
-        inventory.standingOfStored(node) === "departing" ||
-        declared.index.match("controller", node).disposition === "replaced";
+    const isLeaving = (node: StoredNode): boolean => {
+        const { disposition } = declared.index.match("controller", node);
+        // It cannot wait to learn whether an alias renames the node: the other new controllers may depend on this one.
+        const isDropped = disposition === "dropped" && inventory.isUnlisted(node);
+        return isDropped || disposition === "replaced" || inventory.standingOfStored(node) === "departing";
+    };
     return awaitsStandalone ? ofOneCluster(controllers.filter(isLeaving)) : [];
 }
 

@@ -1,5 +1,7 @@
 /** Pulumi does not call the provider to preview a delete, and a failed run has already stored the new manifest. */
 import assert from "node:assert/strict";
+import { output } from "@pulumi/pulumi";
+import { MkeControllerNode } from "pulumi-mke";
 import { UNKNOWN } from "../../../provider/model/raw-object";
 import { isEviction, isScript } from "../../world/engine/events";
 import type { Scene, SceneStart } from "../../world/engine/scene";
@@ -90,6 +92,29 @@ describeScenes("the erasures that a preview shows", __filename, [
             assert.equal(await scene.preview({ cp: "c5 c6 c7 c8" }), "");
             await scene.up({ cp: "c5 c6 c7 c8" });
             assert.deepEqual(scene.sim.memberNames().toSorted(), ["c5", "c6", "c7", "c8"]);
+        },
+    },
+    {
+        title: "are carried out if the new controllers have addresses that are outputs, and depend on each other",
+        start: { ...PLAIN, pools: {} },
+        async play(scene) {
+            const hosts = ["c4", "c5", "c6"].map((name) => ({ name, host: output(scene.sim.getHost(name).address) }));
+            await scene.up({
+                declare(shared) {
+                    const nodes: MkeControllerNode[] = [];
+                    const cluster = { controllers: hosts.map(({ host }) => host) };
+                    for (const { name, host } of hosts)
+                        nodes.push(
+                            new MkeControllerNode(
+                                name,
+                                { ...shared, defaults: "v1", cluster, host },
+                                { dependsOn: [...nodes] },
+                            ),
+                        );
+                    return nodes;
+                },
+            });
+            assert.deepEqual(scene.sim.memberNames(), ["c4", "c5", "c6"]);
         },
     },
     ...[1, 2, 3, 4].map((seed) => ({
