@@ -4,11 +4,12 @@ import { Deadline } from "../basics/deadline";
 import { withCluster } from "../cluster/with-cluster";
 import { identifyJoin } from "../decide/inventory/abandoned-joins";
 import { describeUnstoredJoin, type UnstoredJoin } from "../decide/inventory/unstored-joins";
+import { blockingPredecessors, selectRemovableNodes } from "../decide/plans/predecessors";
 import type { NodeInputs } from "../model/inputs";
 import { reportObstacles } from "../operations/inventory/abandoned-joins";
 import { borrowInputs } from "../operations/inventory/borrowed-inputs";
 import { readStoredNodes } from "../operations/inventory/lists";
-import { isDeclaredUnderOtherAddress } from "../operations/inventory/remove-abandoned";
+import { deadNodeContextOf, isDeclaredUnderOtherAddress } from "../operations/inventory/remove-abandoned";
 import { listKnownJoins, readUnstoredJoins, type UnstoredJoins } from "../operations/inventory/unstored-joins";
 import { gatherSharedFacts } from "../operations/reconcile/facts";
 import { observe } from "../operations/reconcile/loop";
@@ -53,10 +54,11 @@ async function findJoins(run: Run, { inputs, clusterId: storedId }: NextChange):
     const hosts = inputs.cluster.controllers.map(({ host }) => host);
     const clusterId = storedId ?? run.controllers.findClusterId(hosts);
     const known = (await listKnownJoins(run)).find((joins) => joins.clusterId === clusterId);
-    // The `diff` of a stored node has tried to read them.
-    if (known !== undefined || storedId !== undefined) return known;
+    if (known !== undefined) return known;
     const stored = await readStoredNodes(run, inputs.owner);
     if ("unreadable" in stored || stored.nodes.length + stored.pendingCreates.length === 0) return undefined;
+    // The `diff` of a stored node has tried briefly, through the stored controllers. A killed run may have replaced those.
+    if (storedId !== undefined && stored.pendingCreates.length === 0) return undefined;
     const searches = searchesByRun.get(run) ?? new Map<string, Promise<UnstoredJoins | undefined>>();
     searchesByRun.set(run, searches);
     const search = (): Promise<UnstoredJoins> =>
@@ -92,7 +94,12 @@ async function previewRemoval(
         );
         const isChecked = await checkRemoval(context, {
             ...{ inputs, clusterId, state: undefined, drain: inputs.drain, component: undefined },
-            ...{ runsLast: false, isTentative: true, hasCertainLosses: isCertain },
+            ...{ runsLast: false, isTentative: true, hasCertainLosses: isCertain, hasExactSettings: isCertain },
+            listRemovedFirst: (facts) =>
+                selectRemovableNodes(
+                    blockingPredecessors(deadNodeContextOf(run, facts), join.nodeName, facts.cluster),
+                    [],
+                ),
             // A removal that lacks room is tried again after the run's joins.
             handover: { kind: hasSuccessor ? "replacement" : "shrink", isStillDeclared: false },
         });

@@ -15,6 +15,7 @@ import { apiAccessAfterRemoval, findStrandedWorkers } from "../decide/plans/stra
 import type { HealthExemptions, Problem } from "../decide/state/cluster-health";
 import { findNodeAndMember, isServing } from "../decide/state/dead-nodes";
 import { departingControllers } from "../decide/state/departing-nodes";
+import { findHostMember } from "../decide/state/host-member";
 import { assessLiveness } from "../decide/state/liveness";
 import type { Facts } from "../decide/tasks/facts";
 import { optionsOf } from "../model/defaults";
@@ -66,8 +67,9 @@ export function reportRemovalObstacles(
     facts: Facts,
     component: Component | undefined,
 ): void {
-    const { state, cluster, nodeName } = facts;
-    const { member } = findNodeAndMember(state, cluster);
+    const { state, host, cluster, nodeName, peerAddress } = facts;
+    // An abandoned join has no stored member ID.
+    const member = findNodeAndMember(state, cluster).member ?? (host && findHostMember(host, cluster, peerAddress));
     if (member?.health !== "healthy") return;
     const exemptions = { ...healthCheckExemptions(cluster, nodeName, member), purpose: "removal" } as const;
     const replacement = replacementContextOf(context.run, facts, component);

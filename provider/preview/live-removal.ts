@@ -11,6 +11,7 @@ import { type Facts, toMatrixSituation, isHostSilent } from "../decide/tasks/fac
 import type { DestroyClusterPlan, RemovalDecision } from "../decide/tasks/remove";
 import type { ClusterFacts } from "../model/cluster";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
+import type { DepartingNode } from "../model/intent";
 import type { Handover } from "../model/handover";
 import { conditionOf, isStillInService } from "../operations/delete/handover";
 import { withDryRun } from "../operations/dry-run";
@@ -42,6 +43,8 @@ export interface PlannedRemoval {
     readonly hasCertainLosses?: boolean;
     /** Tentative, but the node's identity and what it tolerates, such as `onUnreachable`, are exact. */
     readonly hasExactSettings?: boolean;
+    /** The dead nodes that this removal removes first. */
+    readonly listRemovedFirst?: (facts: Facts) => DepartingNode[];
     readonly handover: Omit<Handover, "isServing" | "successors">;
 }
 
@@ -63,9 +66,11 @@ export function checkRemoval(preview: LivePreviewContext, removal: PlannedRemova
     const earlierChanges = earlierSteps.summarizeBefore(removal.clusterId, runsLast);
     let hostsJoiningFirst: readonly string[] = [];
     return withDryRun(run, withPreviewTimeouts(inputs), state, {
-        predictCluster: ({ cluster }) => {
+        predictCluster: (facts) => {
+            const { cluster } = facts;
+            const removed = [...earlierChanges.removed, ...(removal.listRemovedFirst?.(facts) ?? [])];
             hostsJoiningFirst = [...new Set([...earlierChanges.joined, ...pendingJoins(run, removal, cluster)])];
-            return predictCluster(cluster, { removed: earlierChanges.removed, joined: hostsJoiningFirst });
+            return predictCluster(cluster, { removed, joined: hostsJoiningFirst });
         },
         // The successors have not joined yet, so only `pulumi up` can check them.
         predictHandover: (facts, plan) => ({

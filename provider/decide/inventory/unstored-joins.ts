@@ -39,6 +39,8 @@ export interface UnstoredJoin extends RunningNode {
     readonly isInCluster: boolean;
     readonly hasNode: boolean;
     readonly isReady: boolean;
+    /** How many other workers were NotReady when the run found it. */
+    readonly notReadyWorkers: number;
     readonly pendingCreate?: StoredNode | undefined;
     /** Why it must not be removed, even if the program has dropped it. */
     readonly obstacle?: { readonly what: string; readonly advice: string };
@@ -76,7 +78,16 @@ function withCondition(node: RunningNode, { nodes, etcdMembers }: Running): Unst
     const kubeNode = findNodeByName(nodes, node.nodeName);
     const hasNode = kubeNode !== undefined;
     const hasObject = node.memberId !== undefined || etcdMembers.some(({ name }) => name === node.nodeName);
-    return { ...node, hasNode, isInCluster: hasNode || hasObject, isReady: kubeNode?.ready ?? hasObject };
+    const notReadyWorkers = nodes.filter(
+        (other) => other !== kubeNode && !other.ready && !hasControllerKubelet(other),
+    ).length;
+    return {
+        ...node,
+        hasNode,
+        isInCluster: hasNode || hasObject,
+        isReady: kubeNode?.ready ?? hasObject,
+        notReadyWorkers,
+    };
 }
 
 function toUnstoredJoin(node: UnstoredJoin, allCreates: readonly StoredNode[]): UnstoredJoin | undefined {

@@ -46,10 +46,18 @@ export function mayReclaim({ inputs, host, run }: Facts): boolean {
 /**
  * Returns the advice for a create that is refused because another resource of this stack owns the node. Returns
  * undefined if an alias would solve the problem. An alias works only if the program no longer declares the old
- * resource, and the new resource is not in the Pulumi state yet.
+ * resource, and the state has the old resource but not the new one.
  */
 export function adviceIfAliasImpossible({ inputs, host, run }: Facts): string | undefined {
-    const { from, to } = findOldAndNewResource(inputs, host, run.departures.declaredNodes) ?? {};
+    const resources = findOldAndNewResource(inputs, host, run.departures.declaredNodes);
+    if (resources === undefined) return undefined;
+    const operation = host?.marker?.operation;
+    if (operation?.kind === "add")
+        return (
+            `Its join as ${JSON.stringify(parseOwner(operation.owner).name)} was interrupted, so the state may have nothing that an alias could rename. ` +
+            'Set `adopt: "takeOver"` for one `pulumi up`, which finishes the join under the new name.'
+        );
+    const { from, to } = resources;
     // A declared resource has a cluster ID only if it already exists.
     if (from === undefined && to?.clusterId === undefined) return undefined;
     return `The host has moved between two existing resources, so no alias can link them. ${KEEP_KEYS_ADVICE}`;

@@ -28,7 +28,7 @@ const BORROWED = [
  * declares. `via` is a node of the same cluster.
  */
 export function borrowInputs(run: Run, join: UnstoredJoin, via: NodeInputs): NodeInputs {
-    const { kind, owner, host, nodeName, hasNode, pendingCreate } = join;
+    const { kind, owner, host, nodeName, hasNode, notReadyWorkers, pendingCreate } = join;
     const controllers: readonly unknown[] = via.cluster.controllers.map((controller) => controller.host);
     const neighbours = [...run.program.checkedInputs(), { ...via }].filter(
         ({ cluster, connection }) =>
@@ -49,6 +49,10 @@ export function borrowInputs(run: Run, join: UnstoredJoin, via: NodeInputs): Nod
             guessConnection({ role: kind, owner }, ownResource.length > 0 ? ownResource : neighbours) ?? viaConnection,
         // The node was never part of the program's result, so `minControllers` does not keep it.
         cluster: { ...via.cluster, minControllers: 1 },
+        // No resource could carry a tolerance for it, so a worker that is down already would fail every run.
+        ...(notReadyWorkers > 0 && {
+            preflight: { ...objectOrEmpty(valueOf("preflight")), maxNotReadyWorkers: notReadyWorkers },
+        }),
         // No permission was stored for this node.
         drain: { protection: "strict", timeout, gracePeriod },
         // Without its host, it is removed only if it is proven dead.

@@ -10,9 +10,11 @@ import {
 } from "../../decide/inventory/abandoned-joins";
 import { describeUnstoredJoin, type UnstoredJoin } from "../../decide/inventory/unstored-joins";
 import type { RemovePlan } from "../../decide/plans/plan-types";
+import type { ReplacementContext } from "../../decide/plans/predecessors";
 import { type Refusal, refuse } from "../../decide/plans/refusal";
 import { checkRunGuards } from "../../decide/plans/run-guards";
-import type { Facts } from "../../decide/tasks/facts";
+import { decideWithoutDeadNodes, type Facts } from "../../decide/tasks/facts";
+import { isHealthyMember } from "../../decide/tasks/remove";
 import { withRecordFields } from "../../lock/amended-records";
 import type { OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
@@ -21,6 +23,7 @@ import { verifyDead } from "../../stages/checks/verify-dead";
 import { conditionOf } from "../delete/handover";
 import { gatherSharedFacts } from "../reconcile/facts";
 import { observe, reconcile } from "../reconcile/loop";
+import { replacementContextOf } from "../reconcile/remove-dead";
 import { removeNode } from "../reconcile/remove-node";
 import { type DeadNode, newNode } from "../reconcile/session";
 import { logOf, openTarget, probeBriefly } from "../reconcile/target";
@@ -66,14 +69,25 @@ export async function isDeclaredUnderOtherAddress(
     return hasMarkerOf(join, { host, state: { clusterId } });
 }
 
+/** The borrowed `onUnreachable` is for the abandoned node alone. Any other dead node needs the user's permission. */
+export function deadNodeContextOf(run: Run, facts: Facts): ReplacementContext {
+    return { ...replacementContextOf(run, facts), mayRemoveUnreachable: false };
+}
+
 function removalTask(
     node: DeadNode,
     joins: UnstoredJoins,
     join: UnstoredJoin,
 ): Task<RemovePlan | ForgetJoinPlan, void> {
+    const decide = (facts: Facts): RemovePlan | ForgetJoinPlan | Refusal =>
+        checkRun(node, joins, facts) ?? decideAbandonedRemoval(facts, join, node.state);
     return {
         action: "remove",
-        plan: (facts) => checkRun(node, joins, facts) ?? decideAbandonedRemoval(facts, join, node.state),
+        // A dead controller that the program has dropped leaves first, because its delete comes only after this removal.
+        plan: (facts) =>
+            isHealthyMember(facts)
+                ? decideWithoutDeadNodes(facts, deadNodeContextOf(node.run, facts), decide, () => true)
+                : decide(facts),
         onPlanned: (facts) => (node.recheck = () => checkRun(node, joins, facts)),
         apply: async ({ plan, ...round }) => {
             if (plan.kind === "remove") return remove({ ...round, plan }, node, join);

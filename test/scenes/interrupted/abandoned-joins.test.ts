@@ -194,6 +194,73 @@ describeScenes("a join that Pulumi has not stored", __filename, [
         },
     },
     {
+        title: "is removed although a worker is dead",
+        start: PLAIN,
+        async play(scene) {
+            await killAt(scene, isStarted, NEW_C3);
+            scene.sim.getHost("w2").powerOff();
+            await scene.wait(600);
+            assert.equal(await scene.preview(), "");
+            assert.doesNotMatch(scene.warnings, /would be refused/);
+            await scene.up();
+            assert.deepEqual([scene.erased, scene.sim.memberNames()], [["c4"], ["c1", "c2", "c3"]]);
+        },
+    },
+    {
+        title: "fails the preview while a controller is dead, unless the run replaces that controller",
+        start: PLAIN,
+        async play(scene) {
+            await killAt(scene, isStarted, NEW_C3);
+            const c3 = scene.sim.getHost("c3");
+            c3.powerOff();
+            await scene.wait(600);
+            assert.match(await scene.preview(), /the removal of c4 is blocked, .*: etcd member c3/);
+            const options = { env: { PULUMI_MKE_REMOVE_UNREACHABLE: c3.address } };
+            assert.equal(await scene.preview({ cp: "c1 c2 c3=c5" }, options), "");
+            await scene.up({ cp: "c1 c2 c3=c5" }, options);
+            await assertCluster(scene, "c1 c2 c5 w1 w2");
+        },
+    },
+    {
+        title: "leaves after a dead controller that the program has dropped, but only with the user's permission",
+        start: PLAIN,
+        async play(scene) {
+            await killAt(scene, isStarted, NEW_C3);
+            const c3 = scene.sim.getHost("c3");
+            c3.powerOff();
+            await scene.wait(600);
+            assert.match(await scene.tryUp({ cp: "c1 c2" }), /PULUMI_MKE_REMOVE_UNREACHABLE/);
+            assert.equal(scene.sim.members().length, 4);
+            const options = { env: { PULUMI_MKE_REMOVE_UNREACHABLE: c3.address } };
+            assert.equal(await scene.preview({ cp: "c1 c2" }, options), "");
+            assert.doesNotMatch(scene.warnings, /would be refused/);
+            await scene.up({ cp: "c1 c2" }, options);
+            await assertCluster(scene, "c1 c2 w1 w2");
+        },
+    },
+    {
+        title: "is named in the preview although the stored controllers of the workers are dead",
+        start: PLAIN,
+        async play(scene) {
+            const isSecond: Matcher = (event) => isStarted(event) && scene.sim.members().length === 5;
+            await killAt(scene, isSecond, { cp: "c1=c4 c2=c5 c3=c6" });
+            for (const name of ["c4", "c5"]) scene.sim.getHost(name).powerOff();
+            await scene.wait(600);
+            assert.equal(await scene.preview(), "");
+            assert.match(scene.warnings, /the controller c5 .* is not in the program/);
+        },
+    },
+    {
+        title: "is finished under another name as advised",
+        start: PLAIN,
+        async play(scene) {
+            await killAt(scene, isStarted, NEW_C3);
+            assert.match(await scene.preview({ cp: "c1 c2 c4" }), /join as "c3" was interrupted.*"takeOver"/);
+            await scene.up({ cp: "c1 c2 c4", per: { c4: { adopt: "takeOver" } } });
+            await assertCluster(scene, "c1 c2 c4 w1 w2");
+        },
+    },
+    {
         title: "is drift without a live preview, and the next up removes it",
         start: OFFLINE,
         async play(scene) {
