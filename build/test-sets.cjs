@@ -46,6 +46,7 @@ const SHARDS = {
     "operations/upgrade-paths.test.js": 3,
     "scenes/bootstrap/bootstrap.test.js": 3,
     "scenes/configurations/configurations.test.js": 3,
+    "scenes/drift/table.test.js": 6,
     "scenes/e2e/combined-edits.test.js": 4,
     "scenes/e2e/combined-upgrades.test.js": 5,
     "scenes/e2e/components.test.js": 3,

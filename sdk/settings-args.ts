@@ -304,7 +304,7 @@ export interface TimeoutArgs {
     reset?: Input<number>;
     /** Seconds to wait for one backup. Default 600. */
     backup?: Input<number>;
-    /** Seconds to wait for MKE's release to become Ready and its add-ons to scale. Default 900. */
+    /** Seconds to wait for MKE's release to become Ready, its add-ons to scale, or its defragmentation to end. Default 900. */
     addons?: Input<number>;
     /** Seconds to wait for all commands of one hook. Default 300. */
     hook?: Input<number>;

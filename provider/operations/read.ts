@@ -9,10 +9,8 @@ import { type Facts, ownHostOf } from "../decide/tasks/facts";
 import { decideDrift, refreshedOutputs, refreshWarnings, withDrift } from "../decide/tasks/refresh";
 import type { HostFacts } from "../model/host";
 import type { Run } from "../run/run";
-import { inspectDropIns } from "../stages/files/drop-ins";
-import { inspectConfigFiles, inspectProfileFiles } from "../stages/files/files-in-use";
+import { inspectStartFiles } from "../stages/files/start-files";
 import { warnOfMissingDefaults } from "../stages/mke/node-defaults";
-import { commandDeadline } from "../stages/timing";
 import { keepDeferredDrift } from "../state/deferred-update";
 import { inputsFromOutputs, type NodeOutputs, withAddedDrift } from "../state/outputs";
 import { reportUnstoredJoins } from "./inventory/join-drift";
@@ -75,16 +73,7 @@ async function inspectHostFiles(session: Session, { cluster, nodeName }: Facts, 
     const node = { ...session, hostFacts: host, clusterFacts: cluster, nodeName };
     await warnOfMissingDefaults(node);
     const target = session.target.bindToMachine(machineIdentityOf(host));
-    const reported: string[] = [];
-    for (const inspect of [inspectConfigFiles, inspectProfileFiles, inspectDropIns]) {
-        const { warning, failures = [] } = (await bestEffort(inspect({ ...node, target }, commandDeadline()))) ?? {};
-        if (warning !== undefined) session.log.warn(warning);
-        // A file that pulumi-mke wrote is compared with `files`, and an update restores it.
-        reported.push(
-            ...failures.filter(({ path }) => host.marker?.files?.[path] === undefined).map(({ what }) => what),
-        );
-    }
-    return reported;
+    return inspectStartFiles({ ...node, target });
 }
 
 /** MKE reinstalls any host that its configuration lists, so a removal is incomplete while the host is listed. */

@@ -8,6 +8,7 @@ import { requireFlagFilesKept } from "../stages/files/files-in-use";
 import { listReplacedPaths, removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";
 import type { HostOperation } from "../stages/operation";
 import { requireRestoredKeys } from "../stages/restore/keys";
+import { requireJoinVersion } from "../stages/service/require-startable";
 import { addController, resumeControllerJoin } from "./add-controller";
 import { addWorker, resumeWorkerJoin } from "./add-worker";
 import { pipeline, step } from "./pipeline";
@@ -60,10 +61,10 @@ const joinOrAdopt = pipeline(
                         : step(addController, controllers, steps.cleanStaleObject ? verdict?.object : undefined),
                 ];
             case "continue-worker":
-                return [updateSteps, resumeWorkerJoin];
+                return [requireJoinVersion, updateSteps, resumeWorkerJoin];
             case "continue-controller":
                 // `ownMember` is the etcd member that the interrupted join added.
-                return [updateSteps, step(resumeControllerJoin, steps.ownMember)];
+                return [requireJoinVersion, updateSteps, step(resumeControllerJoin, steps.ownMember)];
             default:
                 // The host is already a node. `steps.kind` is "adopt", or names the repair that the node needs.
                 return [writeFiles, isResumed && step(removeObsoleteFiles, {}), step(reconcileNode, steps.kind)];

@@ -18,6 +18,7 @@ import { protectReleases } from "../stages/service/helm-takeovers";
 import { restartService } from "../stages/service/install-service";
 import { type ReconfigurePlan, changedArgumentsOf } from "../stages/service/plan-reconfigure";
 import { findNodeMember } from "../stages/service/reconfigure-service";
+import { requireSameVersion } from "../stages/service/require-startable";
 import { commandDeadline } from "../stages/timing";
 import { pipeline, step } from "./pipeline";
 import { assumedReconfigurePlan, restartOrRollBack, writeSettings } from "./reconfigure-node";
@@ -79,7 +80,7 @@ const applyJoinSettings = pipeline(
             restart &&
                 (isVoter(operation)
                     ? step(restartOrRollBack, plan, { stopped: false, awaitsNode: false })
-                    : restartService),
+                    : [requireSameVersion, restartService]),
             // The interrupted join may already have written the host's MkeConfig entry with the old settings.
             plan.mkeHostChange && step(updateMkeHostFlags, plan.mkeHostChange),
         ];

@@ -3,10 +3,13 @@
  * and its keys only when it starts, so the node looks healthy until then.
  */
 import { shortList } from "../../basics/text";
+import type { ClusterFacts } from "../../model/cluster";
 import { changedFlagNames, lastFlagValue } from "../../model/flags";
 import type { HostFacts, UnitFacts } from "../../model/host";
-import { VERSION_REQUIRING_JOIN_TOKEN } from "../../model/k0s-version";
+import type { NodeInputs } from "../../model/inputs";
+import { isOlder, VERSION_REQUIRING_JOIN_TOKEN } from "../../model/k0s-version";
 import type { StartFault, StartProblem } from "../../model/next-start";
+import { controllerVersions } from "../state/controller-versions";
 import { ownershipMarkerOf } from "../state/identity";
 import { isActiveOrActivating, k0sUnitOf } from "../state/scenario";
 import { REGISTRATION_FLAGS } from "./unit-flags";
@@ -37,6 +40,20 @@ export function findStartProblems(host: HostFacts, knownVersions: readonly strin
 /** True if pulumi-mke must not start k0s or reboot the host. Edited flags may be what the restart is meant to apply. */
 export function preventsStart({ kind }: StartProblem): boolean {
     return kind !== "disabled" && kind !== "other-flags" && kind !== "join-state";
+}
+
+/** The `knownVersions` of an unfinished join. Undefined if k0s is already started, or if any version may start. */
+export function versionsOfResumedJoin(
+    host: HostFacts,
+    cluster: ClusterFacts,
+    { role, k0s }: Pick<NodeInputs, "role" | "k0s">,
+): string[] | undefined {
+    const unit = k0sUnitOf(host);
+    if (unit === undefined || isActiveOrActivating(unit)) return undefined;
+    const current = cluster.helperController.k0sVersion;
+    // The controllers may have been upgraded since a worker's join began.
+    if (role === "worker" && isOlder(host.nextStart?.version ?? current, current)) return undefined;
+    return [k0s.version ?? current, ...controllerVersions(cluster)];
 }
 
 function describeFault({ kind, path }: StartFault): string {

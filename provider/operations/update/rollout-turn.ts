@@ -31,9 +31,11 @@ import type { NodeInputs } from "../../model/inputs";
 import type { ObservedOutputs } from "../../model/outputs";
 import { updateNode } from "../../pipelines/update-node";
 import type { TurnQueue } from "../../run/rollout";
+import { inspectStartFiles } from "../../stages/files/start-files";
 import { deleteProbePods } from "../../stages/health/probe-pod";
 import { isHealthWaived } from "../../stages/node/node-host";
 import type { HostOperation } from "../../stages/operation";
+import { reprobe } from "../../stages/reprobe";
 import { withAddedDrift } from "../../state/outputs";
 import { finishOperation } from "../observed-outputs";
 import { hostOperationOf } from "../reconcile/operation";
@@ -174,7 +176,18 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
         ...(await finishOperation(operation, run)),
         ...(plan.upgrade && { k0sVersion: plan.upgrade.to }),
     };
-    return reportUnfinishedWork(round, operation, outputs);
+    const fileDrift = await recheckFileDrift(operation, node.state?.reported ?? []);
+    return reportUnfinishedWork(round, operation, {
+        ...outputs,
+        ...(fileDrift.length > 0 && { reported: [...(outputs.reported ?? []), ...fileDrift] }),
+    });
+}
+
+/** Only a refresh searches the files that k0s reads at its start. An update keeps those of its findings that still hold. */
+async function recheckFileDrift(operation: HostOperation, stored: readonly string[]): Promise<string[]> {
+    if (stored.length === 0) return [];
+    const hostFacts = (await bestEffort(reprobe(operation))) ?? operation.hostFacts;
+    return (await inspectStartFiles({ ...operation, hostFacts })).filter((message) => stored.includes(message));
 }
 
 /**

@@ -20,7 +20,7 @@ import { requireUnchangedMembership } from "../checks/recheck-membership";
 import { restartK0s, enableAndStartK0s } from "./install-service";
 import { writeOrDeleteFile, type PlannedContent } from "./file-content";
 import type { ReconfigurePlan } from "./plan-reconfigure";
-import { requireStillStartable } from "./require-startable";
+import { requireSameVersion, requireStillStartable } from "./require-startable";
 import { loggedStage, nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { reprobe } from "../reprobe";
@@ -91,6 +91,7 @@ export const restorePreviousFiles = loggedStage(
         // The lock is a Kubernetes Lease. A controller cannot check it, because the failed restart may have taken the
         // API down. Instead, the Lease was extended before the restart to cover this step.
         if (kind === "worker") await heldLock.assertHeld();
+        await requireSameVersion(operation);
         for (const file of rollbackFiles) await writeOrDeleteFile(operation, file, deadline);
         await target.service("reread", kind, deadline);
         await target.service("restart", kind, deadline);

@@ -1,6 +1,7 @@
-import { findStartProblems, preventsStart } from "../../decide/host/next-start";
-import type { StartProblem } from "../../model/next-start";
-import type { HostContext, InstallContext } from "../operation";
+import { bestEffort } from "../../basics/best-effort";
+import { findStartProblems, preventsStart, versionsOfResumedJoin } from "../../decide/host/next-start";
+import { START_FAULTS, type StartProblem } from "../../model/next-start";
+import type { HostContext, HostOperation, InstallContext } from "../operation";
 import { hostRefusal } from "../refusal";
 import { reprobe } from "../reprobe";
 
@@ -36,6 +37,19 @@ export function requireStartable(node: Node, { knownVersions, resolved = [] }: S
 /** Repeats the check on fresh facts, because a hook, a command or another tool may have changed the host since the plan. */
 export async function requireStillStartable(node: Node): Promise<void> {
     requireStartable({ ...node, hostFacts: await reprobe(node) }, { knownVersions: versionsBeforeStop(node) });
+}
+
+/** For the restart of a rollback or of an unfinished join. These repair the other faults, and must not fail on a probe. */
+export async function requireSameVersion(node: Node): Promise<void> {
+    const hostFacts = await bestEffort(reprobe(node));
+    if (hostFacts === undefined) return;
+    requireStartable({ ...node, hostFacts }, { knownVersions: versionsBeforeStop(node), resolved: START_FAULTS });
+}
+
+/** A resumed join starts the binary that the host has now, which another tool may have replaced since. */
+export function requireJoinVersion(operation: HostOperation): void {
+    const knownVersions = versionsOfResumedJoin(operation.hostFacts, operation.clusterFacts, operation.inputs);
+    if (knownVersions !== undefined) requireStartable(operation, { knownVersions, resolved: START_FAULTS });
 }
 
 /** The `knownVersions` of a k0s that runs now, and that the operation may upgrade or stop. */

@@ -112,6 +112,11 @@ describeWithBothToolsets("the probe of the next start", () => {
             [`touch ${SCRIPT}`],
             [`sed -i 's/--a=1/--a=2/' ${SCRIPT}`, "other-flags"],
             ["rm /etc/runlevels/default/k0scontroller", "disabled", "other-flags"],
+            [
+                `mkdir -p /run/openrc/started; ln -s ${SCRIPT} /run/openrc/started/; rm ${SCRIPT}`,
+                "unit-missing",
+                "ran version",
+            ],
         ]);
     }).timeout("1m");
 

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { parseK0sYaml } from "../../../provider/adapters/k0s/yaml";
 import { objectAt } from "../../../provider/model/raw-object";
+import { serviceActionOf } from "../../world/engine/events";
 import { ran, type Scene } from "../../world/engine/scene";
 import type { SharedInputs } from "../../world/engine/scene-program";
+import { withSpec } from "../../world/engine/settings";
 import { K0S_VERSION } from "../../world/sim/cluster-setup";
 import { fakeK0sBinary, K0S_PATH, versionOfBinary } from "../../world/sim/model/k0s-binary";
 import { describeScenes, type SceneCase } from "../operator/scenes";
@@ -117,6 +119,49 @@ describeScenes("a node that would not come back from a reboot", __filename, [
             assert.deepEqual(scene.outcomes, []);
             await scene.up({ args: { pool: { labels: { tier: "a" } } } });
             assert.match(driftOf(scene), /^not repaired by up: the k0s binary [^;]+$/);
+        },
+    },
+    {
+        title: "an update keeps the drift of a containerd drop-in, until the drop-in is gone",
+        start: { cp: "c1", pools: { pool: "w1" } },
+        async play(scene) {
+            const undo = replaceFile(scene.sim.getHost("w1"), "/etc/k0s/containerd.d/old.toml", "version = 2\n");
+            await scene.refresh();
+            await scene.up({ args: { pool: { labels: { tier: "a" } } } });
+            assert.match(driftOf(scene), /^not repaired by up: k0s would reject the containerd drop-in [^;]+$/);
+            undo();
+            await scene.up({ args: { pool: { labels: { tier: "b" } } } });
+            assert.equal(driftOf(scene), "");
+        },
+    },
+    {
+        title: "a resumed join does not start a staged binary, and finishes once the binary is put back",
+        start: WITHOUT_C3,
+        async play(scene) {
+            const c3 = scene.sim.getHost("c3");
+            scene.once(() => scene.sim.members().length === 3, scene.kill);
+            await scene.tryUp(START);
+            await scene.wait(5);
+            c3.stopService();
+            const undo = stageNewer(scene, "c3");
+            assert.match(await scene.tryUp(START), OTHER_VERSION);
+            undo();
+            await scene.up(START);
+            assert.equal(c3.units.daemon?.config.version, K0S_VERSION);
+        },
+    },
+    {
+        title: "a rollback of settings does not start a binary that was staged after the restart",
+        start: { cp: "c1 c2 c3" },
+        async play(scene) {
+            const c1 = scene.sim.getHost("c1");
+            scene.once(
+                (event) => serviceActionOf(event) === "restart",
+                () => scene.sim.world.clock.after(5, () => void stageNewer(scene, "c1")),
+            );
+            const errors = await scene.tryUp(withSpec({ controllerManager: { extraArgs: { "no-such-flag": "1" } } }));
+            assert.match(errors, OTHER_VERSION);
+            assert.equal(c1.units.daemon?.config.version, K0S_VERSION);
         },
     },
     {

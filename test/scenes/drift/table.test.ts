@@ -55,17 +55,16 @@ async function playRow(scene: Scene, row: DriftRow, role: Role, origin: Origin, 
     assert.deepEqual(scene.erased, []);
 }
 
-/** One scene plays the row on the joined node, and then on the adopted one. */
-function sceneOf(row: DriftRow, role: Role): SceneCase {
-    const { inputs = {}, origins = ORIGINS } = row;
-    const program = {
-        cp: "c1 c2 c3",
-        pools: { pool: "w1 w2" },
-        ...(role === "worker" ? { args: { pool: inputs } } : { plane: inputs }),
-    };
+/** Plays the row on the node of each origin in turn. */
+function sceneOf(row: DriftRow, role: Role, origins: readonly Origin[], tag = ""): SceneCase {
+    const { inputs = {} } = row;
+    const isWorker = role === "worker";
+    const program = isWorker
+        ? { cp: "c1", pools: { pool: "w1 w2" }, args: { pool: inputs } }
+        : { cp: "c1 c2 c3", plane: inputs };
     return {
-        title: `${row.change}: ${origins.join(" and ")} ${role}`,
-        start: { cp: "c1 c2", pools: { pool: "w1" } },
+        title: `${row.change}: ${origins.join(" and ")} ${role}${tag}`,
+        start: isWorker ? { cp: "c1", pools: { pool: "w1" } } : { cp: "c1 c2" },
         async play(scene) {
             row.prepare?.(scene);
             await scene.up(program);
@@ -77,10 +76,22 @@ function sceneOf(row: DriftRow, role: Role): SceneCase {
     };
 }
 
+/** CI always plays a row's first combination of role and origin. The others are long. */
+function scenesOf(row: DriftRow): SceneCase[] {
+    const { roles = ["worker", "controller"], origins = ORIGINS } = row;
+    return roles.flatMap((role, index) => {
+        const [first, others] = index === 0 ? [origins.slice(0, 1), origins.slice(1)] : [[], origins];
+        return [
+            ...(first.length > 0 ? [sceneOf(row, role, first)] : []),
+            ...(others.length > 0 ? [sceneOf(row, role, others, " @long")] : []),
+        ];
+    });
+}
+
 describeScenes(
     "each kind of drift, through a refresh, an up, a reboot and another refresh",
     __filename,
-    DRIFT_TABLE.flatMap((row) => (row.roles ?? (["controller", "worker"] as const)).map((role) => sceneOf(row, role))),
+    DRIFT_TABLE.flatMap(scenesOf),
 );
 
 if (require.main?.filename !== __filename) {

@@ -31,6 +31,14 @@ running_command() {
     tr '\0\n' '\n ' <"/proc/$pid/cmdline" | sed 's/[\\"'\'']/\\&/g; s/[$%]/&&/g; s/ /\\x20/g' | tr '\n' ' '
 }
 
+# OpenRC keeps running a service whose script was deleted. Its link in `started` also outlives the process, so k0s must respond.
+deleted_init_script() {
+    [ -z "$unit" ] && [ "$answered" = yes ] || return 0
+    for role in controller worker; do
+        [ ! -L "/run/openrc/started/k0s$role" ] || emit_unit "$role" 'no active running 0' "/etc/init.d/k0s$role"
+    done
+}
+
 check_unit() {
     unit_path=${unit_files%% *}
     if [ ! -e "$unit_path" ]; then

@@ -517,6 +517,7 @@ machine
 units
 find_program
 status
+deleted_init_script
 controller_processes
 binary
 next_start
