@@ -30,6 +30,27 @@ export function withKubeletFlags(
 }
 
 /**
+ * Undoes what a reverted edit of `labels` has left in an entry. `managedKeys` are those that pulumi-mke last set on the
+ * Node. A label that the service has always stays.
+ */
+export function withoutRevertedLabels(
+    flags: readonly string[],
+    { labels }: KubeletInputs,
+    serviceArgs: readonly string[],
+    managedKeys: readonly string[],
+): readonly string[] {
+    const labelsIn = (args: readonly string[]) => allFlagValues(args, "--labels").flatMap((value) => value.split(","));
+    const [declared, installed] = [kubeletLabels(labels), labelsIn(serviceArgs)];
+    const keyOf = (label: string): string => label.replace(/=.*/, "");
+    const stale = labelsIn(flags).filter(
+        (label) => managedKeys.includes(keyOf(label)) && !declared.includes(label) && !installed.includes(label),
+    );
+    const restored = declared.filter((label) => installed.includes(label) || stale.map(keyOf).includes(keyOf(label)));
+    const settingsOf = (entries: readonly string[]) => ({ installFlags: [], taints: [], labels: entries });
+    return mergeUnitArgs(flags, [settingsOf(stale)], settingsOf(restored)).args;
+}
+
+/**
  * Applies an edit of the inputs to an entry's flags, as to those of the service. `before` has several settings after an
  * interrupted update. An entry that has exactly one of their `installFlags` gets the new ones as they are spelled.
  * Otherwise someone else has edited the entry, and what they added is kept.

@@ -17,7 +17,7 @@ import {
     isSameAddress,
 } from "../../model/addresses";
 import type { UnitSettings } from "../host/unit-flags";
-import { type KubeletInputs, mergeEntryFlags, withKubeletFlags } from "./entry-flags";
+import { type KubeletInputs, mergeEntryFlags, withKubeletFlags, withoutRevertedLabels } from "./entry-flags";
 import { isStringArray } from "../../model/raw-object";
 
 /** How an add or a removal changes `spec.hosts` of the cluster's MkeConfig object. */
@@ -39,6 +39,8 @@ export type HostInputs = Addresses &
         readonly isNew?: boolean;
         /** The arguments of its k0s service, unless pulumi-mke has just installed that. */
         readonly serviceArgs?: readonly string[] | undefined;
+        /** The keys of the labels that pulumi-mke last set on its Node. */
+        readonly managedLabelKeys?: readonly string[] | undefined;
     };
 
 export interface KnownAddresses {
@@ -88,7 +90,7 @@ const EDIT_COMMAND = "kubectl -n mke edit mkeconfig";
 const NOT_LISTED: HostsChange = { kind: "nothing", reason: "not listed" };
 
 /**
- * Appends the host unless an entry has its address and role. Such an entry only gets the labels and taints that it lacks.
+ * Appends the host unless an entry has its address and role. Of such an entry, only the labels and taints can change.
  * Refuses if the address is listed with another role. An existing node is not appended while an entry of its role matches
  * no Node, because that entry may be its own.
  */
@@ -97,8 +99,16 @@ export function planHostAddition(hosts: readonly unknown[] | undefined, inputs: 
     // A new node may have taken over its predecessor's public address, whose entry is removed with the predecessor.
     const identity = inputs.isNew === true ? { ...inputs, aliases: [] } : inputs;
     const ownEntries = findOwnEntries(hosts, identity);
+    const { serviceArgs, managedLabelKeys = [] } = inputs;
     if (ownEntries.length > 0)
-        return editFlags(ownEntries, (flags) => withKubeletFlags(flags, inputs, inputs.serviceArgs));
+        return editFlags(ownEntries, (flags) =>
+            withoutRevertedLabels(
+                withKubeletFlags(flags, inputs, serviceArgs),
+                inputs,
+                serviceArgs ?? [],
+                managedLabelKeys,
+            ),
+        );
     const [otherRoleEntry] = findEntriesByAddress(hosts, [inputs.host, inputs.peerAddress ?? inputs.host]);
     if (otherRoleEntry !== undefined) {
         const role = JSON.stringify(otherRoleEntry.entry.role);

@@ -75,6 +75,8 @@ export interface VolumeEvidence extends StrandedVolume {
 export interface Obstacle {
     readonly what: string;
     readonly advice?: string;
+    /** No other rule would help either. */
+    readonly lacksNode?: true;
     readonly isTransient?: boolean;
 }
 

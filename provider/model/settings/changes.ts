@@ -1,4 +1,5 @@
 /** Lists the settings that an edit changes, each with its effect. Messages name settings, but never their values. */
+import { isIPv6 } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import type { ErrorDetails } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
@@ -52,6 +53,30 @@ function permitWiderRange(change: SettingChange, before: SettingSources, after: 
         "from Kubernetes 1.33 on, Services get the added addresses only once a ServiceCIDR object covers them; " +
         "earlier API servers do not start with more than 20 host bits";
     return { name: change.name, effect: "node", note };
+}
+
+/** A Service that got a node's address would cut that node off, so such a range is no safe widening. */
+export function findRangeOverNodes(
+    before: SettingSources,
+    after: SettingSources,
+    nodeAddresses: readonly string[],
+): SettingChange[] {
+    const covers = (sources: SettingSources, address: string): boolean =>
+        networkRangesOf(sources).services.some((range) =>
+            containsCidr(range, `${address}/${isIPv6(address) ? 128 : 32}`),
+        );
+    const isWidened = compareSettingValues(before, after).some(
+        ({ name, effect }) => name === SERVICE_RANGE_ARGUMENT && effect !== "fixed",
+    );
+    const address = isWidened ? nodeAddresses.find((one) => covers(after, one) && !covers(before, one)) : undefined;
+    if (address === undefined) return [];
+    return [
+        {
+            name: SERVICE_RANGE_ARGUMENT,
+            effect: "fixed",
+            note: `the new range contains ${address}, the address of a node`,
+        },
+    ];
 }
 
 /**

@@ -14,6 +14,7 @@ import { isWorker } from "../../decide/state/other-nodes";
 import {
     type SettingChange,
     compareSettingValues,
+    findRangeOverNodes,
     namesWithEffect,
     refuseFixedSettings,
     settingWarnings,
@@ -64,6 +65,10 @@ export function checkSettingEffects(operation: HostOperation, plan: ReconfigureP
     requireNoFixedChange(operation, [
         ...plan.changes.filter(isRequested),
         ...declared.filter(({ name }) => isBelowAny(name, ["environment"])),
+        ...findRangeOverNodes(previous, operation.inputs, [
+            operation.peerAddress,
+            ...operation.clusterFacts.nodes.flatMap(({ addresses }) => addresses),
+        ]),
     ]);
     const clusterWide = plan.changes.map(({ name }) => name).filter(isClusterWideField);
     if (plan.dynamicConfig !== undefined && clusterWide.length > 0 && hasMke(operation)) {

@@ -1,5 +1,7 @@
+import { LABELS_ANNOTATION } from "../../decide/host/names";
 import { type HostInputs, knownAddressesOf } from "../../decide/mke/mke-hosts";
 import { k0sUnitOf } from "../../decide/state/scenario";
+import { findNodeByName } from "../../model/node-lookup";
 import type { HostOperation, Operation } from "../operation";
 
 /** What identifies and describes the node in MkeConfig's `spec.hosts`. */
@@ -12,6 +14,9 @@ export function mkeHostInputsOf(operation: Operation & Partial<Pick<HostOperatio
         peerAddress,
         isNew,
         serviceArgs,
+        managedLabelKeys: findNodeByName(clusterFacts.nodes, operation.nodeName)?.annotations[LABELS_ANNOTATION]?.split(
+            ",",
+        ),
         ...knownAddressesOf(operation, clusterFacts.nodes, hostFacts),
     };
 }

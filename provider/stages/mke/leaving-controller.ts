@@ -34,6 +34,7 @@ const waitUntilDefragmented = loggedStage(
             host: operation.inputs.host,
             deadline,
             interval: 5000,
+            isReversible: operation.handover !== undefined,
             advice: `k0s was not stopped. Run again once \`${ETCD_MAINTENANCE_PATH} status\` reports no defragmentation.`,
             poll: async (): Promise<PollResult<string>> =>
                 (await isDefragmenting(operation)) ? { pendingReason: "it is still running" } : { done: "finished" },

@@ -99,7 +99,8 @@ export function adviceFor(
     ];
 }
 
-function isWorthMoving({ inputs }: PolicyContext, { isLocal, isMovable, subject }: VolumeEvidence): boolean {
+function isWorthMoving({ inputs }: PolicyContext, { isLocal, isMovable, subject, obstacle }: VolumeEvidence): boolean {
+    if (obstacle?.lacksNode) return false;
     return isLocal && isMovable === true && treatmentOf(inputs.drain, subject).volumes !== "move";
 }
 

@@ -1,11 +1,10 @@
 /** A destroy removes its workers one after another. A volume that would stop a later one must stop the first. */
-import { losses, type Obstacle, type VolumeEvidence } from "../../decide/workloads/losses";
-import { treatmentOf } from "../../decide/workloads/rules";
+import { losses } from "../../decide/workloads/losses";
 import type { DrainMemory } from "../../model/drain-memory";
 import { findNodeByName } from "../../model/node-lookup";
 import { readVolumes } from "./check-losses";
 import { erasurePolicyOf } from "./overrides";
-import { suitableNodes } from "./plan-deletions";
+import { findLackOfNode } from "./plan-deletions";
 import { lossCheck, requireNoStoppingLoss, type Subject } from "./refuse-losses";
 
 const passedNamesByRun = new WeakMap<DrainMemory, Set<string>>();
@@ -40,11 +39,3 @@ export const checkVolumesOfOtherWorkers = lossCheck(async (operation: Subject) =
         passedNames.add(nodeName);
     }
 });
-
-function findLackOfNode(operation: Subject, volume: VolumeEvidence): Obstacle | undefined {
-    const { volumes: fate } = treatmentOf(operation.inputs.drain, volume.subject);
-    const needsNode = fate === "move" || fate === "recreate";
-    return needsNode && suitableNodes(operation, volume, operation.clusterFacts.nodes).length === 0
-        ? { what: "no suitable Node remains" }
-        : undefined;
-}

@@ -44,6 +44,7 @@ export async function planDeletions(operation: Subject, volumes: readonly Volume
         // `drain.deleteLocalData` names no application, so it covers only what the node's erasure would destroy.
         const isNamed = treatmentOf({ rules: drain.rules ?? [] }, volume.subject).volumes === "recreate";
         let obstacle =
+            findLackOfNode(operation, volume) ??
             (await findRiskOfUnmanagedCopies(operation, volume)) ??
             (await findLackOfVolume(operation, volume, takenSpares));
         if (staysInUse) obstacle = { what: `${volume.podName} is not evicted` };
@@ -88,7 +89,20 @@ async function readCompanions(
     return companions;
 }
 
-export function suitableNodes(
+/** A destroy adds no Node, and may waive the check for room. The data must not go to a Node that is erased next. */
+export function findLackOfNode(operation: Subject, volume: VolumeEvidence): Obstacle | undefined {
+    const { handover, inputs, clusterFacts } = operation;
+    const { volumes: fate } = treatmentOf(inputs.drain, volume.subject);
+    const needsNode = handover?.partialDestroy !== undefined && (fate === "move" || fate === "recreate");
+    if (!needsNode || suitableNodes(operation, volume, clusterFacts.nodes).length > 0) return undefined;
+    return {
+        what: "no suitable Node remains",
+        advice: "Add a node that stays and can take the pod. Then repeat the command.",
+        lacksNode: true,
+    };
+}
+
+function suitableNodes(
     operation: Subject,
     { pod, workload }: VolumeEvidence,
     nodes: readonly NodeObject[],

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { ETCD_MAINTENANCE_PATH } from "../../../provider/stages/membership/etcd-maintenance";
-import { serviceActionOf } from "../../world/engine/events";
+import { isCordon, serviceActionOf } from "../../world/engine/events";
 import type { Scene, SceneStart } from "../../world/engine/scene";
 import { hostEntry, SimMke } from "../../world/sim/mke";
 import { describeScenes } from "./scenes";
@@ -62,6 +62,33 @@ describeScenes("MKE's own records and services", __filename, [
                 "--taints=new=yes:PreferNoSchedule",
                 "--theirs=1",
             ]);
+        },
+    },
+    {
+        title: "a revert restores the entry's labels after a killed edit",
+        start: ONE,
+        async play(scene) {
+            const mke = await installMke(scene, "c1");
+            await scene.up(withW2(GPU));
+            scene.once(({ kind, detail }) => kind === "api-write" && detail.includes("mkeconfigs"), scene.kill);
+            await scene.tryUp(withW2({ ...GPU, labels: { disk: "hdd", zone: "b" } }));
+            assert.equal(entryOf(scene, mke.hosts, "w2").installFlags?.[0], "--labels=disk=hdd,zone=b");
+            await scene.wait();
+            await scene.up(withW2(GPU));
+            assert.deepEqual(entryOf(scene, mke.hosts, "w2").installFlags, serviceFlags(scene, "w2"));
+        },
+    },
+    {
+        title: "Ctrl-C ends a drained controller's wait for a defragmentation",
+        start: THREE,
+        async play(scene) {
+            (await installMke(scene, "c1 c2 c3")).upgradeTo("v4.2.3");
+            scene.once(isCordon, () => {
+                reportStatus(scene, statusOf(true));
+                scene.sim.world.clock.after(100, scene.cancel);
+            });
+            assert.match(await scene.tryUp({ cp: "c1 c2 c4" }), /defragmentation on \S+: the run was cancelled/);
+            assert.deepEqual([scene.erased, scene.usable.includes("c3")], [[], true]);
         },
     },
     {

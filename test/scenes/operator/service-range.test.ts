@@ -16,8 +16,16 @@ describeScenes("the API server's Service range", __filename, [
             assert.equal(await scene.preview(WIDER), "");
             await scene.up(WIDER);
             assert.match(scene.warnings, /only once a ServiceCIDR object covers them/);
-            assert.equal(await scene.preview(withRange("10.64.0.0/10")), "");
             assert.match(await scene.tryUp(withRange("10.96.0.0/12")), /cannot be changed in a running cluster/);
+        },
+    },
+    {
+        title: "cannot grow over the addresses of the nodes",
+        start,
+        async play(scene) {
+            const overNodes = withRange("10.64.0.0/10");
+            assert.match(await scene.preview(overNodes), /the new range contains 10\.93\.0\.11/);
+            assert.match(await scene.tryUp(overNodes), /the new range contains 10\.93\.0\.11/);
         },
     },
     {

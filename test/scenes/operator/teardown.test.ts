@@ -81,6 +81,18 @@ describeScenes("a destroy", __filename, [
             assert.match(await scene.destroy({ targets: ["pool-n1"] }), /too little free cpu/);
         },
     },
+    {
+        title: "of a stack's workers does not recreate a volume on a worker that leaves too",
+        start: { ...WORKERS, all: { ...all, drain: { ...all.drain, deleteLocalData: "recreate" } } },
+        async play(scene) {
+            scene.apps.add({ ...DB, on: ["w1", "w2"], readiness: "probe" });
+            const errors = await scene.destroy({ parallel: 1, env: { PULUMI_MKE_ACCEPT_DEGRADED: "w2" } });
+            assert.match(errors, /only on Node w1, and cannot be recreated: no suitable Node[^]*DEGRADED=w2,w1 </);
+            assert.doesNotMatch(errors, /volumes: "(move|recreate)"/);
+            assert.deepEqual(scene.erased, []);
+            assert.equal(await scene.destroy({ env: { PULUMI_MKE_ACCEPT_DEGRADED: "w2,w1" } }), "");
+        },
+    },
     ...[[], [{ volumes: "move" } as const]].map((rules): SceneCase => ({
         title: `of a stack's workers stops before the first erasure for a volume with ${rules.length} rules`,
         start: { ...WORKERS, all: { ...all, drain: { ...all.drain, rules } } },
