@@ -17,7 +17,7 @@ import { previousBinaryPath, stagedBinaryPath } from "../../provider/stages/upgr
 import { root } from "../world/support/root";
 
 const readPage = (name: string): string => readFileSync(join(root, "docs", name), "utf8");
-/** The page links to this section for the names of Leases and annotations. */
+/** The page gives only the prefixes of Leases and annotations. This section has their names. */
 const [records = ""] = /^## Records in the cluster$.*?^## /ms.exec(readPage("development/mechanisms.md")) ?? [];
 const page = readPage("footprint.md") + records;
 const source = readdirSync(join(root, "provider"), { recursive: true, encoding: "utf8" })
