@@ -31,6 +31,11 @@ const DRIFT = e2e("guides", 'commandsOf("drift-in-ci.md")');
 const SCHEDULED: Place = { file: "test/docs/scheduled-backups.test.ts", words: "commandsOf(PAGE)" };
 const OTHERS_AT_WORK = "test/scenes/interrupted/others-at-work.test.ts";
 const ADOPTING = e2e("adopting-guide", "await engine.up(programOf(scene))");
+const MKE_GUIDE = example("mke-guide", "commandsOf(GUIDE)");
+const MKE_EXPORT = [
+    "mkectl config get | sed -n '/^apiVersion:/,$p' > mke4.yaml",
+    cannot("it needs real MKE; a stand-in prints the simulated MkeConfig", MKE_GUIDE),
+] as const;
 const ROTATING = e2e("life", "sim.rotateKey();");
 const FROM_ENVIRONMENT = e2e("keys", "withEnvironment({ PULUMI_MKE_PRIVATE_KEY: sim.privateKey }");
 const FROM_AGENT = e2e("keys", "withEnvironment({ SSH_AUTH_SOCK: agent.socket }");
@@ -205,6 +210,22 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["(umask 077 && set -C && head -c 32 /dev/urandom | base64 > passphrase)", SCHEDULED],
         ["./backup.sh", SCHEDULED],
         ["find archives -name '*-backup.tar.gz.age' -mmin -420 | grep -q .", SCHEDULED],
+    ],
+    "docs/guides/starting-with-mke.md": [
+        ["mkdir my-cluster && cd my-cluster", README_IN_LAB],
+        ["printf 'name: my-cluster\\nruntime: nodejs\\n' > Pulumi.yaml", README_IN_LAB],
+        [`echo '{ "private": true, "main": "index.ts" }' > package.json`, README_IN_LAB],
+        ['npm install "git+$REPO" @pulumi/pulumi typescript@5', INSTALLED],
+        MKE_EXPORT,
+        ["npx --no-install pulumi-mke inspect mke4.yaml --steps", MKE_GUIDE],
+        ["npx --no-install pulumi-mke convert mke4.yaml --names address > index.ts", MKE_GUIDE],
+        ["pulumi stack init prod", README_IN_LAB],
+        ["pulumi up", cannot(MACHINES, MKE_GUIDE)],
+        ["pulumi preview", cannot(MACHINES, MKE_GUIDE)],
+        ["pulumi up", cannot(MACHINES, MKE_GUIDE)],
+        MKE_EXPORT,
+        ["mkectl apply -f mke4.yaml", cannot("it needs real MKE")],
+        ["pulumi refresh", cannot(MACHINES, MKE_GUIDE)],
     ],
     "docs/guides/upgrading.md": [
         [

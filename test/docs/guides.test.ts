@@ -24,8 +24,9 @@ describe("README and the guides", () => {
 
     it("have at least one each", () => {
         const own = pages().filter((page) => page === "README.md" || page.startsWith("docs/guides/"));
+        // A diff is an edit of the program that `convert` prints.
         assert.deepEqual(
-            own.filter((page) => programsOf(page).length + blocksOf(page, /^python$/).length === 0),
+            own.filter((page) => programsOf(page).length + blocksOf(page, /^(python|diff)$/).length === 0),
             [],
         );
     });

@@ -197,10 +197,12 @@ export function mkectlApply(
     k0sVersion: string,
     controllers: readonly string[],
     workers: readonly string[],
+    externalAddress?: string,
 ): SimMke {
     for (const name of [...controllers, ...workers]) installK0sBinary(sim.getHost(name).files, k0sVersion);
     const workerProfiles = Object.values(PROFILES).map((name) => ({ name, values: { maxPods: 110 } }));
-    const config = { spec: { api: { extraArgs: API_ARGS }, workerProfiles } };
+    const api = { extraArgs: API_ARGS, ...(externalAddress !== undefined && { externalAddress }) };
+    const config = { spec: { api, workerProfiles } };
     const flags = mkectlFlags("controller", MKE_VERSION);
     const encryptionKey = Buffer.alloc(32, 7).toString("base64");
     const files = Object.entries(mkectlFiles(encryptionKey));
@@ -209,6 +211,8 @@ export function mkectlApply(
         if (name === controllers[0]) sim.bootstrapController(name, config, { flags });
         else sim.addJoinedNode(name, "controller+worker", config, flags);
     }
+    // A balancer needs two health checks to admit a target.
+    if (externalAddress !== undefined) sim.advance(30);
     for (const name of workers) sim.addJoinedNode(name, "worker", {}, mkectlFlags("worker", MKE_VERSION));
     return new SimMke(sim.cluster, [
         ...controllers.map((name) => hostEntry(sim.getHost(name).address)),
