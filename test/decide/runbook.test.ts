@@ -50,7 +50,7 @@ describe("the runbook", () => {
     });
 
     it("has no section that no error leads to", () => {
-        const general = ["Index by symptom", "Before anything else"];
+        const general = ["Index by symptom", "Index by error text", "Before anything else"];
         assert.deepEqual(headings.filter((heading) => !general.includes(heading)).sort(), [...TOPICS].sort());
     });
 });
