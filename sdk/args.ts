@@ -111,7 +111,8 @@ export interface NodeArgs {
     /**
      * Selects the recommended defaults. `v1` means `drain.protection: "strict"`, `preview: "live"`, `maxUnavailable: 1`, a
      * `drain.concurrency` that follows `maxUnavailable`, a kubeconfig that fails over, and more (docs/inputs.md#defaults). Explicit
-     * inputs win, and setting it changes no node. Default: that of the control plane whose `cluster` the node takes.
+     * inputs win. Setting it changes no node, except that it restarts workers that have not yet loaded a changed worker setting.
+     * Default: that of the control plane whose `cluster` the node takes.
      */
     defaults?: Input<"v1">;
     /** How the node is drained before a removal, an upgrade or maintenance. A change applies to later operations. */
