@@ -1,6 +1,6 @@
 /** What a drain puts on its Node: the cordon, `drain.evictTaint`, and the label that excludes it from load balancers. */
 import { BALANCER_EXCLUSION_ANNOTATION, CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../decide/host/names";
-import { hasWorkingKubelet } from "../decide/state/readiness";
+import { hasWorkingKubelet } from "../decide/health/readiness";
 import type { NodeObject } from "../model/cluster";
 import { otherDrift } from "../model/drift";
 import { includeInBalancers } from "../stages/node/balancer-exclusion";

@@ -1,5 +1,5 @@
 /** The annotations of a removal that was interrupted before its member left etcd (safety.md 11). */
-import { LEAVE_ANNOTATION, LEAVE_OPERATION_ANNOTATION, isProviderRequestedLeave } from "../decide/state/etcd-verdict";
+import { LEAVE_ANNOTATION, LEAVE_OPERATION_ANNOTATION, isProviderRequestedLeave } from "../decide/etcd/etcd-verdict";
 import type { EtcdMemberObject } from "../model/cluster";
 import { otherDrift } from "../model/drift";
 import type { Effect } from "./effect";

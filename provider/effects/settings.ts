@@ -7,7 +7,7 @@ import {
     type ClusterBaseline,
     parseClusterBaseline,
 } from "../decide/settings/cluster-checks";
-import { parseResourceAnnotation } from "../decide/state/recorded-nodes";
+import { parseResourceAnnotation } from "../decide/identity/recorded-nodes";
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../lock/leases";
 import { parseAllRecords } from "../lock/records";
 import { haveCommonAddress } from "../model/addresses";

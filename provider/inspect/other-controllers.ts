@@ -2,7 +2,7 @@ import { RefusedError } from "../basics/errors";
 import { formatCount } from "../basics/text";
 import { readCluster } from "../cluster/cluster-view";
 import { DESTROY_CLUSTER_ADVICE } from "../model/refusals";
-import { recordedControllers } from "../decide/state/recorded-nodes";
+import { recordedControllers } from "../decide/identity/recorded-nodes";
 import { parseClusterQueryInputs } from "../inputs/query-inputs";
 import { memberIdToHex } from "../model/cluster";
 import { findKeyInComponent } from "../model/intent";

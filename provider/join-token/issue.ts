@@ -3,7 +3,7 @@ import { parseJoinTokenServer } from "../adapters/host/join-token";
 import { renderUserData } from "../adapters/host/user-data";
 import { RefusedError } from "../basics/errors";
 import { omitUndefined } from "../basics/omit-undefined";
-import { type JoinTokenPlan, planJoinToken } from "../decide/plans/plan-join-token";
+import { type JoinTokenPlan, planJoinToken } from "../decide/join/plan-join-token";
 import type { IssuedToken, JoinTokenInputs, JoinTokenState } from "../model/join-token";
 import { compareVersions } from "../model/k0s-version";
 import { JOIN_TOKEN_ANNOTATION_PREFIX } from "../model/worker-group";

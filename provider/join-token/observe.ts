@@ -15,9 +15,9 @@ import {
     type JoinTokenPlan,
     planJoinToken,
     describeExpiry,
-} from "../decide/plans/plan-join-token";
+} from "../decide/join/plan-join-token";
 import { isRefusal, type Refusal, toRefusedError } from "../decide/plans/refusal";
-import { apiServerNamesToResolve } from "../decide/plans/stranded-workers";
+import { apiServerNamesToResolve } from "../decide/api-access/stranded-workers";
 import type { JoinTokenInputs, JoinTokenState } from "../model/join-token";
 import { DEFAULT_WORKER_PROFILE } from "../model/worker-config";
 import { waitForProfile } from "../stages/checks/worker-config";

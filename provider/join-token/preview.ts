@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import { renderUserData } from "../adapters/host/user-data";
 import { externalServerOf } from "../adapters/k0s/api-address";
 import { bestEffort } from "../basics/best-effort";
-import { joinAddressOf, planJoinToken, refuseWorkerVersion } from "../decide/plans/plan-join-token";
+import { joinAddressOf, planJoinToken, refuseWorkerVersion } from "../decide/join/plan-join-token";
 import type { CheckResult } from "../inputs/check";
 import { checkJoinToken, JOIN_TOKEN_FIELDS } from "../inputs/join-token";
 import type { JoinTokenInputs, JoinTokenState } from "../model/join-token";

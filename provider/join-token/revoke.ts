@@ -3,7 +3,7 @@ import type { Deadline } from "../basics/deadline";
 import { CommandError, MkeError, RefusedError } from "../basics/errors";
 import { shellQuoteIfNeeded } from "../basics/shell";
 import type { ClusterConnection } from "../cluster/helper";
-import { hasSurelyExpired } from "../decide/plans/plan-join-token";
+import { hasSurelyExpired } from "../decide/join/plan-join-token";
 import { JOIN_TOKEN_TYPE, type JoinTokenState } from "../model/join-token";
 import { buildResourceUrn } from "../model/owner";
 import { JOIN_TOKEN_ANNOTATION_PREFIX, REVOKED_TOKEN_ANNOTATION } from "../model/worker-group";

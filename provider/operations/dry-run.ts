@@ -14,10 +14,10 @@
  */
 import { Deadline } from "../basics/deadline";
 import { omitUndefined } from "../basics/omit-undefined";
-import { type Findings, NO_FINDINGS } from "../decide/plans/findings";
-import { hasUpgradeOrMaintenance } from "../decide/plans/plan-node-update";
+import { type Findings, NO_FINDINGS } from "../decide/preview/findings";
+import { hasUpgradeOrMaintenance } from "../decide/rollout/plan-node-update";
 import type { RemovePlan } from "../decide/plans/plan-types";
-import { type ReplacementContext, withoutNodes } from "../decide/plans/predecessors";
+import { type ReplacementContext, withoutNodes } from "../decide/dead-nodes/predecessors";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { type AddPlanWithHost, decideAdd, isJoin } from "../decide/tasks/add";
 import type { Facts } from "../decide/tasks/facts";

@@ -8,7 +8,7 @@ import { Deadline, awaitWithDeadline } from "../basics/deadline";
 import { rowLog } from "../basics/diagnostics";
 import { TimeoutError, reasonOf } from "../basics/errors";
 import { withCluster } from "../cluster/with-cluster";
-import { type Traces, confirmsInterruption, judgeTraces, listEffectsOn } from "../decide/state/traces";
+import { type Traces, confirmsInterruption, judgeTraces, listEffectsOn } from "../decide/repair/traces";
 import { withDrift } from "../decide/tasks/refresh";
 import { unreachableHostAdvice } from "../decide/tasks/update";
 import { findEffects, recordsOf } from "../effects";

@@ -3,7 +3,7 @@
  * the node only if it does not prove to be the node's machine (safety.md 4).
  */
 import { bestEffort } from "../basics/best-effort";
-import { isMachineOfNode } from "../decide/state/identity";
+import { isMachineOfNode } from "../decide/identity/identity";
 import { expandControllers } from "../inputs/controllers";
 import { haveCommonAddress, isSameMachine } from "../model/addresses";
 import type { HostFacts } from "../model/host";

@@ -9,7 +9,7 @@ import { parseHostKey } from "../adapters/ssh/host-key";
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
 import { intersectAddresses } from "../model/addresses";
 import { findStartProblems } from "../decide/host/next-start";
-import { findHostMember } from "../decide/state/host-member";
+import { findHostMember } from "../decide/etcd/host-member";
 import { MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import { memberIdToHex } from "../model/cluster";
 import { readCluster } from "../cluster/cluster-view";

@@ -4,7 +4,7 @@ import { messageOf } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
 import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
 import { knownAddressesOf, planHostRemoval } from "../decide/mke/mke-hosts";
-import { isNodeGone } from "../decide/state/node-gone";
+import { isNodeGone } from "../decide/dead-nodes/node-gone";
 import { type Facts, ownHostOf } from "../decide/tasks/facts";
 import { decideDrift, refreshedOutputs, refreshWarnings, withDrift } from "../decide/tasks/refresh";
 import type { HostFacts } from "../model/host";

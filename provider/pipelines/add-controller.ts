@@ -5,7 +5,7 @@
  * `around` runs steps inside a wrapper. A `StepResult` carries a value from one step to later steps.
  */
 import type { HostView } from "../adapters/host";
-import { type UpgradeByJoin, upgradeByJoin } from "../decide/plans/upgrade-by-join";
+import { type UpgradeByJoin, upgradeByJoin } from "../decide/upgrade/upgrade-by-join";
 import { uncordonNode } from "../effects/cordon";
 import type { EtcdMemberObject, Member } from "../model/cluster";
 import { verifyMembership } from "../stages/checks/check-cluster";

@@ -16,8 +16,8 @@
  */
 import { RefusedError } from "../basics/errors";
 import { findFailingProcesses } from "../decide/host/processes";
-import { isNodeWorking } from "../decide/plans/repair-plan";
-import { type UpdateStep, causesDisruption, hasChange } from "../decide/plans/change-sequence";
+import { isNodeWorking } from "../decide/repair/repair-plan";
+import { type UpdateStep, causesDisruption, hasChange } from "../decide/rollout/change-sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { isImageBundle } from "../model/image-bundles";
 import { isContainerdDropIn } from "../model/upgrade";

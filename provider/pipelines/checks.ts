@@ -5,7 +5,7 @@
  */
 import { ConnectionError, MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import type { Log } from "../basics/log";
-import type { FailedCheck, Findings } from "../decide/plans/findings";
+import type { FailedCheck, Findings } from "../decide/preview/findings";
 import type { NodeInputs } from "../model/inputs";
 import type { StageContext } from "../stages/stage";
 import { pipeline, type Steps } from "./pipeline";

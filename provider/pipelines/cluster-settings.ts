@@ -15,7 +15,7 @@ import { SERVICE_RANGE_ARGUMENT } from "../model/settings/table";
 import { isOutage } from "../decide/settings/cluster-checks";
 import { inputsBeforeEdit, inputsWithSettings } from "../decide/settings/revert";
 import { listPendingSettings, listSettingsToLoad } from "../decide/settings/workers";
-import { ownershipMarkerOf } from "../decide/state/identity";
+import { ownershipMarkerOf } from "../decide/identity/identity";
 import { lastGoodSettingsOf, settingsWithVariables } from "../decide/tasks/changes";
 import { acceptDegradedCommand } from "../model/health";
 import { type OperationRecord, RECONFIGURE } from "../model/host";

@@ -9,7 +9,7 @@
  */
 import { bestEffort } from "../basics/best-effort";
 import { throwIfCancelled } from "../basics/cancel-scope";
-import { ownershipMarkerOf } from "../decide/state/identity";
+import { ownershipMarkerOf } from "../decide/identity/identity";
 import { protectsWorkloads } from "../decide/workloads/protection";
 import { settleEffects } from "../effects";
 import type { DrainRecord } from "../model/workloads";

@@ -1,7 +1,7 @@
 /** The steps that one node's update runs on another node, whose interrupted restart blocks that update. */
 import { findFailingProcesses } from "../decide/host/processes";
 import { inputsToRestore } from "../decide/settings/revert";
-import { ownershipMarkerOf } from "../decide/state/identity";
+import { ownershipMarkerOf } from "../decide/identity/identity";
 import { settingsWithVariables } from "../decide/tasks/changes";
 import { RECONFIGURE } from "../model/host";
 import { waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";

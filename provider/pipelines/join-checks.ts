@@ -3,8 +3,8 @@
  * node is removed to make way for a new one.
  */
 import type { HostView } from "../adapters/host";
-import type { Findings } from "../decide/plans/findings";
-import { upgradeByJoin } from "../decide/plans/upgrade-by-join";
+import type { Findings } from "../decide/preview/findings";
+import { upgradeByJoin } from "../decide/upgrade/upgrade-by-join";
 import { findEtcdUpgradeStep } from "../model/etcd-upgrade";
 import { requireStableCluster } from "../stages/checks/check-cluster";
 import { findJoinBinary, checkFlags } from "../stages/checks/check-flags";

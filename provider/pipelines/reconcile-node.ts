@@ -10,8 +10,8 @@
  * The "marker" is pulumi-mke's state file on the host. It records the Pulumi resource that owns the node, and any
  * unfinished operation.
  */
-import { planStartRepair } from "../decide/plans/repair-next-start";
-import { ownershipMarkerOf } from "../decide/state/identity";
+import { planStartRepair } from "../decide/repair/repair-next-start";
+import { ownershipMarkerOf } from "../decide/identity/identity";
 import type { RepairKind, RepairAction } from "../decide/tables/repair-actions";
 import { settleEffects } from "../effects";
 import { findMemberByAddress } from "../model/addresses";

@@ -16,7 +16,7 @@
 import { CommandError, messageOf, reasonOf, TimeoutError } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
 import { omitUndefined } from "../basics/omit-undefined";
-import { ownershipMarkerOf } from "../decide/state/identity";
+import { ownershipMarkerOf } from "../decide/identity/identity";
 import { settleEffects } from "../effects";
 import { usesDynamicConfig } from "../model/flags";
 import { HEALTH_CHECK } from "../model/health";

@@ -2,8 +2,8 @@
  * The checks that can refuse a node's removal. `pulumi up` and dry runs share one list of checks. `pulumi up` spreads
  * the checks over the phases of the removal (`RemovalPhase`). A dry run runs the read-only checks in one pass.
  */
-import type { Findings } from "../decide/plans/findings";
-import { healthCheckExemptions, findAlreadyRemovedMember } from "../decide/plans/finish-removal";
+import type { Findings } from "../decide/preview/findings";
+import { healthCheckExemptions, findAlreadyRemovedMember } from "../decide/removal/finish-removal";
 import type { RemovePlan } from "../decide/plans/plan";
 import { protectsWorkloads } from "../decide/workloads/protection";
 import type { OperationRecord } from "../model/host";

@@ -11,10 +11,10 @@
  * - "leave-first", for a broken controller: leave etcd, then drain.
  * - "object-first", for a running controller whose member is already gone: delete the EtcdMember, then drain.
  */
-import { findAlreadyRemovedMember } from "../decide/plans/finish-removal";
+import { findAlreadyRemovedMember } from "../decide/removal/finish-removal";
 import type { RemovePlan } from "../decide/plans/plan";
 import { omitUndefined } from "../basics/omit-undefined";
-import type { DepartedController } from "../decide/state/controller-lease";
+import type { DepartedController } from "../decide/dead-nodes/controller-lease";
 import type { Member } from "../model/cluster";
 import { verifyMembership } from "../stages/checks/check-cluster";
 import { warnOfStaleKubeProxy } from "../stages/checks/load-balancing";

@@ -2,7 +2,7 @@
  * The checks before and after a restart of k0s on an existing node. Each `pipeline` callback returns the steps to run
  * in order. `step(fn, argument)` binds an argument to a step.
  */
-import { isWorker } from "../decide/state/other-nodes";
+import { isWorker } from "../decide/health/other-nodes";
 import { requireStableCluster, verifyMembership } from "../stages/checks/check-cluster";
 import { waitForProcesses } from "../stages/health/processes";
 import { requireLockHeld, shortenLockLease } from "../stages/hold-lock";

@@ -3,7 +3,7 @@
  * failed drain or removal, and when a node with an interrupted change is adopted or that change is reverted.
  */
 import { MkeError, reasonOf } from "../basics/errors";
-import { hasWorkingKubelet } from "../decide/state/readiness";
+import { hasWorkingKubelet } from "../decide/health/readiness";
 import { settleEffects } from "../effects";
 import { UNCORDON_STAGE } from "../effects/cordon";
 import { runAfterStart } from "../stages/hooks";

@@ -3,8 +3,8 @@
  *
  * A `pipeline` runs the listed steps in order and skips `false`. `step(f, x)` stands for the call `f(operation, x)`.
  */
-import type { Rollback } from "../decide/plans/plan-rollback";
-import type { VersionChange } from "../decide/plans/plan-upgrade";
+import type { Rollback } from "../decide/upgrade/plan-rollback";
+import type { VersionChange } from "../decide/upgrade/plan-upgrade";
 import type { Changes } from "../decide/tasks/changes";
 import { isContainerdDropIn } from "../model/upgrade";
 import { waitForMkeDefragmentation } from "../stages/mke/leaving-controller";

@@ -1,4 +1,4 @@
-import type { Findings } from "../decide/plans/findings";
+import type { Findings } from "../decide/preview/findings";
 import type { PartialJoinCleanup } from "../decide/plans/plan-types";
 import { settleEffects } from "../effects";
 import type { NodeObject } from "../model/cluster";

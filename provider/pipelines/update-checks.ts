@@ -15,10 +15,10 @@
  */
 import type { HostView } from "../adapters/host";
 import { parseK0sYaml } from "../adapters/k0s/yaml";
-import type { Findings } from "../decide/plans/findings";
-import { isNodeWorking } from "../decide/plans/repair-plan";
-import type { Upgrade } from "../decide/plans/plan-upgrade";
-import { causesDisruption, hasChange, planChangeSequence, withoutRepairs } from "../decide/plans/change-sequence";
+import type { Findings } from "../decide/preview/findings";
+import { isNodeWorking } from "../decide/repair/repair-plan";
+import type { Upgrade } from "../decide/upgrade/plan-upgrade";
+import { causesDisruption, hasChange, planChangeSequence, withoutRepairs } from "../decide/rollout/change-sequence";
 import { EXTERNAL_ADDRESS } from "../model/settings/table";
 import type { Changes } from "../decide/tasks/changes";
 import type { NodeUpdate } from "../decide/tasks/update";

@@ -6,7 +6,7 @@
  * update-phases.ts has the steps of each phase, and run-phases.ts runs them.
  */
 import { MkeError } from "../basics/errors";
-import { causesDisruption, withoutRepairs } from "../decide/plans/change-sequence";
+import { causesDisruption, withoutRepairs } from "../decide/rollout/change-sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
 import { acceptDegradedAdvice } from "../model/health";
 import { checkVersions, refuseDuringVersionChange } from "../stages/checks/check-versions";

@@ -7,9 +7,9 @@
  */
 import { CORDON_ANNOTATION } from "../decide/host/names";
 import { podNetworkDrift } from "../decide/host/pod-network";
-import { causesDisruption, blockingWorkOf, withoutRepairs } from "../decide/plans/change-sequence";
+import { causesDisruption, blockingWorkOf, withoutRepairs } from "../decide/rollout/change-sequence";
 import { listExemptChecks } from "../decide/settings/cluster-checks";
-import { ownershipMarkerOf } from "../decide/state/identity";
+import { ownershipMarkerOf } from "../decide/identity/identity";
 import { settleEffects } from "../effects";
 import { optionsOf } from "../model/defaults";
 import { findNodeByName } from "../model/node-lookup";

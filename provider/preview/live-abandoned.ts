@@ -4,7 +4,7 @@ import { Deadline } from "../basics/deadline";
 import { withCluster } from "../cluster/with-cluster";
 import { identifyJoin } from "../decide/inventory/abandoned-joins";
 import { describeUnstoredJoin, type UnstoredJoin } from "../decide/inventory/unstored-joins";
-import { blockingPredecessors, selectRemovableNodes } from "../decide/plans/predecessors";
+import { blockingPredecessors, selectRemovableNodes } from "../decide/dead-nodes/predecessors";
 import type { NodeInputs } from "../model/inputs";
 import { reportObstacles } from "../operations/inventory/abandoned-joins";
 import { borrowInputs } from "../operations/inventory/borrowed-inputs";

@@ -7,9 +7,9 @@
  * the cluster, and from the inputs of a node that remains in the program, such as w1.
  */
 import { MkeError, reasonOf } from "../basics/errors";
-import { risksLeakingCredentials } from "../decide/plans/early-copy";
-import { livenessOf, findNodeAndMember } from "../decide/state/dead-nodes";
-import { recordedControllers, recordedWorkers } from "../decide/state/recorded-nodes";
+import { risksLeakingCredentials } from "../decide/join/early-copy";
+import { livenessOf, findNodeAndMember } from "../decide/dead-nodes/dead-nodes";
+import { recordedControllers, recordedWorkers } from "../decide/identity/recorded-nodes";
 import { completeInputs } from "../inputs/check";
 import { haveCommonAddress } from "../model/addresses";
 import type { ClusterFacts } from "../model/cluster";

@@ -1,6 +1,6 @@
 /** Turns the inputs of a preview, which may hold unknown values, into inputs for a dry run. */
 import { shortList } from "../basics/text";
-import type { SkippedPreparation } from "../decide/plans/early-copy";
+import type { SkippedPreparation } from "../decide/join/early-copy";
 import { completeInputs } from "../inputs/check";
 import { expandControllers } from "../inputs/controllers";
 import { NODE_FIELDS } from "../inputs/schema";

@@ -1,22 +1,22 @@
 /** Shows the run's obstacles (run/obstacles.ts) what the live preview has found. */
 import { MkeError } from "../basics/errors";
-import { healthCheckExemptions } from "../decide/plans/finish-removal";
+import { healthCheckExemptions } from "../decide/removal/finish-removal";
 import { findPersistentProblems } from "../decide/plans/initial-checks";
-import { findObstacles, type RefusedObstacle } from "../decide/plans/obstacles";
+import { findObstacles, type RefusedObstacle } from "../decide/health/obstacles";
 import {
     blockingPredecessors,
     findDownPredecessors,
     type ReplacementContext,
     selectRemovableNodes,
     withoutNodes,
-} from "../decide/plans/predecessors";
+} from "../decide/dead-nodes/predecessors";
 import { type Refusal, refuse, toRefusedError } from "../decide/plans/refusal";
-import { apiAccessAfterRemoval, findStrandedWorkers } from "../decide/plans/stranded-workers";
-import type { HealthExemptions, Problem } from "../decide/state/cluster-health";
-import { findNodeAndMember, isServing } from "../decide/state/dead-nodes";
-import { departingControllers } from "../decide/state/departing-nodes";
-import { findHostMember } from "../decide/state/host-member";
-import { assessLiveness } from "../decide/state/liveness";
+import { apiAccessAfterRemoval, findStrandedWorkers } from "../decide/api-access/stranded-workers";
+import type { HealthExemptions, Problem } from "../decide/health/cluster-health";
+import { findNodeAndMember, isServing } from "../decide/dead-nodes/dead-nodes";
+import { departingControllers } from "../decide/removal/departing-nodes";
+import { findHostMember } from "../decide/etcd/host-member";
+import { assessLiveness } from "../decide/dead-nodes/liveness";
 import type { Facts } from "../decide/tasks/facts";
 import { optionsOf } from "../model/defaults";
 import type { NodeInputs } from "../model/inputs";

@@ -2,7 +2,7 @@
  * Predicts the work that Pulumi's order of steps keeps from finishing in one run. A control plane's first node precedes
  * its other nodes, a resource is either created or updated, and deletes come last.
  */
-import { refuseLateRemovals } from "../decide/plans/late-removals";
+import { refuseLateRemovals } from "../decide/removal/late-removals";
 import type { Facts } from "../decide/tasks/facts";
 import type { NodeUpdate } from "../decide/tasks/update";
 import type { NodeInputs } from "../model/inputs";

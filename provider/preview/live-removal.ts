@@ -2,11 +2,11 @@
 import { adviceText } from "../basics/errors";
 import { shortList } from "../basics/text";
 import { refuseUnmanagedNodes } from "../decide/plans/initial-checks";
-import { predictCluster } from "../decide/plans/live-preview";
+import { predictCluster } from "../decide/preview/live-preview";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
-import { livenessOf } from "../decide/state/dead-nodes";
-import { recordedControllers } from "../decide/state/recorded-nodes";
-import { refuseUnreachable } from "../decide/state/unreachable";
+import { livenessOf } from "../decide/dead-nodes/dead-nodes";
+import { recordedControllers } from "../decide/identity/recorded-nodes";
+import { refuseUnreachable } from "../decide/dead-nodes/unreachable";
 import { type Facts, toMatrixSituation, isHostSilent } from "../decide/tasks/facts";
 import type { DestroyClusterPlan, RemovalDecision } from "../decide/tasks/remove";
 import type { ClusterFacts } from "../model/cluster";

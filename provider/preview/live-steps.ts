@@ -3,8 +3,8 @@
  * nothing, so each check sees the cluster as it is now. But if c4 joins before c1 is removed, the quorum check for c1
  * must count c4. This module records the changes checked so far, so that later checks can allow for them.
  */
-import type { MembershipChanges } from "../decide/plans/live-preview";
-import type { FutureNode } from "../decide/plans/future-joins";
+import type { MembershipChanges } from "../decide/preview/live-preview";
+import type { FutureNode } from "../decide/join/future-joins";
 import { haveCommonAddress } from "../model/addresses";
 import type { ClusterFacts } from "../model/cluster";
 import type { ControllerAddress } from "../model/inputs";

@@ -3,11 +3,11 @@
  * cluster.
  */
 import { shortList } from "../basics/text";
-import { predictCluster } from "../decide/plans/live-preview";
-import { findTurnObstacles } from "../decide/plans/obstacles";
+import { predictCluster } from "../decide/preview/live-preview";
+import { findTurnObstacles } from "../decide/health/obstacles";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
-import { findNodesToVerify } from "../decide/plans/rollout-blockers";
-import { causesDisruption } from "../decide/plans/change-sequence";
+import { findNodesToVerify } from "../decide/rollout/rollout-blockers";
+import { causesDisruption } from "../decide/rollout/change-sequence";
 import { type Facts, isHostSilent } from "../decide/tasks/facts";
 import { expandControllers } from "../inputs/controllers";
 import { summarizeDrift } from "../model/drift";

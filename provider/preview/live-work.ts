@@ -1,4 +1,4 @@
-import { describeMaintenance } from "../decide/plans/plan-maintenance";
+import { describeMaintenance } from "../decide/rollout/plan-maintenance";
 import type { InputChanges } from "../decide/tasks/changes";
 import { separateEdits } from "../decide/tasks/edits";
 import type { Facts } from "../decide/tasks/facts";

@@ -11,8 +11,8 @@
 import type { Archive } from "../adapters/backup/archive";
 import { prefixedLog } from "../basics/log";
 import type { HostOpener } from "../cluster/shared-controller";
-import type { ReachableNode, RestorePlan } from "../decide/plans/plan-restore";
-import { isDeletedByReset, restoreToken } from "../decide/plans/restore-hosts";
+import type { ReachableNode, RestorePlan } from "../decide/backups/plan-restore";
+import { isDeletedByReset, restoreToken } from "../decide/backups/restore-hosts";
 import { MARKER_ONLY_LOCK } from "../lock/no-lock";
 import { hostContextOf } from "../operations/reconcile/target";
 import {

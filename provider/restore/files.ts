@@ -9,7 +9,7 @@ import type { TarEntry } from "../adapters/backup/tar";
 import { parseEncryptionKeys, findEncryptionConfigPath } from "../adapters/k0s/encryption";
 import { isCreatedByK0s, referencesIn } from "../adapters/k0s/file-references";
 import { readHostFileText } from "../adapters/local/check-file";
-import type { EncryptionKeySources } from "../decide/plans/restore-types";
+import type { EncryptionKeySources } from "../decide/backups/restore-types";
 import { lastFlagValue, DATA_DIR } from "../model/flags";
 import type { NodeInputs } from "../model/inputs";
 

@@ -7,7 +7,7 @@ import { restoredSettings } from "../adapters/backup/settings";
 import { findEtcdDirectories } from "../adapters/k0s/host-specific-config";
 import { createHostPool } from "../adapters/ssh/pool";
 import { RefusedError } from "../basics/errors";
-import { planRestore, type RestorePlan } from "../decide/plans/plan-restore";
+import { planRestore, type RestorePlan } from "../decide/backups/plan-restore";
 import { isRefusal, type Refusal, refuse } from "../decide/plans/refusal";
 import type { BackupFacts } from "../model/restore";
 import { applyRestore, checkHosts } from "./apply";

@@ -1,6 +1,6 @@
 /** Checks the local files that a restore will upload. */
 import { fileContains, requireReadable } from "../adapters/local/check-file";
-import type { RestorePlan } from "../decide/plans/plan-restore";
+import type { RestorePlan } from "../decide/backups/plan-restore";
 import { type Refusal, refuse } from "../decide/plans/refusal";
 import { reasonOf } from "../basics/errors";
 

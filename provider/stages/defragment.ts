@@ -8,7 +8,7 @@ import type { Log } from "../basics/log";
 import { bestEffort } from "../basics/best-effort";
 import { withProgressLog } from "../basics/progress";
 import { formatMiB } from "../basics/text";
-import { type DefragMember, memberDisplayName, nextToDefragment } from "../decide/plans/plan-defrag";
+import { type DefragMember, memberDisplayName, nextToDefragment } from "../decide/etcd/plan-defrag";
 import { isRefusal } from "../decide/plans/refusal";
 
 export const DEFRAG_STAGE = "defragmenting etcd";

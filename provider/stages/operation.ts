@@ -1,7 +1,7 @@
 import type { Host, HostView } from "../adapters/host";
 import type { HostVolumes } from "../adapters/host/host-volumes";
-import type { RecordedNode } from "../decide/state/recorded-nodes";
-import type { NodeInCluster } from "../decide/state/unfinished-update";
+import type { RecordedNode } from "../decide/identity/recorded-nodes";
+import type { NodeInCluster } from "../decide/rollout/unfinished-update";
 import type { RunBackups } from "../model/backups";
 import type { ClusterFacts, NodeObject } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";

@@ -14,7 +14,7 @@ import type { Deadline } from "../basics/deadline";
 import { omitUndefined } from "../basics/omit-undefined";
 import { memberIdToHex } from "../model/cluster";
 import { managedServiceFlags } from "../decide/host/flag-drift";
-import { ownershipMarkerOf } from "../decide/state/identity";
+import { ownershipMarkerOf } from "../decide/identity/identity";
 import { joinRecordOf } from "../decide/tasks/changes";
 import { joinSettingsOf } from "../decide/tasks/join-attempts";
 import { OtherMachineError } from "../basics/errors";

@@ -7,7 +7,7 @@
  */
 import type { Annotations } from "../adapters/kube";
 import type { Deadline } from "../basics/deadline";
-import { findNodeOrEtcdMember } from "../decide/state/unfinished-update";
+import { findNodeOrEtcdMember } from "../decide/rollout/unfinished-update";
 import { parseOwner } from "../model/owner";
 import { TURN_ANNOTATIONS, type TurnKind } from "../model/rollout-turn";
 import { type HostOperation, runsWorkloads, type Operation } from "./operation";

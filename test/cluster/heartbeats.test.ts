@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, it } from "mocha";
 import type { Kube } from "../../provider/adapters/kube";
 import { readNodesAndHeartbeats, type Subject, withHeartbeatOf } from "../../provider/cluster/heartbeats";
-import { hasHeartbeat } from "../../provider/decide/state/liveness";
+import { hasHeartbeat } from "../../provider/decide/dead-nodes/liveness";
 
 const NOW = 1_000_000;
 const CONTROLLERS = { members: [{ id: 1n, name: "c1", peerHosts: ["10.0.0.0"] }], etcdMembers: [] };

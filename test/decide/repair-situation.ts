@@ -1,4 +1,4 @@
-import type { RepairSituation } from "../../provider/decide/plans/repair";
+import type { RepairSituation } from "../../provider/decide/repair/repair";
 import { OWNER_ANNOTATION } from "../../provider/decide/host/names";
 import type { ClusterFacts } from "../../provider/model/cluster";
 import type { HostFacts } from "../../provider/model/host";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { isDeletedByReset } from "../../provider/decide/plans/restore-hosts";
-import { usesRemovedController } from "../../provider/decide/plans/stranded-workers";
-import { runsWorker } from "../../provider/decide/state/role";
+import { isDeletedByReset } from "../../provider/decide/backups/restore-hosts";
+import { usesRemovedController } from "../../provider/decide/api-access/stranded-workers";
+import { runsWorker } from "../../provider/decide/identity/role";
 import { cluster, controllerHost, unit, workerHost } from "./build";
 import { withoutIdentity } from "../../provider/restore/hosts";
 import { completeInputs } from "../../provider/inputs/check";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { LockError } from "../../provider/basics/errors";
-import { LEAVE_ANNOTATION } from "../../provider/decide/state/etcd-verdict";
+import { LEAVE_ANNOTATION } from "../../provider/decide/etcd/etcd-verdict";
 import { settleEffects } from "../../provider/effects";
 import { type EtcdMemberObject, memberIdToHex } from "../../provider/model/cluster";
 import { cluster, etcdMember, memberId } from "../decide/build";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import type { Upgrade } from "../../provider/decide/plans/plan-upgrade";
+import type { Upgrade } from "../../provider/decide/upgrade/plan-upgrade";
 import { verifyVersion } from "../../provider/stages/upgrade/progress";
 import { cluster, node, workerHost } from "../decide/build";
 import { buildOperation } from "../world/support/fake-operation";

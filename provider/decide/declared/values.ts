@@ -22,10 +22,10 @@ import { differingNames, settingsOf } from "../host/applied-inputs";
 import { missingFlags } from "../host/flag-drift";
 import { findStartProblems, preventsStart } from "../host/next-start";
 import { listUnappliedTaints } from "../host/taints";
-import { versionProblems } from "../state/cluster-health";
-import { departingControllers } from "../state/departing-nodes";
-import { ownershipMarkerOf } from "../state/identity";
-import { findNodeOfHost, k0sUnitOf } from "../state/scenario";
+import { versionProblems } from "../health/cluster-health";
+import { departingControllers } from "../removal/departing-nodes";
+import { ownershipMarkerOf } from "../identity/identity";
+import { findNodeOfHost, k0sUnitOf } from "../identity/scenario";
 import type { Facts } from "../tasks/facts";
 import {
     type DifferingField,

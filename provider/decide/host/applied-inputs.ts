@@ -11,7 +11,7 @@ import { areFlagsEquivalent } from "../../model/flags";
 import type { AppliedInputs, HostFacts, NodeSettings, StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { hasNewRestartTriggers } from "../../model/restart-triggers";
-import { ownershipMarkerOf } from "../state/identity";
+import { ownershipMarkerOf } from "../identity/identity";
 import { findDriftedFiles } from "./file-drift";
 
 type ComparedInputs = Pick<NodeInputs, "owner" | "installFlags" | "taints" | "environment" | "k0sConfig">;

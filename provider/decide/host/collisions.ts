@@ -5,7 +5,7 @@ import type { Role } from "../../model/inputs";
 import { NODE_NAME_PATTERN } from "../../model/node-name";
 import { addressesOf, isSameMachine, haveCommonAddress } from "../../model/addresses";
 import { controllerObjectName } from "./names";
-import { isNodeOf } from "../state/scenario";
+import { isNodeOf } from "../identity/scenario";
 import { type Refusal, refuse } from "../plans/refusal";
 
 interface ClusterObjects extends Pick<ClusterFacts, "controlNodes"> {

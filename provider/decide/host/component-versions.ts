@@ -5,12 +5,12 @@
 import type { MkeConfigObject, NodePlanObject, AutopilotPlanObject } from "../../model/mke";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../../model/inputs";
-import { versionProblems } from "../state/cluster-health";
+import { versionProblems } from "../health/cluster-health";
 import { isOlder, parseVersion, describeUnsupportedVersion } from "../../model/k0s-version";
 import { type UpgradePathInputs, upgradeTarget } from "../../model/upgrade";
-import { upgradeProblem } from "../plans/plan-upgrade";
-import { learnerMayStall } from "../plans/upgrade-by-join";
-import { oldestControllerVersion } from "../state/controller-versions";
+import { upgradeProblem } from "../upgrade/plan-upgrade";
+import { learnerMayStall } from "../upgrade/upgrade-by-join";
+import { oldestControllerVersion } from "../upgrade/controller-versions";
 import { hasControllerKubelet } from "../../model/node-identity";
 
 /** The facts from which version skew and running upgrades are detected. */

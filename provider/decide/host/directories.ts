@@ -8,8 +8,8 @@ import type { DataFacts, HostFacts, UnitFacts } from "../../model/host";
 import type { Role } from "../../model/inputs";
 import type { ReachableSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
-import { ownershipMarkerOf } from "../state/identity";
-import { k0sUnitOf } from "../state/scenario";
+import { ownershipMarkerOf } from "../identity/identity";
+import { k0sUnitOf } from "../identity/scenario";
 import { lastFlagValue, DATA_DIR } from "../../model/flags";
 
 /**

@@ -6,7 +6,7 @@ import { lastFlagValue, isFlagEnabled } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import { isBeforeMinor } from "../../model/k0s-version";
 import { type DropInSummary, legacyDropInMessage } from "../../model/upgrade";
-import { ownershipMarkerOf } from "../state/identity";
+import { ownershipMarkerOf } from "../identity/identity";
 
 /** The host's drop-ins that pulumi-mke did not create, and therefore neither overwrites nor deletes. */
 export function unmanagedDropInsOf(host: HostFacts): string[] {

@@ -4,8 +4,8 @@ import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { findNodeByName } from "../../model/node-lookup";
 import type { KnownNode } from "../../model/outputs";
-import { isOtherMachine } from "../state/identity";
-import { findEtcdPeerAddress } from "../state/host-member";
+import { isOtherMachine } from "../identity/identity";
+import { findEtcdPeerAddress } from "../etcd/host-member";
 import { selectPeerAddress } from "./names";
 
 /**

@@ -9,9 +9,9 @@ import type { HostFacts, UnitFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { isOlder, VERSION_REQUIRING_JOIN_TOKEN } from "../../model/k0s-version";
 import type { StartFault, StartProblem } from "../../model/next-start";
-import { controllerVersions } from "../state/controller-versions";
-import { ownershipMarkerOf } from "../state/identity";
-import { isActiveOrActivating, k0sUnitOf } from "../state/scenario";
+import { controllerVersions } from "../upgrade/controller-versions";
+import { ownershipMarkerOf } from "../identity/identity";
+import { isActiveOrActivating, k0sUnitOf } from "../identity/scenario";
 import { REGISTRATION_FLAGS } from "./unit-flags";
 
 /** k0s reads these only when the node joins, so they are edited without a restart. */

@@ -5,7 +5,7 @@
  * as `ErrImageNeverPull`. An "image bundle" is an archive of images on the host, which k0s imports into containerd.
  */
 import { BALANCER_POD_NAME, type PodFault } from "../../model/system-pods";
-import { describeFault } from "../state/system-pods";
+import { describeFault } from "../health/system-pods";
 import type { LogFindings, LoggedFault } from "./k0s-log";
 
 /**

@@ -2,7 +2,7 @@
 import { isSameKubernetesVersion, minorsBehind } from "../../model/k0s-version";
 import type { ImageSettings } from "../../model/images";
 import type { DaemonSet } from "../../model/system-pods";
-import type { VersionChange } from "../plans/plan-upgrade";
+import type { VersionChange } from "../upgrade/plan-upgrade";
 
 /**
  * Warns about images whose version is set in `spec.images`, because k0s does not update them. A difference in the patch

@@ -12,9 +12,9 @@ import { majority } from "../../model/majority";
 import { isNodeOfMember } from "../../model/node-identity";
 import { areInSameStack, stackOfOwner } from "../../model/owner";
 import { countVoters } from "../plans/plan-common";
-import { describeMember } from "../state/cluster-health";
-import { livenessOf } from "../state/dead-nodes";
-import { recordedControllers } from "../state/recorded-nodes";
+import { describeMember } from "../health/cluster-health";
+import { livenessOf } from "../dead-nodes/dead-nodes";
+import { recordedControllers } from "../identity/recorded-nodes";
 import type { StoredNode } from "./stored-nodes";
 
 /** A controller that was last heard from within this time may be rebooting. */

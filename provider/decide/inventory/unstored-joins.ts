@@ -13,7 +13,7 @@ import { findNodeByName } from "../../model/node-lookup";
 import { areInSameStack, parseOwner } from "../../model/owner";
 import { asString } from "../../model/raw-object";
 import type { UnreadableState } from "../../model/stack-state";
-import { parseResourceAnnotation } from "../state/recorded-nodes";
+import { parseResourceAnnotation } from "../identity/recorded-nodes";
 import type { StoredNode, StoredNodes } from "./stored-nodes";
 
 export interface Running extends Pick<ClusterFacts, "nodes" | "etcdMembers"> {

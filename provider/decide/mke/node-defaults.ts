@@ -12,7 +12,7 @@ import type { NodeInputs, Role } from "../../model/inputs";
 import type { MkeConfigObject } from "../../model/mke";
 import { MKE_VERSION_LABEL } from "../host/component-versions";
 import { runningDirectories } from "../host/directories";
-import { k0sUnitOf } from "../state/scenario";
+import { k0sUnitOf } from "../identity/scenario";
 
 const PROFILE_FLAG = "--profile";
 

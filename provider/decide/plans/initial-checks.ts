@@ -2,7 +2,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import type { RemovalContext } from "../../model/manifest";
 import type { VersionFacts } from "../host/component-versions";
-import { isUnmanaged } from "../state/autoscaled";
+import { isUnmanaged } from "../health/autoscaled";
 import {
     collectAdvice,
     clusterProblems,
@@ -10,10 +10,10 @@ import {
     type Problem,
     firstRunbookTopic,
     withNodeTolerance,
-} from "../state/cluster-health";
-import { exemptDeparting } from "../state/departing-nodes";
+} from "../health/cluster-health";
+import { exemptDeparting } from "../removal/departing-nodes";
 import { type Refusal, refuse } from "./refusal";
-import { isWorker } from "../state/other-nodes";
+import { isWorker } from "../health/other-nodes";
 
 /** The facts for the checks that precede every operation. */
 export interface InitialCheckFacts extends Pick<

@@ -17,20 +17,20 @@ import {
 import { type OperationRecord, RECONFIGURE } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
 import { addressesOf, normalizeAddress } from "../../model/addresses";
-import { describeMember } from "../state/cluster-health";
+import { describeMember } from "../health/cluster-health";
 import { refuseDirectoryMismatch } from "../host/directories";
-import { type VerdictReport, classifyEtcdMembership } from "../state/etcd-verdict";
+import { type VerdictReport, classifyEtcdMembership } from "../etcd/etcd-verdict";
 import type { Verdict } from "../tables/verdicts";
-import { ownershipMarkerOf, type RecordedOwnership, identifyHostCluster } from "../state/identity";
+import { ownershipMarkerOf, type RecordedOwnership, identifyHostCluster } from "../identity/identity";
 import { type Cell, needsVerdict, type NodeOperation } from "../tables/matrix";
 import { controllerObjectName, OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
 import type { PlanInputs, RemovalSituation, ReachableSituation } from "./plan-types";
-import type { MemberAddition, MemberRemoval } from "./quorum";
+import type { MemberAddition, MemberRemoval } from "../etcd/quorum";
 import { type Refusal, refuse } from "./refusal";
-import { etcdDrift } from "./repair-plan";
+import { etcdDrift } from "../repair/repair-plan";
 import type { Topic } from "../../basics/topics";
-import { checkRole } from "../state/role";
-import { isForeignClusterScenario, type ScenarioReport, classifyHostScenario } from "../state/scenario";
+import { checkRole } from "../identity/role";
+import { isForeignClusterScenario, type ScenarioReport, classifyHostScenario } from "../identity/scenario";
 
 /**
  * The first checks of every plan: the host's role (safety.md 3), its directories (safety.md 15) and its etcd cluster

@@ -7,12 +7,12 @@ import type { ClusterFacts, ControlNodeObject, EtcdMemberObject, Member, NodeObj
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
-import type { VerdictReport } from "../state/etcd-verdict";
-import type { Ownership } from "../state/identity";
+import type { VerdictReport } from "../etcd/etcd-verdict";
+import type { Ownership } from "../identity/identity";
 import type { AddSteps, RemoveSteps, Scenario } from "../tables/matrix-steps";
-import type { LeaveMethod } from "./quorum";
+import type { LeaveMethod } from "../etcd/quorum";
 import type { Refusal } from "./refusal";
-import type { ApiAccess } from "./stranded-workers";
+import type { ApiAccess } from "../api-access/stranded-workers";
 
 /** The situation of a node whose host is reachable. Used both for adding and for removing the node. */
 export interface ReachableSituation extends ApiAccess {

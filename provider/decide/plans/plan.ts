@@ -1,3 +1,3 @@
-export { planAdd } from "./plan-add";
-export { planRemove } from "./plan-remove";
+export { planAdd } from "../join/plan-add";
+export { planRemove } from "../removal/plan-remove";
 export type * from "./plan-types";

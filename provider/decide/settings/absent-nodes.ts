@@ -2,11 +2,11 @@
 import { shortList } from "../../basics/text";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { DaemonSet, SystemPod, SystemRollout } from "../../model/system-pods";
-import { shouldRunOnNode } from "../state/system-pods";
+import { shouldRunOnNode } from "../health/system-pods";
 import type { SettingChange } from "../../model/settings/changes";
 import { DAEMON_SET_SETTINGS, isBelowAny } from "../../model/settings/table";
-import { hasHeartbeat } from "../state/liveness";
-import { isWorker, unmanagedWorkers } from "../state/other-nodes";
+import { hasHeartbeat } from "../dead-nodes/liveness";
+import { isWorker, unmanagedWorkers } from "../health/other-nodes";
 
 export interface AbsentNodes {
     /** NotReady Nodes that do not count. */

@@ -6,7 +6,7 @@
 import { type CheckOutcome, type NodeHealth, PASSED, filterHealth } from "../../model/health";
 import { parseJsonObject } from "../../model/raw-object";
 import type { SystemRollout } from "../../model/system-pods";
-import { failingChecks, nonPassingChecks } from "../state/health";
+import { failingChecks, nonPassingChecks } from "../health/health";
 import type { SettingChange } from "../../model/settings/changes";
 import { AGENT_PORT, LOCAL_BALANCER, isBelowAny } from "../../model/settings/table";
 

@@ -7,7 +7,7 @@ import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
 import { findNodeByName } from "../../model/node-lookup";
 import { workerProfileOf } from "../host/worker-config";
-import { type ApiAccess, isLoopback } from "../plans/stranded-workers";
+import { type ApiAccess, isLoopback } from "../api-access/stranded-workers";
 import { EXTERNAL_ADDRESS, LOCAL_BALANCER_ENABLED, WORKER_PROFILES, findSettingRow } from "../../model/settings/table";
 import { optionsOf } from "../../model/defaults";
 

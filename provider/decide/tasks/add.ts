@@ -2,9 +2,9 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import type { HostFacts } from "../../model/host";
 import { duplicateMachineIdRefusal } from "../host/collisions";
 import { type AddPlan, planAdd } from "../plans/plan";
-import type { ReplacementContext } from "../plans/predecessors";
+import type { ReplacementContext } from "../dead-nodes/predecessors";
 import { isRefusal, type Refusal, refuse } from "../plans/refusal";
-import { adviceIfAliasImpossible } from "../state/moved-node";
+import { adviceIfAliasImpossible } from "../identity/moved-node";
 import {
     type Facts,
     toMatrixSituation,

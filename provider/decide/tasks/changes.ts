@@ -17,7 +17,7 @@ import { pathsWithChangedContent, findDriftedFiles } from "../host/file-drift";
 import { findDriftedFlags, hasEnvironmentDrift, missingFlags, withoutMissingFlags } from "../host/flag-drift";
 import { findFailingProcesses } from "../host/processes";
 import { mergeUnitArgs } from "../host/unit-flags";
-import { ownershipMarkerOf } from "../state/identity";
+import { ownershipMarkerOf } from "../identity/identity";
 
 /** The configuration changes that an update must apply. Repairs of a broken node are planned separately (`Repair`). */
 export interface Changes {

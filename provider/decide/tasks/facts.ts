@@ -23,12 +23,12 @@ import {
     type ReplacementContext,
     withoutNodes,
     withPredecessorAdvice,
-} from "../plans/predecessors";
+} from "../dead-nodes/predecessors";
 import { isRefusal, type Refusal } from "../plans/refusal";
-import type { RepairSituation } from "../plans/repair-plan";
-import type { ApiAccess } from "../plans/stranded-workers";
-import { hasUnverifiedChange } from "../state/unfinished-update";
-import { isOtherMachine } from "../state/identity";
+import type { RepairSituation } from "../repair/repair-plan";
+import type { ApiAccess } from "../api-access/stranded-workers";
+import { hasUnverifiedChange } from "../rollout/unfinished-update";
+import { isOtherMachine } from "../identity/identity";
 
 /** The observed part of the facts: the state of the host and the cluster, from one round of probes. */
 export interface Situation {

@@ -6,7 +6,7 @@ import { kubeletLabels } from "../../model/flags";
 import type { HostFacts, NodeSettings, OperationRecord, StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { hasNewRestartTriggers, restartTriggersHash } from "../../model/restart-triggers";
-import { ownershipMarkerOf } from "../state/identity";
+import { ownershipMarkerOf } from "../identity/identity";
 import { joinRecordOf } from "./changes";
 import { settingsOf } from "../host/applied-inputs";
 

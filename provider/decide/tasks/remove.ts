@@ -5,17 +5,17 @@
  */
 import { memberIdToHex } from "../../model/cluster";
 import type { DepartingNode } from "../../model/intent";
-import { planClusterDestroy } from "../plans/last-controller";
+import { planClusterDestroy } from "../removal/last-controller";
 import { type SkipDeletePlan, planRemove, type RemovePlan } from "../plans/plan";
-import { blocksJoin } from "../plans/predecessors";
+import { blocksJoin } from "../dead-nodes/predecessors";
 import { DELETE_ORDER_ADVICE, type Refusal, refuse } from "../plans/refusal";
-import { isErasedHostOf, livenessOf, findNodeAndMember } from "../state/dead-nodes";
-import { isController, isOtherMachine } from "../state/identity";
+import { isErasedHostOf, livenessOf, findNodeAndMember } from "../dead-nodes/dead-nodes";
+import { isController, isOtherMachine } from "../identity/identity";
 import { type Facts, toMatrixSituation, decideWithGuards, type Plan, type Situation } from "./facts";
-import { findRunningNodeAt } from "../state/reused-address";
-import { isExactNodeOf } from "../state/scenario";
+import { findRunningNodeAt } from "../removal/reused-address";
+import { isExactNodeOf } from "../identity/scenario";
 import { haveCommonAddress } from "../../model/addresses";
-import { allowForTerminations } from "../plans/remaining-nodes";
+import { allowForTerminations } from "../removal/remaining-nodes";
 
 /**
  * Seconds to wait for a node to count as dead: a minute without heartbeats, plus the time that Kubernetes needs to

@@ -15,21 +15,21 @@ import { upgradeTarget } from "../../model/upgrade";
 import { withRestoredValues } from "../declared/restore";
 import { decideValueDrift } from "../declared/values";
 import { nodeNameOf } from "../host/names";
-import { findPendingJoinBlocker } from "../plans/pending-joins";
+import { findPendingJoinBlocker } from "../rollout/pending-joins";
 import type { RemovePlan } from "../plans/plan";
-import { planRollback } from "../plans/plan-rollback";
-import { hasUpgradeOrMaintenance, planTurn, type TurnPlan } from "../plans/plan-node-update";
-import type { ReplacementContext } from "../plans/predecessors";
-import { planRebuild } from "../plans/rebuild";
+import { planRollback } from "../upgrade/plan-rollback";
+import { hasUpgradeOrMaintenance, planTurn, type TurnPlan } from "../rollout/plan-node-update";
+import type { ReplacementContext } from "../dead-nodes/predecessors";
+import { planRebuild } from "../removal/rebuild";
 import { isRefusal, type Refusal, refuse } from "../plans/refusal";
-import { planNodeRepair } from "../plans/repair";
-import type { Repair } from "../plans/repair-plan";
-import { causesDisruption, withoutRepairs, type PendingWork } from "../plans/change-sequence";
-import type { RolloutSituation } from "../plans/rollout-blockers";
-import { LIVENESS_RECHECK_SECONDS } from "../state/liveness";
-import { departingControllers, exemptDeparting } from "../state/departing-nodes";
-import { isOtherMachine } from "../state/identity";
-import { mayReclaim } from "../state/moved-node";
+import { planNodeRepair } from "../repair/repair";
+import type { Repair } from "../repair/repair-plan";
+import { causesDisruption, withoutRepairs, type PendingWork } from "../rollout/change-sequence";
+import type { RolloutSituation } from "../rollout/rollout-blockers";
+import { LIVENESS_RECHECK_SECONDS } from "../dead-nodes/liveness";
+import { departingControllers, exemptDeparting } from "../removal/departing-nodes";
+import { isOtherMachine } from "../identity/identity";
+import { mayReclaim } from "../identity/moved-node";
 import { refuseUnreachableHost } from "./add";
 import { computeChanges, type InputChanges } from "./changes";
 import {
@@ -41,7 +41,7 @@ import {
     decideWithoutDeadNodes,
 } from "./facts";
 import { type RemovalDecision, refuseIfRemovingHelper } from "./remove";
-import { addressOfNode } from "../plans/future-joins";
+import { addressOfNode } from "../join/future-joins";
 
 /**
  * An in-place update. `TurnPlan` describes the node's part (its "turn") in a rolling restart, upgrade or maintenance.

@@ -12,7 +12,7 @@ import {
     workloadName,
     type WorkloadPod,
 } from "../../model/workloads";
-import { describeFault, podHealth, type SystemPodFacts } from "../state/system-pods";
+import { describeFault, podHealth, type SystemPodFacts } from "../health/system-pods";
 import type { Loss, Policy } from "./protection";
 import { byOrdinal, describePod, type DrainContext, findShortfall, readyPods } from "./recovery";
 import type { PeerStatus } from "./replicas";

@@ -3,7 +3,7 @@ import { shortList } from "../../basics/text";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
 import { type ObservedWorkload, qualifiedName, type WorkloadPod } from "../../model/workloads";
-import { isUnmanaged } from "../state/autoscaled";
+import { isUnmanaged } from "../health/autoscaled";
 import type { Obstacle } from "./losses";
 import { readyPods } from "./recovery";
 

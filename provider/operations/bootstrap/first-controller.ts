@@ -15,7 +15,7 @@ import {
     type BootstrapPlan,
     planBootstrap,
     refuseBootstrap,
-} from "../../decide/plans/bootstrap";
+} from "../../decide/join/bootstrap";
 import { isRefusal, type Refusal, toRefusedError } from "../../decide/plans/refusal";
 import { NO_CLUSTER_YET, NO_TICKET, type BootstrapTicket, findTicketMarker } from "../../model/bootstrap";
 import type { NodeInputs } from "../../model/inputs";

@@ -5,15 +5,15 @@
 import { Deadline } from "../../basics/deadline";
 import { MkeError } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
-import type { BootstrapPlan } from "../../decide/plans/bootstrap";
-import { isUnclaimed } from "../../decide/plans/early-copy";
+import type { BootstrapPlan } from "../../decide/join/bootstrap";
+import { isUnclaimed } from "../../decide/join/early-copy";
 import {
     addressOfNode,
     type FutureNode,
     predictJoinRefusals,
     type JoinRefusals,
     refuseFutureJoins,
-} from "../../decide/plans/future-joins";
+} from "../../decide/join/future-joins";
 import { type Refusal, refuse } from "../../decide/plans/refusal";
 import type { NodeInputs } from "../../model/inputs";
 import { withJoinVersion } from "../../model/upgrade";

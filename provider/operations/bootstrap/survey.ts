@@ -4,7 +4,7 @@ import { externalServerOf } from "../../adapters/k0s/api-address";
 import { openHost } from "../../adapters/ssh/pool";
 import { Deadline } from "../../basics/deadline";
 import { ConnectionError, reasonOf, TimeoutError } from "../../basics/errors";
-import { isReachable, servesCluster, type HostSurvey, type SurveyedHost } from "../../decide/plans/bootstrap";
+import { isReachable, servesCluster, type HostSurvey, type SurveyedHost } from "../../decide/join/bootstrap";
 import { formatHostPort } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
 import { probeTarget } from "../reconcile/target";

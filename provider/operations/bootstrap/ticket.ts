@@ -14,7 +14,7 @@ import {
     hasK0sState,
     planBootstrap,
     isReachable,
-} from "../../decide/plans/bootstrap";
+} from "../../decide/join/bootstrap";
 import { isRefusal, toRefusedError } from "../../decide/plans/refusal";
 import { NO_CLUSTER_YET, NO_TICKET, findTicketMarker } from "../../model/bootstrap";
 import type { HostFacts } from "../../model/host";

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { MkeError, RefusedError } from "../../basics/errors";
 import { shellQuoteIfNeeded } from "../../basics/shell";
 import { ClusterNotFoundError, NoClusterError } from "../../cluster/no-helper";
-import { describeDeclaredCluster, inputsRequiringCluster } from "../../decide/plans/bootstrap";
+import { describeDeclaredCluster, inputsRequiringCluster } from "../../decide/join/bootstrap";
 import { expandControllers } from "../../inputs/controllers";
 import { withUnlimitedDials } from "../../inputs/machine-defaults";
 import type { BootstrapTicket } from "../../model/bootstrap";

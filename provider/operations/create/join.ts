@@ -17,16 +17,16 @@ import { parseRemovedControllers } from "../../cluster/removed-controllers";
 import { lackingValuesWarning, listLackingAtAdoption } from "../../decide/declared/values";
 import { findUnappliedInputs, type UnappliedInputs } from "../../decide/host/applied-inputs";
 import { resourceId } from "../../decide/host/names";
-import { missingTokenFileWarning } from "../../decide/plans/bootstrap";
+import { missingTokenFileWarning } from "../../decide/join/bootstrap";
 import type { AddPlan, SkipDeletePlan } from "../../decide/plans/plan-types";
 import {
     removeUnreachableAdvice,
     findDownPredecessors,
     type ReplacementContext,
-} from "../../decide/plans/predecessors";
+} from "../../decide/dead-nodes/predecessors";
 import { type Refusal, refuse, toRefusedError } from "../../decide/plans/refusal";
-import { livenessOf } from "../../decide/state/dead-nodes";
-import { unknownTokenWarning } from "../../decide/state/unknown-token";
+import { livenessOf } from "../../decide/dead-nodes/dead-nodes";
+import { unknownTokenWarning } from "../../decide/join/unknown-token";
 import { type AddPlanWithHost, continuesJoin, decideAdd, decideAddReplacingDead, isJoin } from "../../decide/tasks/add";
 import { type Facts, hasPartialChanges } from "../../decide/tasks/facts";
 import type { StoredNodeSettings, Origin } from "../../model/host";

@@ -3,7 +3,7 @@ import { settleAll } from "../../basics/settle-all";
 import { reasonOf } from "../../basics/errors";
 import { Queue } from "../../basics/queue";
 import { withHostPaths } from "../../decide/host/layout";
-import { isUnclaimed, allowsEarlyCopy, shouldCopyBinaryEarly } from "../../decide/plans/early-copy";
+import { isUnclaimed, allowsEarlyCopy, shouldCopyBinaryEarly } from "../../decide/join/early-copy";
 import type { AddPlanWithHost } from "../../decide/tasks/add";
 import { haveCommonAddress } from "../../model/addresses";
 import { imageBundlesOf } from "../../model/image-bundles";

@@ -8,7 +8,7 @@
  * A node's "turn" in the queue lasts from its removal until its successor has joined.
  */
 import { toRefusedError } from "../../decide/plans/refusal";
-import { checkRunGuards } from "../../decide/plans/run-guards";
+import { checkRunGuards } from "../../decide/removal/run-guards";
 import { expandControllers } from "../../inputs/controllers";
 import { poolOf } from "../../model/defaults";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";

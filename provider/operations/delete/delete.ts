@@ -14,9 +14,9 @@ import { bestEffort } from "../../basics/best-effort";
 import { ClusterNotFoundError } from "../../cluster/no-helper";
 import type { RemovePlan, SkipDeletePlan } from "../../decide/plans/plan-types";
 import { isRefusal, type Refusal, toRefusedError } from "../../decide/plans/refusal";
-import { checkRunGuards, refuseDestroyingCluster } from "../../decide/plans/run-guards";
-import type { RecordedNode } from "../../decide/state/recorded-nodes";
-import { selectFellowDepartures } from "../../decide/state/withdrawn-controllers";
+import { checkRunGuards, refuseDestroyingCluster } from "../../decide/removal/run-guards";
+import type { RecordedNode } from "../../decide/identity/recorded-nodes";
+import { selectFellowDepartures } from "../../decide/api-access/withdrawn-controllers";
 import { type Facts, decideWithoutDeadNodes } from "../../decide/tasks/facts";
 import {
     blockingMemberIds,

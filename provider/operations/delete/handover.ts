@@ -3,7 +3,7 @@
  * "handover" (safety.md 38). A node that replaces the deleted node is its "successor".
  */
 import type { RemovePlan } from "../../decide/plans/plan";
-import { isServing } from "../../decide/state/dead-nodes";
+import { isServing } from "../../decide/dead-nodes/dead-nodes";
 import { determineSuccessors } from "../../decide/workloads/successors";
 import type { Facts } from "../../decide/tasks/facts";
 import { haveCommonAddress } from "../../model/addresses";
@@ -17,8 +17,8 @@ import { readDrainRecords } from "../../stages/workloads/drain-records";
 import type { NodeOutputs } from "../../state/outputs";
 import type { ReconcileRound } from "../reconcile/task";
 import { deleteContextOf } from "./delete-context";
-import { ownershipMarkerOf } from "../../decide/state/identity";
-import { k0sUnitOf } from "../../decide/state/scenario";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
+import { k0sUnitOf } from "../../decide/identity/scenario";
 import { mayMoveVolumes, findVolumeSources } from "../../stages/workloads/may-move";
 import { Deadline, waitFor } from "../../basics/deadline";
 import { readPartialDestroy } from "./partial-destroy";

@@ -1,6 +1,6 @@
 /** Gathers what Pulumi does not tell a provider about a run that shows no program. */
-import { findPartialDestroy } from "../../decide/state/partial-destroy";
-import { recordedControllers } from "../../decide/state/recorded-nodes";
+import { findPartialDestroy } from "../../decide/removal/partial-destroy";
+import { recordedControllers } from "../../decide/identity/recorded-nodes";
 import type { Facts } from "../../decide/tasks/facts";
 import type { LeavingWorker, NodeDeleteContext, PartialDestroy } from "../../model/handover";
 import type { DrainInputs, NodeInputs } from "../../model/inputs";

@@ -9,7 +9,7 @@ import { readCachedCluster } from "../../cluster/snapshot-cache";
 import { blocksControllerChanges, refuseOverObstacle } from "../../decide/inventory/abandoned-joins";
 import type { UnstoredJoin } from "../../decide/inventory/unstored-joins";
 import { toRefusedError } from "../../decide/plans/refusal";
-import { isServing } from "../../decide/state/dead-nodes";
+import { isServing } from "../../decide/dead-nodes/dead-nodes";
 import type { NodeInputs } from "../../model/inputs";
 import type { Action } from "../../run/in-flight";
 import type { Run } from "../../run/run";

@@ -4,7 +4,7 @@ import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
 import { requireEngine } from "../../basics/engine";
 import { withCluster } from "../../cluster/with-cluster";
-import { ownershipMarkerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { amendRecord, withRecordFields } from "../../lock/amended-records";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";

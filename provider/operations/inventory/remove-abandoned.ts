@@ -10,9 +10,9 @@ import {
 } from "../../decide/inventory/abandoned-joins";
 import { describeUnstoredJoin, type UnstoredJoin } from "../../decide/inventory/unstored-joins";
 import type { RemovePlan } from "../../decide/plans/plan-types";
-import type { ReplacementContext } from "../../decide/plans/predecessors";
+import type { ReplacementContext } from "../../decide/dead-nodes/predecessors";
 import { type Refusal, refuse } from "../../decide/plans/refusal";
-import { checkRunGuards } from "../../decide/plans/run-guards";
+import { checkRunGuards } from "../../decide/removal/run-guards";
 import { decideWithoutDeadNodes, type Facts } from "../../decide/tasks/facts";
 import { isHealthyMember } from "../../decide/tasks/remove";
 import { withRecordFields } from "../../lock/amended-records";

@@ -5,7 +5,7 @@ import { findUneditableReason, setsVariable, unitPath } from "../../adapters/k0s
 import { tryParseK0sYaml } from "../../adapters/k0s/yaml";
 import { Deadline } from "../../basics/deadline";
 import { findDifferingFlags } from "../../decide/declared/flags";
-import { isOtherMachine, ownershipMarkerOf } from "../../decide/state/identity";
+import { isOtherMachine, ownershipMarkerOf } from "../../decide/identity/identity";
 import type { Situation } from "../../decide/tasks/facts";
 import type { ActualValues, ServiceDefinition } from "../../model/declared-values";
 import { environmentHash } from "../../model/environment";

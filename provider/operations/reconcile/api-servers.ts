@@ -14,7 +14,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { reasonOf } from "../../basics/errors";
 import { externalAddressWarnings } from "../../cluster/external-address";
 import { API_SERVER_ANNOTATION } from "../../decide/host/names";
-import { apiServerNamesToResolve } from "../../decide/plans/stranded-workers";
+import { apiServerNamesToResolve } from "../../decide/api-access/stranded-workers";
 import type { Facts } from "../../decide/tasks/facts";
 import { formatHostPort } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";

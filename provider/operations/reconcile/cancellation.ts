@@ -5,7 +5,7 @@
  */
 import { inCancelScope } from "../../basics/cancel-scope";
 import { toRefusedError } from "../../decide/plans/refusal";
-import { refuseAfterCancel } from "../../decide/plans/run-guards";
+import { refuseAfterCancel } from "../../decide/removal/run-guards";
 import { nodeKindOf } from "../../model/inputs";
 import { nodeKey } from "../../model/owner";
 import type { ManagedNode } from "./session";

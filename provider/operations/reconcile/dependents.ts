@@ -2,7 +2,7 @@
  * Gives the inputs of a controller's "dependents": the nodes whose operations Pulumi starts only after that controller has
  * finished. The controller uses this to check and prepare their hosts early (safety.md 28).
  */
-import type { SkippedPreparation } from "../../decide/plans/early-copy";
+import type { SkippedPreparation } from "../../decide/join/early-copy";
 import { check } from "../../inputs/check";
 import { expandControllers } from "../../inputs/controllers";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";

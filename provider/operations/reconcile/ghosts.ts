@@ -1,5 +1,5 @@
 import { isManaged, listDeadVoters } from "../../decide/inventory/ghosts";
-import { findJoiningMembers } from "../../decide/state/joining-members";
+import { findJoiningMembers } from "../../decide/join/joining-members";
 import type { Situation } from "../../decide/tasks/facts";
 import { describeHeldLocks, readLockLease } from "../../lock/read-locks";
 import { parseAllRecords } from "../../lock/records";

@@ -2,7 +2,7 @@ import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { reasonOf, RefusedError } from "../../basics/errors";
 import { LoneControllerError } from "../../cluster/no-helper";
-import { type StoredController, mayResetWithoutStart, planLoneStart } from "../../decide/plans/lone-controller";
+import { type StoredController, mayResetWithoutStart, planLoneStart } from "../../decide/repair/lone-controller";
 import { isRefusal } from "../../decide/plans/refusal";
 import type { HostContext } from "../../stages/operation";
 import { stage } from "../../stages/stage";

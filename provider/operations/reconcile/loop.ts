@@ -16,7 +16,7 @@ import { requireEngine } from "../../basics/engine";
 import type { Log } from "../../basics/log";
 import type { SkipDeletePlan } from "../../decide/plans/plan-types";
 import { isRefusal, type Refusal, toRefusedError } from "../../decide/plans/refusal";
-import { isOtherMachine } from "../../decide/state/identity";
+import { isOtherMachine } from "../../decide/identity/identity";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import { isLastController } from "../../decide/tasks/remove";
 import type { HeldLock } from "../../lock";

@@ -2,7 +2,7 @@
  * The SDK passes `defaults` on only with the `cluster` output itself, not through a StackReference or a copy. Filling it
  * in would change existing stacks, so such a worker gets a warning, and strict protection when it is removed.
  */
-import { recordedControllers } from "../../decide/state/recorded-nodes";
+import { recordedControllers } from "../../decide/identity/recorded-nodes";
 import type { Facts } from "../../decide/tasks/facts";
 import type { NodeInputs } from "../../model/inputs";
 import { warnOfLostDefaults } from "../../run/lost-defaults";

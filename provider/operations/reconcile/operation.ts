@@ -17,7 +17,7 @@ import type { Occasion } from "../../decide/tables/settlement";
 import { recordsOf, settleEffects } from "../../effects";
 import { DEFAULT_POOL } from "../../model/defaults";
 import { ALLOW_SETTINGS_ENV } from "../../model/settings/table";
-import { unavailablePoolNodes, unavailableLimitFor } from "../../decide/state/pool";
+import { unavailablePoolNodes, unavailableLimitFor } from "../../decide/rollout/pool";
 import { hasPartialChanges, ownHostOf } from "../../decide/tasks/facts";
 import { haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";

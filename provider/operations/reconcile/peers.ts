@@ -1,6 +1,6 @@
 /** Gives an operation access to the program's other nodes, which Pulumi does not pass to it. */
 import { TimeoutError } from "../../basics/errors";
-import { risksLeakingCredentials } from "../../decide/plans/early-copy";
+import { risksLeakingCredentials } from "../../decide/join/early-copy";
 import type { Run } from "../../run/run";
 import { type HostOperation, type Operation, type Peers, newProgress } from "../../stages/operation";
 import { type NodeOutputs, inputsFromOutputs } from "../../state/outputs";

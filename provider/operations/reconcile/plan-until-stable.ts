@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../../basics/log";
-import type { VerdictReport } from "../../decide/state/etcd-verdict";
+import type { VerdictReport } from "../../decide/etcd/etcd-verdict";
 import { MATRIX } from "../../decide/tables/matrix";
 import type { Scenario } from "../../decide/tables/matrix-steps";
 import type { Facts, Plan } from "../../decide/tasks/facts";

@@ -6,7 +6,7 @@ import { Deadline } from "../../basics/deadline";
 import { ConnectionError, reasonOf } from "../../basics/errors";
 import { describeCustomEtcdDir } from "../../decide/host/directories";
 import type { UnresponsiveEtcd, TargetEtcd } from "../../decide/plans/plan";
-import { isActiveOrActivating } from "../../decide/state/scenario";
+import { isActiveOrActivating } from "../../decide/identity/scenario";
 import type { HostFacts } from "../../model/host";
 import type { Session } from "./session";
 

@@ -1,8 +1,8 @@
 /** Reaches a controller that the cluster has on record, even if Pulumi has not shown its state to this run. */
 import { isDeepStrictEqual } from "node:util";
 import { RefusedError } from "../../basics/errors";
-import { risksLeakingCredentials } from "../../decide/plans/early-copy";
-import type { RecordedNode } from "../../decide/state/recorded-nodes";
+import { risksLeakingCredentials } from "../../decide/join/early-copy";
+import type { RecordedNode } from "../../decide/identity/recorded-nodes";
 import { completeInputs } from "../../inputs/check";
 import { type NodeInputs, nodeKindOf } from "../../model/inputs";
 import type { RawObject } from "../../model/raw-object";

@@ -5,8 +5,8 @@
  */
 import { listRemovableGhosts } from "../../decide/inventory/ghosts";
 import type { RemovePlan } from "../../decide/plans/plan";
-import type { ReplacementContext } from "../../decide/plans/predecessors";
-import { findNodeAndMember } from "../../decide/state/dead-nodes";
+import type { ReplacementContext } from "../../decide/dead-nodes/predecessors";
+import { findNodeAndMember } from "../../decide/dead-nodes/dead-nodes";
 import type { Facts } from "../../decide/tasks/facts";
 import { decideDeadRemoval } from "../../decide/tasks/remove";
 import { addressesOf } from "../../model/addresses";

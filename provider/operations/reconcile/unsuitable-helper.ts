@@ -1,7 +1,7 @@
 /** The helper is chosen before any fact is known. The facts can show that a join or an update needs another one. */
-import { needsOlderHelper } from "../../decide/plans/upgrade-by-join";
-import { hasHelperBeenUpgraded } from "../../decide/state/controller-versions";
-import { departingControllers } from "../../decide/state/departing-nodes";
+import { needsOlderHelper } from "../../decide/upgrade/upgrade-by-join";
+import { hasHelperBeenUpgraded } from "../../decide/upgrade/controller-versions";
+import { departingControllers } from "../../decide/removal/departing-nodes";
 import type { Facts } from "../../decide/tasks/facts";
 import { haveCommonAddress } from "../../model/addresses";
 import { findNodeByName } from "../../model/node-lookup";

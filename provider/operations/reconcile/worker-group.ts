@@ -1,8 +1,8 @@
 import { externalServerOf } from "../../adapters/k0s/api-address";
 import { readFormerAddresses } from "../../adapters/k0s/former-addresses";
 import { mayDeleteAddress } from "../../decide/settings/address-change";
-import { hasHeartbeat } from "../../decide/state/liveness";
-import { unmanagedWorkers } from "../../decide/state/other-nodes";
+import { hasHeartbeat } from "../../decide/dead-nodes/liveness";
+import { unmanagedWorkers } from "../../decide/health/other-nodes";
 import type { ClusterFacts } from "../../model/cluster";
 import { isSameServer } from "../../model/addresses";
 import type { RawObject } from "../../model/raw-object";

@@ -5,8 +5,8 @@
  */
 import { MkeError, reasonOf } from "../../basics/errors";
 import { refuse } from "../../decide/plans/refusal";
-import { isExpectedNode } from "../../decide/state/identity";
-import type { RecordedNode } from "../../decide/state/recorded-nodes";
+import { isExpectedNode } from "../../decide/identity/identity";
+import type { RecordedNode } from "../../decide/identity/recorded-nodes";
 import type { Plan } from "../../decide/tasks/facts";
 import { expandControllers } from "../../inputs/controllers";
 import type { HostFacts } from "../../model/host";

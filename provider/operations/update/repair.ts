@@ -14,12 +14,12 @@
  */
 import { MkeError, RefusedError } from "../../basics/errors";
 import { CORDON_ANNOTATION } from "../../decide/host/names";
-import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
-import type { RebuildRemoval } from "../../decide/plans/rebuild";
+import { hasUpgradeOrMaintenance } from "../../decide/rollout/plan-node-update";
+import type { RebuildRemoval } from "../../decide/removal/rebuild";
 import type { Refusal } from "../../decide/plans/refusal";
 import { listPendingSettings } from "../../decide/settings/workers";
-import { findNodeAndMember, livenessOf } from "../../decide/state/dead-nodes";
-import { isOtherMachine } from "../../decide/state/identity";
+import { findNodeAndMember, livenessOf } from "../../decide/dead-nodes/dead-nodes";
+import { isOtherMachine } from "../../decide/identity/identity";
 import type { InputChanges, UpdateWork } from "../../decide/tasks/changes";
 import { type Facts, isHostSilent, type Plan } from "../../decide/tasks/facts";
 import { UNREACHABLE_DRIFT, withDrift } from "../../decide/tasks/refresh";

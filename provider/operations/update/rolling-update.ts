@@ -12,7 +12,7 @@
  */
 import { documentPath } from "../../basics/docs-path";
 import { toRefusedError } from "../../decide/plans/refusal";
-import { describeRolloutStop } from "../../decide/plans/rollout-blockers";
+import { describeRolloutStop } from "../../decide/rollout/rollout-blockers";
 import { expandControllers } from "../../inputs/controllers";
 import { type DriftKind, driftOf, hasDrift } from "../../model/drift";
 import { imageBundlesOf, isImageBundle } from "../../model/image-bundles";

@@ -11,17 +11,17 @@
  */
 import { bestEffort } from "../../basics/best-effort";
 import { processDrift } from "../../decide/host/processes";
-import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
+import { hasUpgradeOrMaintenance } from "../../decide/rollout/plan-node-update";
 import { type Refusal, refuse } from "../../decide/plans/refusal";
-import { causesDisruption, withoutRepairs } from "../../decide/plans/change-sequence";
-import { isNodeWorking } from "../../decide/plans/repair-plan";
-import { findTurnObstacles, type RefusedObstacle } from "../../decide/plans/obstacles";
-import { describeRolloutStop, findNodesToVerify } from "../../decide/plans/rollout-blockers";
-import { describeAbandonedUpgrade } from "../../decide/state/abandoned-upgrade";
-import { collectAdvice, NOT_READY_GRACE_MS } from "../../decide/state/cluster-health";
-import { unavailableLimitFor } from "../../decide/state/pool";
-import { isHealthyBaseline } from "../../decide/state/system-pods";
-import type { RecordedNode } from "../../decide/state/recorded-nodes";
+import { causesDisruption, withoutRepairs } from "../../decide/rollout/change-sequence";
+import { isNodeWorking } from "../../decide/repair/repair-plan";
+import { findTurnObstacles, type RefusedObstacle } from "../../decide/health/obstacles";
+import { describeRolloutStop, findNodesToVerify } from "../../decide/rollout/rollout-blockers";
+import { describeAbandonedUpgrade } from "../../decide/upgrade/abandoned-upgrade";
+import { collectAdvice, NOT_READY_GRACE_MS } from "../../decide/health/cluster-health";
+import { unavailableLimitFor } from "../../decide/rollout/pool";
+import { isHealthyBaseline } from "../../decide/health/system-pods";
+import type { RecordedNode } from "../../decide/identity/recorded-nodes";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import { departingNodes, type NodeUpdate } from "../../decide/tasks/update";
 import { DEFAULT_POOL, poolOf } from "../../model/defaults";

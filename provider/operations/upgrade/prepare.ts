@@ -5,9 +5,9 @@
  *
  * An "ordinary update" below is an update that applies other inputs and repairs drift, without upgrade or maintenance.
  */
-import { PLANNING_MAINTENANCE } from "../../decide/plans/plan-maintenance";
-import { hasUpgradeOrMaintenance } from "../../decide/plans/plan-node-update";
-import { PLANNING_UPGRADE } from "../../decide/plans/plan-upgrade";
+import { PLANNING_MAINTENANCE } from "../../decide/rollout/plan-maintenance";
+import { hasUpgradeOrMaintenance } from "../../decide/rollout/plan-node-update";
+import { PLANNING_UPGRADE } from "../../decide/upgrade/plan-upgrade";
 import { decideUpdate } from "../../decide/tasks/update";
 import { NO_LOCK } from "../../lock/no-lock";
 import { NO_OTHER_HOSTS, type OtherHosts, prepareUpgrade } from "../../pipelines/prepare-upgrade";

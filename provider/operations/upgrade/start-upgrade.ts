@@ -7,10 +7,10 @@
  */
 import { rowLog } from "../../basics/diagnostics";
 import { Queue } from "../../basics/queue";
-import { planUpgradePreparation, type SkippedPreparation } from "../../decide/plans/early-copy";
-import { refuseLateRemovals } from "../../decide/plans/late-removals";
+import { planUpgradePreparation, type SkippedPreparation } from "../../decide/join/early-copy";
+import { refuseLateRemovals } from "../../decide/removal/late-removals";
 import { toRefusedError } from "../../decide/plans/refusal";
-import { upgradeByJoin } from "../../decide/plans/upgrade-by-join";
+import { upgradeByJoin } from "../../decide/upgrade/upgrade-by-join";
 import type { ClusterFacts } from "../../model/cluster";
 import { imageBundlesOf } from "../../model/image-bundles";
 import type { DeclaredDependent } from "../../model/intent";

@@ -12,7 +12,7 @@ import {
     type Problem,
     firstRunbookTopic,
     withNodeTolerance,
-} from "../../decide/state/cluster-health";
+} from "../../decide/health/cluster-health";
 import { refuseUnhealthyCluster } from "../../decide/plans/initial-checks";
 import { toRefusedError } from "../../decide/plans/refusal";
 import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
@@ -25,10 +25,10 @@ import { formatCount } from "../../basics/text";
 import { findNodeByName } from "../../model/node-lookup";
 import type { Operation } from "../operation";
 import { stage, withWarning } from "../stage";
-import { exemptDeparting } from "../../decide/state/departing-nodes";
-import { exemptForRepair } from "../../decide/state/dead-nodes";
-import { givesUpCluster } from "../../decide/state/external-address";
-import { findNewlySilenced, groupSinceJoin } from "../../decide/state/other-nodes";
+import { exemptDeparting } from "../../decide/removal/departing-nodes";
+import { exemptForRepair } from "../../decide/dead-nodes/dead-nodes";
+import { givesUpCluster } from "../../decide/api-access/external-address";
+import { findNewlySilenced, groupSinceJoin } from "../../decide/health/other-nodes";
 import { SILENCED_ANNOTATION } from "../../model/worker-group";
 import { bestEffort } from "../../basics/best-effort";
 

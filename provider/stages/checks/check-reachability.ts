@@ -7,7 +7,7 @@
  * controller through which the provider accesses the cluster.
  */
 import type { HostView } from "../../adapters/host";
-import { findJoiningMembers } from "../../decide/state/joining-members";
+import { findJoiningMembers } from "../../decide/join/joining-members";
 import { readUnfinishedRecords } from "../../lock/read-locks";
 import { addressesOf, haveCommonAddress, formatHostPort, isSameAddress } from "../../model/addresses";
 import { apiPortOf, apiServerOf, externalHostOf, joinPortOf, joinServerOf } from "../../adapters/k0s/api-address";

@@ -27,7 +27,7 @@ import {
     isAwsLoadBalancer,
     mergeCoverage,
     remainingMemberIds,
-} from "../../decide/state/external-address";
+} from "../../decide/api-access/external-address";
 import { type AddressSample, findMemberByAddress, haveCommonAddress } from "../../model/addresses";
 import type { Member } from "../../model/cluster";
 import type { HostOperation, Operation } from "../operation";

@@ -12,7 +12,7 @@
  */
 import { externalServerOf } from "../../adapters/k0s/api-address";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
-import { hasResponse, isInRotation, respondingMembers } from "../../decide/state/external-address";
+import { hasResponse, isInRotation, respondingMembers } from "../../decide/api-access/external-address";
 import { type AddressSample, haveCommonAddress } from "../../model/addresses";
 import type { Member } from "../../model/cluster";
 import { markAllPassed, HEALTH_CHECK, type NodeHealth, acceptDegradedAdvice } from "../../model/health";

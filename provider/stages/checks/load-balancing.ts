@@ -10,7 +10,7 @@ import { controlPlaneAccessOf, usesStockEnvoy } from "../../adapters/k0s/network
 import { Deadline } from "../../basics/deadline";
 import { readClusterWideConfig } from "../../cluster/startup-config";
 import { envoyWarning } from "../../decide/host/architecture";
-import { konnectivityWarning, kubeProxyWarning } from "../../decide/state/load-balancing";
+import { konnectivityWarning, kubeProxyWarning } from "../../decide/api-access/load-balancing";
 import type { ControlPlaneAccess } from "../../model/network";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
 import { PROBE_TIMEOUT, describeClosedPaths } from "./check-reachability";

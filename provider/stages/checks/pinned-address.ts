@@ -1,6 +1,6 @@
 import { bestEffort } from "../../basics/best-effort";
 import type { ClusterConnection } from "../../cluster/controller";
-import { daemonSetsWithAddress, pinnedAddressWarning, settingsWithAddress } from "../../decide/state/pinned-address";
+import { daemonSetsWithAddress, pinnedAddressWarning, settingsWithAddress } from "../../decide/api-access/pinned-address";
 import type { Operation } from "../operation";
 
 /**

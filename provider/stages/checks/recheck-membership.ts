@@ -1,5 +1,5 @@
 import { Deadline } from "../../basics/deadline";
-import { membershipProtocolOf } from "../../decide/state/membership-protocol";
+import { membershipProtocolOf } from "../../decide/etcd/membership-protocol";
 import { toMemberAddition, describeMemberHealth, toMemberRemoval } from "../../decide/plans/plan-common";
 import {
     chooseLeaveMethod,
@@ -8,7 +8,7 @@ import {
     mayRemove,
     RECOVER_OTHERS_ADVICE,
     type QuorumDecision,
-} from "../../decide/plans/quorum";
+} from "../../decide/etcd/quorum";
 import { RefusedError } from "../../basics/errors";
 import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
 import { readCluster } from "../../cluster/cluster-view";

@@ -1,5 +1,5 @@
 import { bestEffort } from "../../basics/best-effort";
-import { unrenewedWarning } from "../../decide/state/certificates";
+import { unrenewedWarning } from "../../decide/health/certificates";
 import type { HostOperation } from "../operation";
 import { reprobe } from "../reprobe";
 

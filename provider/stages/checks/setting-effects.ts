@@ -10,7 +10,7 @@ import { CommandError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { sampleAddress } from "../../cluster/external-address";
 import { readClusterWideConfig } from "../../cluster/startup-config";
-import { isWorker } from "../../decide/state/other-nodes";
+import { isWorker } from "../../decide/health/other-nodes";
 import {
     type SettingChange,
     compareSettingValues,
@@ -29,9 +29,9 @@ import {
     isClusterWideField,
 } from "../../model/settings/table";
 import type { SettingSources } from "../../model/settings/values";
-import { departingControllers } from "../../decide/state/departing-nodes";
-import { respondingMembers } from "../../decide/state/external-address";
-import { ownershipMarkerOf } from "../../decide/state/identity";
+import { departingControllers } from "../../decide/removal/departing-nodes";
+import { respondingMembers } from "../../decide/api-access/external-address";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { type AddressSample, haveCommonAddress, findMemberByAddress } from "../../model/addresses";
 import { usesDynamicConfig } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";

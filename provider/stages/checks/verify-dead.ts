@@ -1,7 +1,7 @@
 import { PORTS } from "../../adapters/k0s/paths";
 import { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import { livenessOf, findNodeAndMember } from "../../decide/state/dead-nodes";
+import { livenessOf, findNodeAndMember } from "../../decide/dead-nodes/dead-nodes";
 import type { ClusterFacts } from "../../model/cluster";
 import type { KnownNode } from "../../model/outputs";
 import type { Operation } from "../operation";

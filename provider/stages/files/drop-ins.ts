@@ -13,8 +13,8 @@ import {
     runsContainerd,
     unmanagedDropInsOf,
 } from "../../decide/host/drop-ins";
-import { installedVersion } from "../../decide/plans/plan-upgrade";
-import { k0sUnitOf } from "../../decide/state/scenario";
+import { installedVersion } from "../../decide/upgrade/plan-upgrade";
+import { k0sUnitOf } from "../../decide/identity/scenario";
 import type { HostFacts } from "../../model/host";
 import type { HostFile, NodeInputs } from "../../model/inputs";
 import type { FileFindings } from "../../model/next-start";

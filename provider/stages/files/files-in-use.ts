@@ -9,7 +9,7 @@ import { tryParseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Deadline } from "../../basics/deadline";
 import { referencesInFlags } from "../../decide/host/reset-files";
 import { workerProfileOf } from "../../decide/host/worker-config";
-import { k0sUnitOf } from "../../decide/state/scenario";
+import { k0sUnitOf } from "../../decide/identity/scenario";
 import type { HostFacts, FileReference } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { FileFindings } from "../../model/next-start";

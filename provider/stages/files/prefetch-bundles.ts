@@ -4,7 +4,7 @@ import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { MkeError, reasonOf } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
-import { hasRoomForEarlyCopy } from "../../decide/plans/early-copy";
+import { hasRoomForEarlyCopy } from "../../decide/join/early-copy";
 import { desiredSha256 } from "../../model/files";
 import { imageBundlesOf, partialUploadDirectory, prefetchedBundlePath } from "../../model/image-bundles";
 import type { HostContext } from "../operation";

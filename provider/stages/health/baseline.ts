@@ -8,8 +8,8 @@
 import type { Annotations, Kube } from "../../adapters/kube";
 import type { Deadline } from "../../basics/deadline";
 import { mayHaveStaleNetwork } from "../../decide/host/pod-network";
-import { ownershipMarkerOf } from "../../decide/state/identity";
-import { failingByNode, failingComponents, type SystemPodFacts } from "../../decide/state/system-pods";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
+import { failingByNode, failingComponents, type SystemPodFacts } from "../../decide/health/system-pods";
 import { filterHealth, type NodeHealth, POD_CHECK_PREFIX, withoutReasons } from "../../model/health";
 import { findNodeByName } from "../../model/node-lookup";
 import { FAILING_PODS_ANNOTATION, failingBeforeUpgrade } from "../../model/system-pods";

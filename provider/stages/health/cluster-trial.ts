@@ -22,8 +22,8 @@ import {
     listExemptChecks,
     parseClusterBaseline,
 } from "../../decide/settings/cluster-checks";
-import { collectReasons, failingChecks, nonPassingChecks } from "../../decide/state/health";
-import { ownershipMarkerOf } from "../../decide/state/identity";
+import { collectReasons, failingChecks, nonPassingChecks } from "../../decide/health/health";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { ACCEPT_DEGRADED_ENV, type NodeHealth, filterHealth } from "../../model/health";
 import { RECONFIGURE } from "../../model/host";
 import { parseAllRecords } from "../../lock/records";

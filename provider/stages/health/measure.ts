@@ -1,8 +1,8 @@
 /** Measures a node's health. The callers decide which checks must pass. */
 import { type PollResult, waitFor } from "../../basics/deadline";
 import type { ClusterConnection } from "../../cluster/controller";
-import { failingChecks, nodeConditions } from "../../decide/state/health";
-import { podHealth, type SystemPodFacts } from "../../decide/state/system-pods";
+import { failingChecks, nodeConditions } from "../../decide/health/health";
+import { podHealth, type SystemPodFacts } from "../../decide/health/system-pods";
 import type { NodeObject } from "../../model/cluster";
 import { HEALTH_CHECK, type NodeHealth, PASSED } from "../../model/health";
 import type { PodWaitOptions } from "../node/node-host";

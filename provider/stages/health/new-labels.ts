@@ -6,7 +6,7 @@
 import type { Kube } from "../../adapters/kube";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
-import { isStillStarting, LABEL_DELAY_MS, missingLabelKeys } from "../../decide/state/new-node";
+import { isStillStarting, LABEL_DELAY_MS, missingLabelKeys } from "../../decide/join/new-node";
 import { matchesVolumeAffinity } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import { matchesSelector } from "../../model/selector";

@@ -4,7 +4,7 @@ import { Deadline } from "../../basics/deadline";
 import { renewTimesOf } from "../../cluster/heartbeats";
 import { findLostWorkers, withoutAbsentPods } from "../../decide/settings/absent-nodes";
 import { type ClusterObservation, clusterHealthOf } from "../../decide/settings/cluster-checks";
-import { nodesThatCount, unmanagedWorkers } from "../../decide/state/other-nodes";
+import { nodesThatCount, unmanagedWorkers } from "../../decide/health/other-nodes";
 import type { NodeObject } from "../../model/cluster";
 import { filterHealth } from "../../model/health";
 import { OWNER_ANNOTATION } from "../../model/node-identity";

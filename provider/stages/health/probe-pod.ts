@@ -7,7 +7,7 @@ import { KubeError } from "../../adapters/kube/errors";
 import { throttled } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
 import type { ClusterConnection } from "../../cluster/controller";
-import { describeFault } from "../../decide/state/system-pods";
+import { describeFault } from "../../decide/health/system-pods";
 import type { NodeObject } from "../../model/cluster";
 import { markAllPassed, HEALTH_CHECK, type NodeHealth, toCheckOutcome } from "../../model/health";
 import { type PodFault, PROBE_POD_NAME } from "../../model/system-pods";

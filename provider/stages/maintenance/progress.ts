@@ -7,9 +7,9 @@
  */
 import type { Deadline } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
-import { appendCompletedIds } from "../../decide/plans/plan-maintenance";
-import { ownershipMarkerOf } from "../../decide/state/identity";
-import { findNodeOrEtcdMember } from "../../decide/state/unfinished-update";
+import { appendCompletedIds } from "../../decide/rollout/plan-maintenance";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
+import { findNodeOrEtcdMember } from "../../decide/rollout/unfinished-update";
 import type { NodeInputs } from "../../model/inputs";
 import {
     hashMaintenanceId,

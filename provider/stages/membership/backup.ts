@@ -9,7 +9,7 @@ import { existsSync } from "node:fs";
 import type { Deadline } from "../../basics/deadline";
 import { EngineGoneError } from "../../basics/engine";
 import { messageOf } from "../../basics/errors";
-import { canReuseBackupForJoins, isBackupCurrent } from "../../decide/plans/backup-reuse";
+import { canReuseBackupForJoins, isBackupCurrent } from "../../decide/backups/backup-reuse";
 import type { BackupContext, StoredArchive } from "../../model/backups";
 import { newBundleChecksums } from "../../model/image-bundles";
 import type { NodeInputs } from "../../model/inputs";

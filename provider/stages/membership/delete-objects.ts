@@ -13,8 +13,8 @@ import {
     findHeldElectionLeases,
     findLeftoverLeases,
     type DepartedController,
-} from "../../decide/state/controller-lease";
-import { LEFT_ANNOTATION } from "../../decide/state/etcd-verdict";
+} from "../../decide/dead-nodes/controller-lease";
+import { LEFT_ANNOTATION } from "../../decide/etcd/etcd-verdict";
 import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
 import { readMembers } from "../../cluster/members";
 import type { Operation } from "../operation";

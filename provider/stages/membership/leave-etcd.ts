@@ -1,6 +1,6 @@
 import type { Host } from "../../adapters/host";
 import { connectEtcd } from "../../adapters/etcd/client";
-import { LEAVE_ANNOTATION, LEAVE_OPERATION_ANNOTATION } from "../../decide/state/etcd-verdict";
+import { LEAVE_ANNOTATION, LEAVE_OPERATION_ANNOTATION } from "../../decide/etcd/etcd-verdict";
 import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { type EtcdMemberObject, type Member, memberIdToHex } from "../../model/cluster";

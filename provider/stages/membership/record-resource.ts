@@ -1,4 +1,4 @@
-import { RESOURCE_ANNOTATION } from "../../decide/state/recorded-nodes";
+import { RESOURCE_ANNOTATION } from "../../decide/identity/recorded-nodes";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import type { Lifecycle } from "../../model/intent";
 import type { Operation } from "../operation";

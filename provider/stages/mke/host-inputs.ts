@@ -1,6 +1,6 @@
 import { LABELS_ANNOTATION } from "../../decide/host/names";
 import { type HostInputs, knownAddressesOf } from "../../decide/mke/mke-hosts";
-import { k0sUnitOf } from "../../decide/state/scenario";
+import { k0sUnitOf } from "../../decide/identity/scenario";
 import { findNodeByName } from "../../model/node-lookup";
 import type { HostOperation, Operation } from "../operation";
 

@@ -2,7 +2,7 @@ import { servesTls } from "../../adapters/host/serves-tls";
 import { readBalancerAddress } from "../../adapters/k0s/balancer";
 import type { Deadline } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
-import { hasOnlyNewListeners } from "../../decide/state/kubelet-start";
+import { hasOnlyNewListeners } from "../../decide/health/kubelet-start";
 import type { Listener } from "../../model/kubelet-start";
 import type { NodeHealthContext } from "./node-host";
 

@@ -1,6 +1,6 @@
 import type { Kube } from "../../adapters/kube";
 import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
-import { hasHeartbeat } from "../../decide/state/liveness";
+import { hasHeartbeat } from "../../decide/dead-nodes/liveness";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";

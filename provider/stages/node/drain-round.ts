@@ -1,9 +1,9 @@
 import type { EvictionResult, Kube, PodObject } from "../../adapters/kube";
 import type { PollResult } from "../../basics/deadline";
-import { isBrieflyNotReady } from "../../decide/state/cluster-health";
+import { isBrieflyNotReady } from "../../decide/health/cluster-health";
 import { LockError, MkeError } from "../../basics/errors";
 import { formatCount, shortList } from "../../basics/text";
-import { hasWorkingKubelet } from "../../decide/state/readiness";
+import { hasWorkingKubelet } from "../../decide/health/readiness";
 import { type RuleSettings, staysOnNode, treatmentOf } from "../../decide/workloads/rules";
 import type { DrainInputs } from "../../model/inputs";
 import { hasFinished } from "../../model/workloads";

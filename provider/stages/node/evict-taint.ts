@@ -5,7 +5,7 @@ import { ApiError } from "../../basics/errors";
 import { formatCount, shortList } from "../../basics/text";
 import { EVICT_TAINT_ANNOTATION, TAINTS_ANNOTATION } from "../../decide/host/names";
 import { taintId, parseTaint, type TaintsChange } from "../../decide/host/taints";
-import { hasWorkingKubelet } from "../../decide/state/readiness";
+import { hasWorkingKubelet } from "../../decide/health/readiness";
 import type { NodeObject, NodeTaint } from "../../model/cluster";
 import { tolerates } from "../../model/system-pods";
 import type { Operation } from "../operation";

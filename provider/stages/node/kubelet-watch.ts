@@ -1,4 +1,4 @@
-import { hasHeartbeat, isRecentHeartbeat } from "../../decide/state/liveness";
+import { hasHeartbeat, isRecentHeartbeat } from "../../decide/dead-nodes/liveness";
 import type { NodeObject } from "../../model/cluster";
 import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
 import type { Operation } from "../operation";

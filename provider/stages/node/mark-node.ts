@@ -12,7 +12,7 @@ import {
     TOKEN_ANNOTATION,
 } from "../../decide/host/names";
 import { planTaintsChange, hasNoTaints, planControlPlaneTaint } from "../../decide/host/taints";
-import { ownershipMarkerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { joinRecordOf } from "../../decide/tasks/changes";
 import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";

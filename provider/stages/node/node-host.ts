@@ -4,8 +4,8 @@
  * baseline must pass again afterwards.
  */
 import type { Deadline } from "../../basics/deadline";
-import { expectedHealth } from "../../decide/state/health";
-import { minimumChecks } from "../../decide/state/system-pods";
+import { expectedHealth } from "../../decide/health/health";
+import { minimumChecks } from "../../decide/health/system-pods";
 import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { NodeHealth } from "../../model/health";

@@ -5,7 +5,7 @@ import { OWNER_ANNOTATION } from "../../decide/host/names";
 import { isNodeOfStack } from "../../model/node-identity";
 import { EXTERNAL_ADDRESS, LOCAL_BALANCER_ENABLED } from "../../model/settings/table";
 import { PENDING_SETTINGS_ANNOTATION, cutsOffWorkers, listPendingSettings } from "../../decide/settings/workers";
-import { isWorker } from "../../decide/state/other-nodes";
+import { isWorker } from "../../decide/health/other-nodes";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";
 import type { HostOperation } from "../operation";

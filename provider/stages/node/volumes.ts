@@ -1,9 +1,9 @@
 import type { Kube, PodObject } from "../../adapters/kube";
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { formatCount, shortList } from "../../basics/text";
-import { hasHeartbeat } from "../../decide/state/liveness";
-import { type AttachedVolume, attachedVolumes, describeStillAttached } from "../../decide/state/attached-volumes";
-import { hasWorkingKubelet } from "../../decide/state/readiness";
+import { hasHeartbeat } from "../../decide/dead-nodes/liveness";
+import { type AttachedVolume, attachedVolumes, describeStillAttached } from "../../decide/workloads/attached-volumes";
+import { hasWorkingKubelet } from "../../decide/health/readiness";
 import type { NodeObject } from "../../model/cluster";
 import type { Operation } from "../operation";
 import { nothingToDo, type Outcome, stage } from "../stage";

@@ -14,7 +14,7 @@ import { PORTS } from "../../adapters/k0s/paths";
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
 import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
-import { hasRenewedLease, hasHadTimeToPostStatus } from "../../decide/state/kubelet-start";
+import { hasRenewedLease, hasHadTimeToPostStatus } from "../../decide/health/kubelet-start";
 import { HEALTH_CHECK } from "../../model/health";
 import type { KubeletStartEvidence, Listener } from "../../model/kubelet-start";
 import { findNodeByName } from "../../model/node-lookup";

@@ -1,8 +1,8 @@
 import type { Deadline, PollResult, WaitOptions } from "../../basics/deadline";
 import { mayHaveStaleNetwork, staleRoutes } from "../../decide/host/pod-network";
-import { findRegressions } from "../../decide/state/health";
-import { awaitsNetwork, describeNotReady, hasWorkingKubelet } from "../../decide/state/readiness";
-import { describeHostRename, hostRenameAdvice, findChangedNodeName } from "../../decide/state/renamed-host";
+import { findRegressions } from "../../decide/health/health";
+import { awaitsNetwork, describeNotReady, hasWorkingKubelet } from "../../decide/health/readiness";
+import { describeHostRename, hostRenameAdvice, findChangedNodeName } from "../../decide/identity/renamed-host";
 import { RefusedError } from "../../basics/errors";
 import type { NodeObject } from "../../model/cluster";
 import { findNodeByName } from "../../model/node-lookup";

@@ -12,13 +12,13 @@
  */
 import { type Deadline, throttled, waitFor } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
-import { describeIsolation, failingChecks, collectReasons, findRegressions } from "../../decide/state/health";
+import { describeIsolation, failingChecks, collectReasons, findRegressions } from "../../decide/health/health";
 import {
     describeFailingPods,
     findUnmatchedDaemonSets,
     minimumChecks,
     withAddOnsPending,
-} from "../../decide/state/system-pods";
+} from "../../decide/health/system-pods";
 import type { NodeObject } from "../../model/cluster";
 import {
     ACCEPT_DEGRADED_ENV,

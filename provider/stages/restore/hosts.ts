@@ -17,7 +17,7 @@ import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
 import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
-import { formerControllerAddresses } from "../../decide/plans/plan-restore";
+import { formerControllerAddresses } from "../../decide/backups/plan-restore";
 import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import { PRESERVE_DIRECTORY, TEMPORARY_PREFIX } from "../../model/directory-entries";
 import { RESTORE_CLAIMS_DIRECTORY, RESTORED_OWNER } from "../../model/restore";

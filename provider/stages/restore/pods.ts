@@ -5,7 +5,7 @@
  */
 import type { Deadline, PollResult } from "../../basics/deadline";
 import { CommandError, TimeoutError } from "../../basics/errors";
-import { describeNotReady } from "../../decide/state/readiness";
+import { describeNotReady } from "../../decide/health/readiness";
 import type { NodeObject } from "../../model/cluster";
 import { registeredNodeName } from "../../model/host";
 import type { NodeHealthContext } from "../node/node-host";

@@ -1,5 +1,5 @@
 import type { Deadline } from "../../basics/deadline";
-import { ownershipMarkerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { withLostHosts } from "../../model/lost-hosts";
 import type { HostContext } from "../operation";
 import { nothingToDo, stage } from "../stage";

@@ -3,7 +3,7 @@ import type { HostOpener } from "../../cluster/shared-controller";
 import { type PollResult, waitFor, type WaitOptions } from "../../basics/deadline";
 import { MkeError, reasonOf } from "../../basics/errors";
 import type { ClusterConnection } from "../../cluster/helper";
-import type { RestorePlan } from "../../decide/plans/plan-restore";
+import type { RestorePlan } from "../../decide/backups/plan-restore";
 import type { InstallContext } from "../operation";
 import { withCluster } from "../../cluster/with-cluster";
 

@@ -1,5 +1,5 @@
 import type { Deadline } from "../../basics/deadline";
-import { refuseRestartIfRenamed } from "../../decide/state/renamed-host";
+import { refuseRestartIfRenamed } from "../../decide/identity/renamed-host";
 import type { StoredNodeSettings } from "../../model/host";
 import { requireReferencedFiles } from "../files/files-in-use";
 import type { HostOperation } from "../operation";

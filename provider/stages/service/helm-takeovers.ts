@@ -9,7 +9,7 @@ import {
     FIRST_VERSION_WITH_TAKEOVERS,
     planTakeover,
 } from "../../decide/settings/takeovers";
-import { ownershipMarkerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { usesDynamicConfig } from "../../model/flags";
 import { type ChartObject, type ReleaseId, listConfiguredReleases, listsChart } from "../../model/helm";
 import { qualifiedName } from "../../model/workloads";

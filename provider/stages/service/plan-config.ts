@@ -6,7 +6,7 @@ import { parseK0sYaml } from "../../adapters/k0s/yaml";
 import type { Deadline } from "../../basics/deadline";
 import { API_SERVER_ANNOTATION } from "../../decide/host/names";
 import { findFailingProcesses } from "../../decide/host/processes";
-import { isWorker } from "../../decide/state/other-nodes";
+import { isWorker } from "../../decide/health/other-nodes";
 import { type SettingChange, compareSettingValues } from "../../model/settings/changes";
 import { editClusterConfig } from "../../decide/settings/cluster-config";
 import { serverOfUrl } from "../../model/addresses";

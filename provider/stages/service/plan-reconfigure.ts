@@ -24,7 +24,7 @@ import { type SettingChange, compareSettingValues, settingWarnings } from "../..
 import { isReadAtStart, ENCRYPTION } from "../../model/settings/table";
 import type { SettingSources } from "../../model/settings/values";
 import { type ChartEdit, listChartEdits } from "../../decide/settings/takeovers";
-import { ownershipMarkerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { changesEntryFlags } from "../../decide/mke/entry-flags";
 import { planFlagsChange, type HostsChangePlanner } from "../../decide/mke/mke-hosts";
 import { lastGoodSettingsOf } from "../../decide/tasks/changes";

@@ -7,7 +7,7 @@ import { redactUserValues } from "../../adapters/k0s/redact-values";
 import { findMemberByAddress } from "../../model/addresses";
 import { describeCustomEtcdDir } from "../../decide/host/directories";
 import { describeMemberHealth } from "../../decide/plans/plan-common";
-import { mayRestart } from "../../decide/plans/restart";
+import { mayRestart } from "../../decide/rollout/restart";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError, ApiError } from "../../basics/errors";
 import type { Topic } from "../../basics/topics";

@@ -18,7 +18,7 @@ import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
 import { sampleCertificates } from "../../cluster/external-address";
 import { parseRemovedControllers } from "../../cluster/removed-controllers";
-import type { StaleApiServer } from "../../decide/plans/repair-plan";
+import type { StaleApiServer } from "../../decide/repair/repair-plan";
 import { haveCommonAddress, formatHostPort } from "../../model/addresses";
 import type { HostOperation } from "../operation";
 import { stageValue, loggedStage, nothingToDo } from "../stage";

@@ -8,7 +8,7 @@ import { CommandError, reasonOf, RefusedError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { readYaml, type RuntimeConfig } from "../../cluster/controller";
 import { ENVIRONMENT_FLAGS } from "../../decide/host/unit-flags";
-import { findLostSettings } from "../../decide/plans/repair-next-start";
+import { findLostSettings } from "../../decide/repair/repair-next-start";
 import { splitFlag } from "../../model/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { StartProblem, StartRepair } from "../../model/next-start";

@@ -4,7 +4,7 @@
  */
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import type { Upgrade, VersionChange } from "../../decide/plans/plan-upgrade";
+import type { Upgrade, VersionChange } from "../../decide/upgrade/plan-upgrade";
 import { type BinarySource, copyBinaryFrom, transferBinary } from "../files/stage-binary";
 import { downloadRelease } from "../files/release-binary";
 import type { HostOperation, HostContext } from "../operation";

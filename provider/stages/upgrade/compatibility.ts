@@ -8,10 +8,10 @@ import { CommandError, ConnectionError, RefusedError, TimeoutError } from "../..
 import type { ClusterConnection } from "../../cluster/helper";
 import { upgradePreflight } from "../../decide/host/preflight";
 import { cgroupV1Problems, needsCgroupV1Profile, workerProfileOf } from "../../decide/host/worker-config";
-import type { VersionChange } from "../../decide/plans/plan-upgrade";
-import { ownershipMarkerOf } from "../../decide/state/identity";
-import { describeHostRename, findChangedNodeName } from "../../decide/state/renamed-host";
-import { runsWorker } from "../../decide/state/role";
+import type { VersionChange } from "../../decide/upgrade/plan-upgrade";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
+import { describeHostRename, findChangedNodeName } from "../../decide/identity/renamed-host";
+import { runsWorker } from "../../decide/identity/role";
 import { splitFlag, isFlagEnabled } from "../../model/flags";
 import type { HostFacts } from "../../model/host";
 import { crossesMinor, isOlder } from "../../model/k0s-version";

@@ -3,7 +3,7 @@ import { type Deadline, waitFor } from "../../basics/deadline";
 import { settleAll } from "../../basics/settle-all";
 import { formatCount } from "../../basics/text";
 import { runsContainerd } from "../../decide/host/drop-ins";
-import { ownershipMarkerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
 import { imageBundlesOf } from "../../model/image-bundles";
 import { type InstallContext, type HostContext, newProgress, type Operation, runsWorkloads } from "../operation";

@@ -7,9 +7,9 @@
  */
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
-import type { Upgrade, VersionChange } from "../../decide/plans/plan-upgrade";
-import { controllerVersions, versionOfMember } from "../../decide/state/controller-versions";
-import { unfinishedUpdatesOnNode } from "../../decide/state/unfinished-update";
+import type { Upgrade, VersionChange } from "../../decide/upgrade/plan-upgrade";
+import { controllerVersions, versionOfMember } from "../../decide/upgrade/controller-versions";
+import { unfinishedUpdatesOnNode } from "../../decide/rollout/unfinished-update";
 import { compareVersions, isSameKubernetesVersion } from "../../model/k0s-version";
 import { CLUSTER_UPGRADE_ANNOTATION, type UpgradeRecord, parseUpgradeRecord } from "../../model/upgrade";
 import { buildBaselineAnnotation } from "../health/baseline";
@@ -20,7 +20,7 @@ import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
 import { removeUpgradeFiles, previousBinaryPath, restoreRunningBinary } from "./binary";
 import { readPreUpgradeState } from "./rollback";
-import { ownershipMarkerOf } from "../../decide/state/identity";
+import { ownershipMarkerOf } from "../../decide/identity/identity";
 import type { Member } from "../../model/cluster";
 
 const VERIFY_STAGE = "verifying the version";

@@ -1,6 +1,6 @@
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import { refuseRollback, type Rollback } from "../../decide/plans/plan-rollback";
+import { refuseRollback, type Rollback } from "../../decide/upgrade/plan-rollback";
 import type { UpgradeOrigin } from "../../model/host";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { stage } from "../stage";

@@ -3,7 +3,7 @@ import type { Deadline } from "../../basics/deadline";
 import { RefusedError, nothingChangedNote } from "../../basics/errors";
 import { runsContainerd } from "../../decide/host/drop-ins";
 import { expectsKubeProxyImage, lacksKubeProxy, deployedKubeProxyTag } from "../../decide/host/upgrade-images";
-import type { VersionChange } from "../../decide/plans/plan-upgrade";
+import type { VersionChange } from "../../decide/upgrade/plan-upgrade";
 import { imageBundlesOf, imagesDirectory, isImageBundle } from "../../model/image-bundles";
 import { isSameKubernetesVersion } from "../../model/k0s-version";
 import { shouldWaitForPods } from "../node/node-host";

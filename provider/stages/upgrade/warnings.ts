@@ -8,13 +8,13 @@ import type { ClusterConnection } from "../../cluster/helper";
 import { readClusterWideConfig } from "../../cluster/startup-config";
 import { expectsKubeProxyImage, missingImagesWarning, pinnedImagesWarning } from "../../decide/host/upgrade-images";
 import { exceedsSupportedSkew } from "../../decide/host/worker-config";
-import type { VersionChange } from "../../decide/plans/plan-upgrade";
+import type { VersionChange } from "../../decide/upgrade/plan-upgrade";
 import type { ImageSettings } from "../../model/images";
 import { crossesMinor, isOlder, minorsBehind } from "../../model/k0s-version";
 import type { HostOperation, HostContext } from "../operation";
 import { commandDeadline } from "../timing";
 import { k0sPathIfContainerdRuns } from "./image-bundles";
-import { nodesThatCount } from "../../decide/state/other-nodes";
+import { nodesThatCount } from "../../decide/health/other-nodes";
 
 /** Logs the cluster-wide warnings. Called only for the first controller that is upgraded. */
 export async function warnAboutCluster(operation: HostOperation, change: VersionChange): Promise<void> {

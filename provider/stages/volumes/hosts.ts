@@ -6,7 +6,7 @@ import { throwIfCancelled } from "../../basics/cancel-scope";
 import { Deadline } from "../../basics/deadline";
 import { requireEngine } from "../../basics/engine";
 import { ConnectionError, reasonOf, RefusedError, LockError, MkeError } from "../../basics/errors";
-import { isBrieflyNotReady } from "../../decide/state/cluster-health";
+import { isBrieflyNotReady } from "../../decide/health/cluster-health";
 import type { MovedVolume } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import type { Operation } from "../operation";

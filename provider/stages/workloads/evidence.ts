@@ -1,7 +1,7 @@
 /** Reads what is on a Node, for `losses`. Nothing here writes, so that a dry run can use it. */
 import type { Kube } from "../../adapters/kube";
 import { parseTaint } from "../../decide/host/taints";
-import type { SystemPodFacts } from "../../decide/state/system-pods";
+import type { SystemPodFacts } from "../../decide/health/system-pods";
 import {
     isExpired,
     shouldAwaitReplacement,

@@ -1,6 +1,6 @@
 /** Reads the pods that a shrink displaces, and the room that the other Nodes have for them. */
 import { CORDON_ANNOTATION } from "../../decide/host/names";
-import { unmanagedWorkers } from "../../decide/state/other-nodes";
+import { unmanagedWorkers } from "../../decide/health/other-nodes";
 import type { Evidence } from "../../decide/workloads/losses";
 import { readyPods } from "../../decide/workloads/recovery";
 import { findShortage, type NodeRoom, type RoomEvidence } from "../../decide/workloads/room";

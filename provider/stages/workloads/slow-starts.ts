@@ -1,6 +1,6 @@
 /** Unless the program sets `drain.timeout`, a wait does not time out over a pod that is merely slow to start. */
 import { type Deadline, type PollResult, waitFor, type WaitOptions } from "../../basics/deadline";
-import { unmanagedWorkers } from "../../decide/state/other-nodes";
+import { unmanagedWorkers } from "../../decide/health/other-nodes";
 import { replacementTimeLeft, startTimeLeft } from "../../decide/workloads/pod-outlook";
 import type { WorkloadPod } from "../../model/workloads";
 import type { Operation } from "../operation";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { refuseDirectoryMismatch, runningDirectories } from "../../../provider/decide/host/directories";
-import { planClusterDestroy } from "../../../provider/decide/plans/last-controller";
+import { planClusterDestroy } from "../../../provider/decide/removal/last-controller";
 import { planAdd, planRemove } from "../../../provider/decide/plans/plan";
 import type { HostFacts, K0sStatus } from "../../../provider/model/host";
 import { blankHost, BINARY, cluster, controllerHost, member, node, unit, workerHost } from "../build";

@@ -7,7 +7,7 @@ import {
     withoutMissingFlags,
 } from "../../../provider/decide/host/flag-drift";
 import { mergeUnitArgs } from "../../../provider/decide/host/unit-flags";
-import { planNodeRepair } from "../../../provider/decide/plans/repair";
+import { planNodeRepair } from "../../../provider/decide/repair/repair";
 import type { HostMarker } from "../../../provider/model/host";
 import { marker, record, unit } from "../build";
 import { situation, w1 } from "../repair-situation";

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { LEAVE_ANNOTATION, classifyEtcdMembership } from "../../../provider/decide/state/etcd-verdict";
+import { LEAVE_ANNOTATION, classifyEtcdMembership } from "../../../provider/decide/etcd/etcd-verdict";
 import { type Verdict, VERDICTS } from "../../../provider/decide/tables/verdicts";
 import { lookUpMatrixCell, needsVerdict, type Scenario } from "../../../provider/decide/tables/matrix";
 import type { RepairAction } from "../../../provider/decide/tables/repair-actions";
-import { planNodeRepair } from "../../../provider/decide/plans/repair";
+import { planNodeRepair } from "../../../provider/decide/repair/repair";
 import { REPAIRS, repairRowFor } from "../../../provider/decide/tables/repair-table";
-import { classifyHostScenario } from "../../../provider/decide/state/scenario";
+import { classifyHostScenario } from "../../../provider/decide/identity/scenario";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import type { HostFacts } from "../../../provider/model/host";
 import type { NodeKind } from "../../../provider/model/inputs";

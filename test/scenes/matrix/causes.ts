@@ -1,4 +1,4 @@
-import { LEAVE_ANNOTATION, LEAVE_OPERATION_ANNOTATION } from "../../../provider/decide/state/etcd-verdict";
+import { LEAVE_ANNOTATION, LEAVE_OPERATION_ANNOTATION } from "../../../provider/decide/etcd/etcd-verdict";
 import type { Verdict } from "../../../provider/decide/tables/verdicts";
 import type { Scenario } from "../../../provider/decide/tables/matrix";
 import { RESOURCES } from "../../world/sim";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { LeaseObject } from "../../../provider/adapters/kube";
-import type { HealthExemptions } from "../../../provider/decide/state/cluster-health";
+import type { HealthExemptions } from "../../../provider/decide/health/cluster-health";
 import { RefusedError, TimeoutError } from "../../../provider/basics/errors";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import {

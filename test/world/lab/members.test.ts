@@ -1,7 +1,7 @@
 /** Tests adding and removing etcd members, including the leader. */
 import assert from "node:assert/strict";
 import { before, it } from "mocha";
-import { membershipProtocolOf } from "../../../provider/decide/state/membership-protocol";
+import { membershipProtocolOf } from "../../../provider/decide/etcd/membership-protocol";
 import { assertCluster, eventually } from "./checks";
 import { listEtcdMemberObjects, transferLeadership } from "./inspect";
 import { describeOnLab } from "./lab";

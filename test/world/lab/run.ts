@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { createRequire } from "node:module";
 import { delimiter, join } from "node:path";
-import { type MembershipProtocol, membershipProtocolOf } from "../../../provider/decide/state/membership-protocol";
+import { type MembershipProtocol, membershipProtocolOf } from "../../../provider/decide/etcd/membership-protocol";
 import { findPulumi } from "../support/find-pulumi";
 
 /**

@@ -1,7 +1,7 @@
 /** Tests the renewal times that the simulated API server reports for kubelet Leases. */
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import { countRenewals } from "../../../provider/decide/state/lease-renewals";
+import { countRenewals } from "../../../provider/decide/dead-nodes/lease-renewals";
 import { NODE_LEASES } from "./k0s/kubelet";
 import { type KubeObject, RESOURCES } from "./model/store";
 import type { ApiTarget } from "./servers/api-request";

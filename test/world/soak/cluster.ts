@@ -1,5 +1,5 @@
 /** Generates a running cluster with a random size, k0s version, network and configuration. */
-import { membershipProtocolOf } from "../../../provider/decide/state/membership-protocol";
+import { membershipProtocolOf } from "../../../provider/decide/etcd/membership-protocol";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { K0S_VERSION, type Simulation } from "../sim";
 import { hostEntry, SimMke } from "../sim/mke";

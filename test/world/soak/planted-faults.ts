@@ -50,9 +50,9 @@ function stub(file: string, name: string, statement: string): Patch {
     return replace(file, signature, `$1$2 ${statement}`);
 }
 
-const IGNORE_MACHINE_ID = stub("decide/state/identity", "isOtherMachine", "return false;");
+const IGNORE_MACHINE_ID = stub("decide/identity/identity", "isOtherMachine", "return false;");
 /** Disables the health check, which would otherwise refuse an operation before any quorum check does. */
-const IGNORE_HEALTH = stub("decide/state/cluster-health", "clusterProblems", "return [];");
+const IGNORE_HEALTH = stub("decide/health/cluster-health", "clusterProblems", "return [];");
 const SKIP_ETCD_REMOVAL = stub("stages/membership/leave-etcd", "removeViaEtcdApi", "return;");
 /** Accepts a host key that differs from the first key seen, or from the key in the state. */
 const IGNORE_HOST_KEY: readonly Patch[] = [
@@ -66,7 +66,7 @@ const SKIP_MACHINE_GUARD: readonly Patch[] = [
     ...IGNORE_HOST_KEY,
 ];
 
-const RUN_GUARDS = "decide/plans/run-guards";
+const RUN_GUARDS = "decide/removal/run-guards";
 
 /** Selects the fault in which a node that no stack owns takes over an address. */
 const REPLACED = /foreign node of this cluster/;
@@ -81,7 +81,7 @@ const REMOVALS = { ...NO_WORKERS, workers: 1, change: "remove" } as const;
 export const PLANTED_FAULTS: readonly PlantedFault[] = [
     {
         title: "any member with the node's name and address counts as the node's own",
-        patches: [stub("decide/state/member-ownership", "isOwnMember", "return true;")],
+        patches: [stub("decide/etcd/member-ownership", "isOwnMember", "return true;")],
         focus: { ...NO_WORKERS, change: "remove", faults: REPLACED },
     },
     {
@@ -105,12 +105,12 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     },
     {
         title: "any controller may leave",
-        patches: [stub("decide/plans/quorum", "mayRemove", "return { ok: true };"), IGNORE_HEALTH],
+        patches: [stub("decide/etcd/quorum", "mayRemove", "return { ok: true };"), IGNORE_HEALTH],
         focus: { ...NO_WORKERS, change: "remove", faults: DOWN },
     },
     {
         title: "controllers join while others are broken",
-        patches: [stub("decide/plans/quorum", "mayAdd", "return { ok: true };"), IGNORE_HEALTH],
+        patches: [stub("decide/etcd/quorum", "mayAdd", "return { ok: true };"), IGNORE_HEALTH],
         focus: { ...NO_WORKERS, change: "add", faults: DOWN },
     },
     {
@@ -134,7 +134,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         title: "the lock's operation record is applied to any machine at the address",
         seed: 3,
         patches: [
-            replace("decide/plans/resume-add", "return isOwnedHost || !hasK0sServiceOrData(host)", "return true"),
+            replace("decide/join/resume-add", "return isOwnedHost || !hasK0sServiceOrData(host)", "return true"),
             // A killed create leaves no state, and therefore no node name by which to find its lock.
             replace(
                 "operations/reconcile/locks",
@@ -158,7 +158,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     },
     {
         title: "a host with another cluster's CA counts as a member",
-        patches: [stub("decide/state/identity", "identifyHostCluster", 'return "same-cluster";'), IGNORE_MACHINE_ID],
+        patches: [stub("decide/identity/identity", "identifyHostCluster", 'return "same-cluster";'), IGNORE_MACHINE_ID],
         focus: { ...WITH_WORKERS, change: "remove", faults: /another cluster/ },
     },
     {
@@ -266,7 +266,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
         title: "a controller restarts while others are down",
         seed: 85,
         patches: [
-            stub("decide/plans/restart", "mayRestart", "return { ok: true, interruptsApi: false };"),
+            stub("decide/rollout/restart", "mayRestart", "return { ok: true, interruptsApi: false };"),
             IGNORE_HEALTH,
         ],
         focus: { ...NO_WORKERS, change: "flags", faults: DOWN },
@@ -274,7 +274,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     {
         title: "a controller is started without its data",
         seed: 143,
-        patches: [replace("decide/plans/repair", /if \(unit === undefined \|\| .*\)/, "if (unit === undefined)")],
+        patches: [replace("decide/repair/repair", /if \(unit === undefined \|\| .*\)/, "if (unit === undefined)")],
         focus: { ...NO_WORKERS, change: "nothing", faults: /loses etcd's data/ },
     },
     {
@@ -300,7 +300,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     },
     {
         title: "a node is removed although its successor has no machine",
-        patches: [stub("decide/state/joined-nodes", "findUnjoinedNodes", "return [];")],
+        patches: [stub("decide/join/joined-nodes", "findUnjoinedNodes", "return [];")],
         focus: { ...WITH_WORKERS, edits: /a new pool .* a machine fails/ },
     },
     {

@@ -57,7 +57,7 @@ describe("the test sets", () => {
     it("classify a file as fast only if it needs no simulation, engine or prerequisite", () => {
         const isFast = (name: string) => fast.spec.includes(`dist/test/${name}.test.js`);
         assert.equal(fast.invert, true);
-        for (const name of ["lock/lock", "decide/plans/quorum"]) assert.ok(isFast(name), `${name} must be fast`);
+        for (const name of ["lock/lock", "decide/etcd/quorum"]) assert.ok(isFast(name), `${name} must be fast`);
         const slowFiles = [
             "scenes/matrix/matrix",
             "scenes/e2e/engine",

@@ -1,0 +1,99 @@
+/**
+ * Checks that run before a backup is restored on a host, the "target". The target needs enough disk space, the files
+ * that k0s.yaml refers to, and the keys that decrypt the backup's Secrets.
+ *
+ * The keys are in the API server's EncryptionConfiguration file, which has two possible sources: the backup
+ * (`keys.backup`) and the target's `files` input (`keys.inputs`). The backup's file takes precedence.
+ */
+import { keysForResource } from "../../model/encryption";
+import type { SecretSample } from "../../model/restore";
+import { type Refusal, refuse } from "../plans/refusal";
+import { isDeletedByReset, isResumedRestore, survivingControllers } from "./restore-hosts";
+import type { RestoreSituation } from "./restore-types";
+
+const MIB = 2 ** 20;
+/** Extra disk space for etcd's preallocated write-ahead log and the executables that k0s extracts. */
+const RESERVE_MIB = 512;
+
+/**
+ * `k0s restore` needs disk space for the uploaded archive, the snapshot and the new database at once. A resumed restore
+ * skips this check, because its first attempt passed it.
+ */
+export function refuseLowDiskSpace(situation: RestoreSituation): Refusal | undefined {
+    const { host, inputs } = situation.target;
+    // Sizes in bytes of the etcd snapshot, the container image bundles and the compressed archive.
+    const { database, bundles, upload } = situation.backup.sizes;
+    const neededMiB = Math.ceil(Math.max(upload + 2 * database, database + bundles) / MIB) + RESERVE_MIB;
+    if (isResumedRestore(situation) || inputs.preflight.minDiskMiB === false || host.diskFreeMiB >= neededMiB)
+        return undefined;
+    return {
+        ...refuse(
+            `the restore needs ${neededMiB} MiB in ${inputs.dataDir} on ${inputs.host}, and ${host.diskFreeMiB} MiB are free`,
+            [],
+        ),
+        advice: "Free up space there, or restore on another host.",
+    };
+}
+
+/**
+ * Refuses if k0s.yaml requires a file that the target will lack. Skipped with a `beforeAdd` hook, which may create it.
+ */
+export function refuseMissingFiles(situation: RestoreSituation): Refusal | undefined {
+    const { target, requiredFiles } = situation;
+    // If the target is still a controller of the old cluster, the restore first stops and resets ("fences") it. That
+    // deletes the files in its data directory and the files that pulumi-mke created.
+    const willBeReset = survivingControllers(situation).includes(target);
+    const missing = requiredFiles
+        .filter(({ path, exists }) => !exists || (willBeReset && isDeletedByReset(target.host, path)))
+        .map(({ path }) => path);
+    if (missing.length === 0 || target.inputs.hooks.beforeAdd.length > 0) return undefined;
+    return {
+        ...refuse(`k0s.yaml requires files that the backup does not contain: ${missing.join(", ")}`, []),
+        advice: `Provide them in \`files\` of ${target.inputs.host}, with the content that they had when the backup was taken.`,
+    };
+}
+
+/** Refuses if the backup has no EncryptionConfiguration, and the one in the inputs cannot decrypt all its Secrets. */
+export function refuseMissingEncryptionKeys(situation: RestoreSituation): Refusal | undefined {
+    const { keys } = situation;
+    if (keys === undefined || keys.backup !== undefined) return undefined;
+    const missingKeys = findUnreadableSecrets(situation).map(({ key }) => key);
+    if (missingKeys.length === 0) return undefined;
+    return {
+        ...refuse(
+            `the backup's Secrets are stored with ${missingKeys.join(", ")}, which ${keys.path} in \`files\` lacks`,
+            [],
+        ),
+        advice: "Add the keys and providers that the cluster used when the backup was taken.",
+    };
+}
+
+export function readableSecrets(situation: RestoreSituation): SecretSample[] {
+    const unreadableSecrets = findUnreadableSecrets(situation);
+    return situation.backup.secrets.filter((secret) => !unreadableSecrets.includes(secret));
+}
+
+export function encryptionKeyWarnings(situation: RestoreSituation): string[] {
+    const { keys } = situation;
+    if (keys === undefined) return [];
+    const overrideWarning =
+        `${keys.path} differs from the backup's, which is used. Before \`pulumi up\`, put the backup's keys first in the ` +
+        "program's file";
+    return [
+        // `isOverridden`: both sources provide the file, with different content.
+        ...(keys.isOverridden ? [overrideWarning] : []),
+        ...findUnreadableSecrets(situation).map(
+            ({ namespace, name, key }) =>
+                `the backup's ${keys.path} lacks ${key}, so Secrets such as ${namespace}/${name} cannot be read`,
+        ),
+    ];
+}
+
+/** `backup.secrets` has one sample Secret per encryption key in use. Returns the samples whose key will be missing. */
+function findUnreadableSecrets({ keys, backup }: RestoreSituation): SecretSample[] {
+    const effectiveKeys = keys?.backup ?? keys?.inputs;
+    if (effectiveKeys === undefined) return [];
+    return backup.secrets.filter(
+        ({ key }) => !keysForResource(effectiveKeys, "secrets").some(({ name }) => name === key),
+    );
+}

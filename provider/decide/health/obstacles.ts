@@ -1,0 +1,65 @@
+/** Selects the problems that, with `defaults: "v1"`, fail a run and its preview unless one of its steps lifts them. */
+import { haveCommonAddress } from "../../model/addresses";
+import { isNodeOfStack } from "../../model/node-identity";
+import { findNodeByName } from "../../model/node-lookup";
+import type { Obstacle } from "../../model/obstacle";
+import { listUnfinishedUpdates } from "../../model/rollout-turn";
+import { areInSameStack } from "../../model/owner";
+import type { Problem } from "./cluster-health";
+import { isWorker } from "./other-nodes";
+import { recordedControllers } from "../identity/recorded-nodes";
+import type { Facts } from "../tasks/facts";
+import type { NodeUpdate } from "../tasks/update";
+import { hasUpgradeOrMaintenance } from "../rollout/plan-node-update";
+import { type Refusal, refuse } from "../plans/refusal";
+import { optionsOf } from "../../model/defaults";
+
+export interface RefusedObstacle extends Obstacle {
+    readonly refusal: Refusal;
+}
+
+type ObstacleFacts = Pick<Facts, "cluster" | "inputs"> & { readonly run: Pick<Facts["run"], "departures"> };
+
+/** `subject` names the operation that the problems block. */
+export function findObstacles(facts: ObstacleFacts, subject: string, problems: readonly Problem[]): RefusedObstacle[] {
+    if (!optionsOf(facts.inputs).failsOnObstacles) return [];
+    return problems.flatMap(({ what, transient, obstacle, topic, advice = [] }) => {
+        if (transient || obstacle === undefined) return [];
+        const nodes = obstacle.nodes.filter(
+            (name) => !isWorkerOutOfReach(name, facts) && !isControllerOutOfReach(name, facts),
+        );
+        const refusal = refuse(`${subject} is blocked, and no step of this run changes that: ${what}`, [], topic);
+        return {
+            nodes,
+            tolerated: obstacle.tolerated - (obstacle.nodes.length - nodes.length),
+            refusal: { ...refusal, advice: advice.join(" ") },
+        };
+    });
+}
+
+/** The obstacles to a worker's upgrade or maintenance. */
+export function findTurnObstacles(facts: Facts, plan: NodeUpdate): RefusedObstacle[] {
+    const isWorkerTurn = facts.inputs.role === "worker" && hasUpgradeOrMaintenance(plan);
+    return isWorkerTurn ? findObstacles(facts, `the update of ${facts.nodeName}`, plan.blockers) : [];
+}
+
+/** A worker that this stack neither owns nor adopts, and that no other stack is updating. */
+function isWorkerOutOfReach(name: string, { cluster, inputs, run }: ObstacleFacts): boolean {
+    const node = findNodeByName(cluster.nodes, name);
+    if (node === undefined || !isWorker(node, cluster) || listUnfinishedUpdates(node).length > 0) return false;
+    const declaredHosts = run.departures.declaredNodes.flatMap(({ host }) => host ?? []);
+    const isOwn = isNodeOfStack(node, inputs.owner);
+    return !isOwn && !haveCommonAddress(node.addresses, declaredHosts);
+}
+
+/** A controller that a stack of workers does not own, and that no other stack is updating. */
+function isControllerOutOfReach(name: string, { cluster, inputs, run }: ObstacleFacts): boolean {
+    const { declaredNodes } = run.departures;
+    const hasOnlyWorkers = declaredNodes.length > 0 && declaredNodes.every(({ kind }) => kind === "worker");
+    return (
+        hasOnlyWorkers &&
+        cluster.members.some((member) => member.name.toLowerCase() === name) &&
+        !recordedControllers(cluster, []).some(({ owner }) => areInSameStack(owner, inputs.owner)) &&
+        [...cluster.etcdMembers, ...cluster.nodes].every((object) => listUnfinishedUpdates(object).length === 0)
+    );
+}

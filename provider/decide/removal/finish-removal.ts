@@ -1,0 +1,55 @@
+import { haveCommonAddress } from "../../model/addresses";
+import { type ClusterFacts, type Member, memberIdFromHex } from "../../model/cluster";
+import type { OperationRecord } from "../../model/host";
+import type { HealthExemptions } from "../health/cluster-health";
+import type { RemovePlan } from "../plans/plan-types";
+
+/**
+ * Returns the ID of the controller's etcd member if an interrupted run has already removed that member.
+ *
+ * For example, a run removes c1 from etcd and is then killed. The next run finds no member for c1, but must still run
+ * the steps that follow a membership change, such as the backup. It must also record the ID again, in case it is
+ * interrupted too.
+ *
+ * The ID comes from the `OperationRecord` that the interrupted run wrote before its first change. The plan may already
+ * hold that record (`resumedOperation`). Otherwise this function uses `lockRecord`, the record on the lock's Lease.
+ */
+export function findAlreadyRemovedMember(
+    lockRecord: OperationRecord | undefined,
+    { owner, host }: { readonly owner: string; readonly host: string },
+    { member, resumedOperation }: Pick<RemovePlan, "member"> & Partial<Pick<RemovePlan, "resumedOperation">>,
+): bigint | undefined {
+    // The Lease may hold another node's record, so compare the host and the Pulumi resource (`owner`).
+    const isRecordOfThisNode = lockRecord?.owner === owner && haveCommonAddress([lockRecord.target], [host]);
+    const record = resumedOperation ?? (isRecordOfThisNode ? lockRecord : undefined);
+    // `member` is set while the member is still in etcd. `removing` is the ID of the member that was to be removed.
+    if (member !== undefined || record?.removing === undefined || record.kind === "add") return undefined;
+    return memberIdFromHex(record.removing);
+}
+
+/**
+ * Selects the Nodes and etcd members that the health check before a controller's removal ignores. `nodeName` and
+ * `member` identify that controller, which is always ignored.
+ *
+ * Normally the rest of the cluster must be healthy ("out-of-scope members are healthy" in MKE 4's "Node scenarios"
+ * document). Removing an unhealthy member is a repair, however. NotReady workers and other unhealthy controllers do not
+ * block a repair, as long as quorum holds.
+ */
+export function healthCheckExemptions(
+    { members, nodes }: Pick<ClusterFacts, "members" | "nodes">,
+    nodeName: string,
+    member: Member | undefined,
+): HealthExemptions {
+    const isMemberUnhealthy = member !== undefined && member.health !== "healthy";
+    // Other members that have never started, and so have an empty name, are not exempt.
+    const unhealthyMembers = isMemberUnhealthy
+        ? members.filter(({ name, health }) => name !== "" && health !== "healthy")
+        : [];
+    const unhealthyPeerHosts = unhealthyMembers.flatMap(({ peerHosts }) => peerHosts);
+    const unhealthyMemberNodes = nodes.filter(({ addresses }) => haveCommonAddress(addresses, unhealthyPeerHosts));
+    return {
+        nodeNames: [nodeName, ...unhealthyMemberNodes.map(({ name }) => name)],
+        memberIds: [...(member === undefined ? [] : [member.id]), ...unhealthyMembers.map(({ id }) => id)],
+        ...(isMemberUnhealthy && { maxNotReadyWorkers: "100%" }),
+    };
+}

@@ -1,0 +1,117 @@
+/**
+ * A run that shows the provider no program may destroy the whole cluster, or only remove one worker with `--target`.
+ * Applications lose their protection only if the command, the state and the cluster all show that it ends (safety.md 38).
+ */
+import { type ClusterFacts, memberIdToHex, type NodeObject } from "../../model/cluster";
+import type { NodeDeleteContext, PartialDestroy } from "../../model/handover";
+import type { NodeKind } from "../../model/inputs";
+import { buildNodeUrn, stackOfOwner } from "../../model/owner";
+import { isTargeted, type PulumiCommand } from "../../model/pulumi-command";
+import { findSpared, findUnresolvedExclusion } from "../../model/selection";
+import type { StoredResource } from "../../model/stack-state";
+import { recordedControllers, recordedWorkers, type RecordedNode } from "../identity/recorded-nodes";
+import { type DepartingNode, parseLifecycle } from "../../model/intent";
+import type { RawObject } from "../../model/raw-object";
+
+export interface CommandFacts {
+    readonly command: PulumiCommand;
+    /** The stack's state, if it can be read. Secrets are encrypted. */
+    readonly resources: readonly StoredResource[] | undefined;
+    /** The leaving node has `drain.protection: "strict"`. */
+    readonly isStrict: boolean;
+}
+
+/** Undefined if the whole cluster ends. */
+export function findPartialDestroy(
+    { node, deletedNodes }: Pick<NodeDeleteContext, "node" | "deletedNodes">,
+    cluster: ClusterFacts,
+    { command, resources, isStrict }: CommandFacts,
+): Omit<PartialDestroy, "otherWorkers"> | undefined {
+    const { helperController: helper } = cluster;
+    const isOwn = (owner = ""): boolean => stackOfOwner(owner) === stackOfOwner(node.owner);
+    const deletedNames = new Set(deletedNodes.map(({ nodeName }) => nodeName));
+    const recorded = listRecordedNodes(cluster);
+    const others = recorded.filter(({ owner, nodeName }) => owner !== "" && !deletedNames.has(nodeName));
+    const stored = resources?.filter(({ outputs }) => outputs["clusterId"] === node.clusterId);
+    const whySpared = findSpared(command, resources ?? []);
+    const unresolvedFlag = findUnresolvedExclusion(command, resources);
+    const isKept = ({ lifecycle }: RecordedNode): boolean =>
+        (lifecycle?.protect === true && !command.ignoresProtect) || lifecycle?.retainOnDelete === true;
+
+    const findReasonToStay = (): string | undefined => {
+        const foreign = others.find(({ owner }) => !isOwn(owner));
+        if (foreign !== undefined) return `${foreign.nodeName} belongs to another stack`;
+        if (!isOwn(helper.owner)) return `this stack does not manage the controller ${helper.nodeName}`;
+        const storedNodes = stored?.filter(({ outputs }) => outputs["nodeName"] !== undefined) ?? [];
+        const spared = [...others, ...storedNodes].map(({ urn }) => whySpared(urn)).find(Boolean);
+        if (spared !== undefined) return spared;
+        if (unresolvedFlag !== undefined)
+            return `the state does not show what \`${unresolvedFlag}\` spares; a full destroy must omit that flag`;
+        const kept = others.find(isKept);
+        if (kept !== undefined) return `${kept.nodeName} has \`protect\` or \`retainOnDelete\``;
+        if (stored === undefined) {
+            // The annotations are second best: they lack `onLastController`, and an `onDestroy` that was set in an outage.
+            const controllers = recorded.filter(({ kind }) => kind === "controller");
+            const mayEnd =
+                [...controllers, ...deletedNodes].some(({ lifecycle }) => lifecycle?.resetsOnDestroy) ||
+                (!isStrict && controllers.some(permitsDestroy));
+            return mayEnd ? undefined : "without the stack's state, nothing shows that a controller may end it";
+        }
+        const outputs = stored.map((resource) => resource.outputs);
+        if (!outputs.some(mayEndCluster)) return 'no controller has `onDestroy` or `onLastController` set to "reset"';
+        const outsider = findNodesOutside(outputs, cluster).find(({ name }) => !deletedNames.has(name));
+        return outsider && `Node ${outsider.name} is not in the state of this stack`;
+    };
+    const evidence = findReasonToStay();
+    if (evidence === undefined) return undefined;
+
+    const mayHideNodes = unresolvedFlag !== undefined && (resources === undefined || command.name !== "destroy");
+    const isKnown = command.name !== undefined && !mayHideNodes;
+    const ownNodes = others.filter(({ owner }) => isOwn(owner));
+    const leaving = new Set(ownNodes.filter((one) => isKnown && whySpared(one.urn) === undefined && !isKept(one)));
+    return {
+        evidence,
+        leavingNames: [...deletedNames, ...[...leaving].map(({ nodeName }) => nodeName)],
+        isTeardown:
+            node.role === "worker" &&
+            !(command.name === "up" && isTargeted(command)) &&
+            ownNodes.every((one) => one.kind === "controller" || leaving.has(one)),
+    };
+}
+
+function listRecordedNodes(cluster: ClusterFacts): (RecordedNode & { kind: NodeKind; urn: string })[] {
+    const { helperController: helper, members } = cluster;
+    // Only the marker on its host names the owner of a standalone controller without a Node.
+    const controllers = recordedControllers(cluster, [])
+        .filter(({ memberId }) => members.some(({ id }) => memberIdToHex(id) === memberId))
+        .map((one) =>
+            one.memberId === memberIdToHex(helper.memberId)
+                ? { ...one, owner: one.owner || (helper.owner ?? "") }
+                : one,
+        );
+    return [
+        ...controllers.map((one) => ({ ...one, kind: "controller" as const })),
+        ...recordedWorkers(cluster).map((one) => ({ ...one, kind: "worker" as const })),
+    ].map((one) => ({ ...one, urn: buildNodeUrn(one.owner, one.kind) }));
+}
+
+/** With `allowSkippedRemoval`, a controller may go together with its machine. */
+function mayEndCluster({ onLastController, allowSkippedRemoval, lifecycle }: RawObject): boolean {
+    return (
+        onLastController === "reset" ||
+        allowSkippedRemoval === true ||
+        parseLifecycle(lifecycle).resetsOnDestroy === true
+    );
+}
+
+/** The working Nodes that would keep the last controller. With a join token, the same run may terminate their machines. */
+function findNodesOutside(stored: readonly RawObject[], { nodes }: ClusterFacts): NodeObject[] {
+    if (stored.some(({ tokenId }) => tokenId !== undefined)) return [];
+    const known = new Set(stored.flatMap(({ nodeName, machineId }) => [nodeName, machineId]));
+    return nodes.filter(({ ready, name, machineId }) => ready && !known.has(name) && !known.has(machineId));
+}
+
+/** A control plane component permits it only with `onDestroy: "reset"`. A standalone controller is assumed to permit it. */
+export function permitsDestroy({ lifecycle }: DepartingNode): boolean {
+    return lifecycle?.component === undefined || lifecycle.resetsOnDestroy === true;
+}

@@ -1,0 +1,44 @@
+/**
+ * Detects that another machine has taken over the address of the node that is being removed. For example, the VM of w1
+ * is deleted, and w2 gets the same IP address. Removing w1 must then leave w2's cluster objects alone.
+ *
+ * Machines are distinguished by machine ID. `state` holds the stored Pulumi outputs of the node that is being removed.
+ */
+import type { DepartingNode } from "../../model/intent";
+import type { ClusterFacts, Member, NodeObject } from "../../model/cluster";
+import { addressesOf, haveCommonAddress } from "../../model/addresses";
+import type { RemovalSituation } from "../plans/plan-types";
+import { isOnOtherMachine } from "../../model/node-identity";
+import { hasHeartbeat } from "../dead-nodes/liveness";
+
+/** Finds another machine's Node that has this node's SSH address (`inputs.host`) or cluster address (`peerAddress`). */
+export function findNodeReusingAddress({
+    state,
+    cluster,
+    inputs,
+    peerAddress,
+}: RemovalSituation): NodeObject | undefined {
+    const addresses = [peerAddress, inputs.host ?? peerAddress];
+    return cluster.nodes.find((node) => isOnOtherMachine(node, state) && haveCommonAddress(node.addresses, addresses));
+}
+
+/**
+ * True if the etcd member belongs to a machine that has taken over this node's address. Call this only if the node's
+ * original machine cannot be reached.
+ */
+export function isMemberOfOtherMachine({ peerHosts }: Member, { host, state, cluster }: RemovalSituation): boolean {
+    // `host` describes the machine that now responds over SSH, which is not the original machine.
+    if (host !== undefined && haveCommonAddress(peerHosts, addressesOf(host))) return true;
+    const nodes = cluster.nodes.filter(({ addresses }) => haveCommonAddress(peerHosts, addresses));
+    return nodes.some((node) => isOnOtherMachine(node, state));
+}
+
+/** Finds the Node of another machine that is running at a departing node's address. */
+export function findRunningNodeAt(departing: DepartingNode, cluster: ClusterFacts): NodeObject | undefined {
+    return cluster.nodes.find(
+        (node) =>
+            isOnOtherMachine(node, departing) &&
+            haveCommonAddress(node.addresses, [departing.peerAddress ?? departing.host]) &&
+            hasHeartbeat(node, cluster),
+    );
+}

@@ -1,0 +1,95 @@
+/** Decides which of the problems of a node's next start an update repairs, and which it only reports. */
+import { isDeepStrictEqual } from "node:util";
+import { listFields, readField } from "../../model/config-fields";
+import { otherDrift } from "../../model/drift";
+import type { HostFacts } from "../../model/host";
+import type { StartProblem, StartRepair } from "../../model/next-start";
+import { findStartProblems } from "../host/next-start";
+import { describeHostRename, findChangedNodeName } from "../identity/renamed-host";
+import { mergeRepairs, type Repair, type RepairSituation, reportOnly } from "./repair-plan";
+
+/** What is known of a node besides its host's facts. */
+interface NodeHistory {
+    readonly knownVersions: readonly string[];
+    /** pulumi-mke wrote the service and k0s.yaml. */
+    readonly isJoined: boolean;
+    /** Another controller has the cluster's k0s.yaml, and no other tool manages that file. */
+    readonly canInheritConfig: boolean;
+}
+
+const NO_HISTORY: NodeHistory = { knownVersions: [], isJoined: false, canInheritConfig: false };
+
+/** Adds the problems of the next start to the node's other repairs. */
+export function withStartRepair(otherRepairs: Repair, situation: RepairSituation): Repair {
+    const { host, state, cluster, requested, nodeName } = situation;
+    if (otherRepairs.action === "finish" || otherRepairs.action === "rebuild") return otherRepairs;
+    const newName = findChangedNodeName(host, nodeName);
+    const repair =
+        newName === undefined
+            ? otherRepairs
+            : mergeRepairs(otherRepairs, reportOnly([describeHostRename(newName, nodeName)]));
+    // The state lacks an upgrade by another tool, or by a run that failed.
+    const laterVersions = [cluster.helperController.k0sVersion, requested?.k0s.version ?? []].flat();
+    const knownVersions = state.k0sVersion === undefined ? [] : [state.k0sVersion, ...laterVersions];
+    const nextStart = planStartRepair(host, {
+        knownVersions,
+        isJoined: state.origin === "joined" || state.origin === "rebuilt",
+        canInheritConfig: !cluster.mke && cluster.members.length > 1,
+    });
+    const { problems, repairs } = nextStart;
+    if (problems.length === 0) return repair;
+    const own: Repair = {
+        ...reportOnly(problems.filter((problem) => !repairs.includes(problem)).map(({ message }) => message)),
+        drift: repairs.map(({ message }) => otherDrift(message)),
+        action: repairs.length === 0 ? "nothing" : "adopt",
+    };
+    return { ...repair, ...mergeRepairs(repair, own), nextStart };
+}
+
+/** Without `history`, plans for a node that is being adopted. */
+export function planStartRepair(host: HostFacts, history = NO_HISTORY): StartRepair {
+    const { knownVersions } = history;
+    const problems = findStartProblems(host, knownVersions);
+    return { problems, repairs: problems.filter((problem) => isRepairable(problem, host, history)), knownVersions };
+}
+
+function isRepairable({ kind }: StartProblem, { nextStart }: HostFacts, history: NodeHistory): boolean {
+    switch (kind) {
+        case "disabled":
+        case "binary-mode":
+            return true;
+        case "binary-missing":
+            return nextStart?.pid !== undefined || history.knownVersions.length > 0;
+        // Another tool's service may have had settings that the running process does not show.
+        case "unit-missing":
+        case "unit-masked":
+            return history.isJoined && nextStart?.runningArgs !== undefined && nextStart.hasHiddenArgs !== true;
+        case "config-missing":
+        case "config-invalid":
+            return history.isJoined && history.canInheritConfig;
+        default:
+            return false;
+    }
+}
+
+/**
+ * The settings that a controller would lose with the k0s.yaml `restored`, which it inherits from the helper controller.
+ * `running` has the configurations that the two have loaded. These include k0s's defaults, so only a difference between
+ * them shows a setting of the controller's own.
+ */
+export function findLostSettings(
+    restored: unknown,
+    running: { readonly own: unknown; readonly helper: unknown },
+): string[] {
+    const names = [...listFields(running.own), ...listFields(running.helper)]
+        .map(({ path }) => ({ name: path.join("."), path, own: readField(running.own, path) }))
+        .filter(
+            ({ name, path, own }) =>
+                name.startsWith("spec.") && !isDeepStrictEqual(own, readField(running.helper, path)),
+        )
+        // By default, k0s lists the host's own addresses.
+        .filter(({ name, path }) => name !== "spec.api.sans" || readField(restored, path) !== undefined)
+        .filter(({ path, own }) => !isDeepStrictEqual(own, readField(restored, path)))
+        .map(({ name }) => name);
+    return [...new Set(names)];
+}

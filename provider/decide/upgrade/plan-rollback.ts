@@ -1,0 +1,59 @@
+import type { HostFacts } from "../../model/host";
+import { nodeKindOf, type NodeInputs } from "../../model/inputs";
+import { parseVersion } from "../../model/k0s-version";
+import { upgradeTarget } from "../../model/upgrade";
+import { ownershipMarkerOf } from "../identity/identity";
+import { installedVersion, type VersionChange } from "./plan-upgrade";
+import { refuse, type Refusal } from "../plans/refusal";
+
+/** Undoes an unfinished upgrade. `from` is the new k0s version, which is installed now. `to` is the old version. */
+export interface Rollback extends VersionChange {
+    readonly kind: "rollback";
+    /**
+     * The checksums, by path, of the executables that the old k0s extracted. If they still match, the new version never
+     * ran. Undefined for a rollback within one minor version, which needs no such proof because etcd, the API server
+     * and containerd keep their data formats.
+     */
+    readonly expectedChecksums: Readonly<Record<string, string>> | undefined;
+}
+
+/**
+ * Decides whether to undo an unfinished upgrade (safety.md 26). For example, an upgrade from 1.35 to 1.36 fails on c1,
+ * and the user sets `k0s.version` back to 1.35.
+ *
+ * Returns undefined if there is nothing to undo, or if the program does not ask for the old version. Refuses a rollback
+ * across minor versions if the new version may have run, because the old version may be unable to read its data.
+ */
+export function planRollback(
+    host: HostFacts,
+    inputs: Pick<NodeInputs, "role" | "upgrade" | "k0s">,
+): Rollback | Refusal | undefined {
+    // pulumi-mke's state file on the host (the marker) records an unfinished upgrade. The record's `origin` holds the
+    // k0s version and the checksums from before that upgrade.
+    const record = ownershipMarkerOf(host)?.operation;
+    const origin = record?.kind === "upgrade" ? record.origin : undefined;
+    const from = installedVersion(host);
+    const binary = host.units[nodeKindOf(inputs.role)]?.args[0];
+    if (origin === undefined || from === undefined || binary === undefined || from === origin.version) return undefined;
+    const isRunning = host.status.state === "responding";
+    // A running k0s is rolled back only if the program sets both the old version and `upgrade: "in-place"`. A k0s that
+    // is down is rolled back if `k0s.version` is the old version or is unset.
+    const desiredVersion = isRunning ? upgradeTarget(inputs) : (inputs.k0s.version ?? origin.version);
+    if (desiredVersion !== origin.version) return undefined;
+    const change = { kind: "rollback", from, to: origin.version, binary } as const;
+    if (parseVersion(from)?.minor === parseVersion(change.to)?.minor)
+        return { ...change, expectedChecksums: undefined };
+    const { executables } = origin;
+    if (isRunning) return refuseRollback(change, `k0s ${from} has already started`);
+    return executables === undefined
+        ? refuseRollback(change, `nothing proves that k0s ${from} never started`)
+        : { ...change, expectedChecksums: executables };
+}
+
+export function refuseRollback({ from, to }: VersionChange, reason: string): Refusal {
+    return {
+        ...refuse(`${reason}, so its data may be unreadable for ${to}`, [], "upgrade-failed"),
+        stage: "rolling back the upgrade",
+        advice: `Set \`k0s.version\` to ${from} again, with \`upgrade: "in-place"\`, fix the cause and run \`pulumi up\`; or replace the node.`,
+    };
+}

@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import { describe, it } from "mocha";
+import {
+    type ForecastContext,
+    predictCluster,
+    isDrainFatal,
+    severityOf,
+} from "../../../provider/decide/preview/live-preview";
+import type { Refusal } from "../../../provider/decide/plans/refusal";
+import { clusterProblems } from "../../../provider/decide/health/cluster-health";
+import { memberIdToHex } from "../../../provider/model/cluster";
+import type { DepartingNode } from "../../../provider/model/intent";
+import { address, cluster, member, memberId } from "../build";
+
+describe("the severity of a refusal in a live preview", () => {
+    const earlierSteps = ["c1"];
+    const rows: readonly (readonly [Partial<Refusal>, Partial<ForecastContext>, string])[] = [
+        [{ stage: "pre-flight" }, { earlierSteps, isClusterAssumed: true }, "error"],
+        [{ topic: "foreign-cluster" }, { earlierSteps }, "error"],
+        [{ topic: "other-owner" }, { earlierSteps, runsLast: true }, "error"],
+        [{ topic: "wrong-role" }, {}, "error"],
+        [{ topic: "wrong-role" }, { isTentative: true }, "warning"],
+        [{ topic: "foreign-cluster" }, { isClusterAssumed: true }, "open"],
+        [{ topic: "name-taken", shouldRecheck: true }, {}, "open"],
+        [{ topic: "stranded-workers", mayResolveInRun: true }, {}, "open"],
+        [{ failsWithoutWaiting: true }, { isHostUnreachable: true }, "warning"],
+        [{ topic: "broken-installation" }, {}, "error"],
+        [{ topic: "broken-installation" }, { earlierSteps }, "open"],
+        [{ topic: "unhealthy-bystander" }, {}, "warning"],
+        [{ topic: "unhealthy-bystander" }, { earlierSteps }, "open"],
+        [{ topic: "unhealthy-bystander" }, { runsLast: true }, "open"],
+        [{ topic: "quorum", failsWithoutWaiting: true }, {}, "error"],
+        [{ topic: "quorum", failsWithoutWaiting: true }, { runsLast: true }, "open"],
+    ];
+    for (const [refusal, circumstances, level] of rows) {
+        it(`is ${level} for ${JSON.stringify(refusal)} with ${JSON.stringify(circumstances)}`, () => {
+            const refused: Refusal = { kind: "refuse", what: "no", evidence: [], shouldRecheck: false, ...refusal };
+            assert.equal(severityOf(refused, { earlierSteps: [], ...circumstances }).level, level);
+        });
+    }
+});
+
+describe("a disruption budget in a live preview", () => {
+    const rows = [
+        [true, "fail", {}, true],
+        [false, "fail", {}, false],
+        [true, "continue", {}, false],
+        [true, undefined, {}, false],
+        [true, "fail", { runsLast: true }, false],
+        [true, "fail", { isTentative: true }, false],
+    ] as const;
+    for (const [isPermanent, onFailure, circumstances, isFatal] of rows) {
+        it(`${isFatal ? "fails" : "does not fail"} it with ${JSON.stringify({ isPermanent, onFailure, ...circumstances })}`, () => {
+            assert.equal(isDrainFatal({ isPermanent }, onFailure, { earlierSteps: [], ...circumstances }), isFatal);
+        });
+    }
+});
+
+describe("the cluster after the earlier steps of a run", () => {
+    const c2: DepartingNode = {
+        owner: "c2",
+        host: address("c2"),
+        nodeName: "c2",
+        memberId: memberIdToHex(memberId("c2")),
+    };
+    const rows = [
+        ["lacks a removed member", "healthy", [c2], [], ["c1"]],
+        ["has a joined controller once", "healthy", [], ["c3", "c3"], ["c1", "c2", address("c3")]],
+        ["does not count a member twice", "healthy", [], ["c2"], ["c1", "c2"]],
+        ["keeps a healthy member that is reinstalled", "healthy", [c2], ["c2"], ["c1", "c2"]],
+        ["replaces an unhealthy member that is reinstalled", "unhealthy", [c2], ["c2"], ["c1", address("c2")]],
+    ] as const;
+    for (const [title, health, removed, joined, names] of rows) {
+        it(title, () => {
+            const before = cluster({ members: [member("c1"), member("c2", { health })] });
+            const after = predictCluster(before, { removed, joined: joined.map(address) });
+            assert.deepEqual(
+                after.members.map(({ name }) => name),
+                names,
+            );
+            assert.deepEqual(clusterProblems(after, { nodeNames: [], memberIds: [] }), []);
+        });
+    }
+});
