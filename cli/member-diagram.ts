@@ -1,5 +1,5 @@
 import type { ClusterReport, MemberReport } from "../provider/inspect";
-import { majority } from "../provider/model/majority";
+import { majority } from "../provider/model/membership/majority";
 import { type Markup, markup } from "./markup";
 
 const SIZE = 360;

@@ -1,8 +1,8 @@
 import { resolve } from "node:path";
 import { InputError, messageOf, RefusedError } from "../provider/basics/errors";
 import { formatCount, printable } from "../provider/basics/text";
-import { describeIncompleteVersion } from "../provider/model/k0s-version";
-import { PRESERVE_DIRECTORY } from "../provider/model/directory-entries";
+import { describeIncompleteVersion } from "../provider/model/versions/k0s-version";
+import { PRESERVE_DIRECTORY } from "../provider/model/machine/directory-entries";
 import { MKE_RESTORE_WARNING } from "../provider/model/refusals";
 import { restore as restoreBackup, type RestorePreview } from "../provider/restore";
 import { PASSPHRASE_ENV_VAR } from "./backup";

@@ -4,7 +4,7 @@ import { awaitsMachine, withUnlimitedDials } from "./inputs/machine-defaults";
 import type { Problem } from "./inputs/shape";
 import type { NodeInputs } from "./model/inputs";
 import { type RawObject, objectOrEmpty, isMissing, UNKNOWN } from "./model/raw-object";
-import { describeIncompleteVersion } from "./model/k0s-version";
+import { describeIncompleteVersion } from "./model/versions/k0s-version";
 import type { NodeProvider } from "./node-provider";
 
 /** The inputs that `delete` needs in order to roll back an unfinished bootstrap. */

@@ -1,7 +1,7 @@
 import { withoutDuplicateError } from "./basics/duplicate-error";
 import { trackOperation } from "./basics/engine";
-import type { JoinTokenInputs, JoinTokenState } from "./model/join-token";
-import { parseOwner } from "./model/owner";
+import type { JoinTokenInputs, JoinTokenState } from "./model/options/join-token";
+import { parseOwner } from "./model/program/owner";
 import type { RawObject } from "./model/raw-object";
 import type { NodeProvider } from "./node-provider";
 import type { Run } from "./run/run";

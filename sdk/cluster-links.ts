@@ -8,7 +8,7 @@
  */
 import { listedHostsOf } from "../provider/inputs/controllers";
 import { objectOrEmpty } from "../provider/model/raw-object";
-import type { ClusterLinks } from "../provider/model/manifest";
+import type { ClusterLinks } from "../provider/model/program/manifest";
 import { sdk } from "./program-sdk";
 
 const linksByOutput = new WeakMap<object, ClusterLinks>();

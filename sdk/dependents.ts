@@ -10,7 +10,7 @@ import type * as pulumi from "@pulumi/pulumi";
 import { omitUndefined } from "../provider/basics/omit-undefined";
 import { type RawObject, isObject, isMissing } from "../provider/model/raw-object";
 import type { NodeKind } from "../provider/model/inputs";
-import type { DeclaredDependent } from "../provider/model/intent";
+import type { DeclaredDependent } from "../provider/model/program/intent";
 import type { MkeControllerNodeArgs, NodeArgs } from "./args";
 import { resolveChecksums } from "./files";
 import { buildOwnerId } from "./owner";

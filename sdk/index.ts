@@ -63,7 +63,7 @@ export type {
     Role,
     Timeouts,
 } from "../provider/model/inputs";
-export type { MaintenanceInputs } from "../provider/model/maintenance";
+export type { MaintenanceInputs } from "../provider/model/rollout/maintenance";
 export type { Origin } from "../provider/model/host";
 export type { NodeStatus } from "../provider/model/outputs";
 export type {

@@ -1,5 +1,5 @@
 import type * as pulumi from "@pulumi/pulumi";
-import type { NodeIntent } from "../provider/model/intent";
+import type { NodeIntent } from "../provider/model/program/intent";
 
 /** A `NodeIntent` as the SDK sends it. Pulumi resolves the promises and Outputs before the provider receives it. */
 export type IntentInputs = { readonly [Field in keyof NodeIntent]: Unresolved<NodeIntent[Field]> };

@@ -3,7 +3,7 @@
  * provider needs more. For example, before the new controller c4 removes the dead controller c1, the provider must know
  * that the program has dropped c1 and that c1 is not protected.
  *
- * This file builds two hidden inputs of a node resource for that purpose (see `provider/model/intent.ts`):
+ * This file builds two hidden inputs of a node resource for that purpose (see `provider/model/program/intent.ts`):
  * - `lifecycle` holds resource options such as `protect`. It is stored in the Pulumi state.
  * - `intent` describes the current program. The provider's `check` reads it and removes it from the inputs.
  *
@@ -15,12 +15,12 @@
  */
 import type * as pulumi from "@pulumi/pulumi";
 import { omitUndefined } from "../provider/basics/omit-undefined";
-import { requestedProtection } from "../provider/model/defaults";
+import { requestedProtection } from "../provider/model/options/defaults";
 import type { NodeKind } from "../provider/model/inputs";
-import type { DeclaredGroup, DeclaredHost, ClusterLinks } from "../provider/model/manifest";
+import type { DeclaredGroup, DeclaredHost, ClusterLinks } from "../provider/model/program/manifest";
 import { objectOrEmpty } from "../provider/model/raw-object";
 import { declareGroup, manifestForNextNode } from "./manifest";
-import { type Lifecycle, type ListedHost, parseLifecycle } from "../provider/model/intent";
+import { type Lifecycle, type ListedHost, parseLifecycle } from "../provider/model/program/intent";
 import type { MkeControllerNodeArgs, MkeWorkerNodeArgs, NodeArgs } from "./args";
 import type { Dependents } from "./dependents";
 import { findClusterLinks } from "./cluster-links";

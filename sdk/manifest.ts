@@ -4,12 +4,12 @@
  *
  * Pulumi shows a provider one resource at a time. When it deletes worker w1, the provider cannot tell whether w2 takes
  * over or the whole stack is being destroyed. So the SDK passes the manifest to the provider in an internal input named
- * `intent`. The nodes whose `intent` includes the manifest are "carriers". See `provider/model/manifest.ts`.
+ * `intent`. The nodes whose `intent` includes the manifest are "carriers". See `provider/model/program/manifest.ts`.
  */
 import type { NodeKind } from "../provider/model/inputs";
-import type { NodeIntent } from "../provider/model/intent";
-import type { DeclaredGroup, ClusterLinks } from "../provider/model/manifest";
-import { nodeKey } from "../provider/model/owner";
+import type { NodeIntent } from "../provider/model/program/intent";
+import type { DeclaredGroup, ClusterLinks } from "../provider/model/program/manifest";
+import { nodeKey } from "../provider/model/program/owner";
 import { ManifestDelivery } from "./manifest-delivery";
 
 /**

@@ -1,5 +1,5 @@
 import type { Resource } from "@pulumi/pulumi";
-import { formatOwner } from "../provider/model/owner";
+import { formatOwner } from "../provider/model/program/owner";
 import { sdk } from "./program-sdk";
 import { lineageOf } from "./sdk-internals";
 

@@ -1,7 +1,7 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { NODE_FIELDS } from "../provider/inputs/schema";
 import { isList } from "../provider/model/raw-object";
-import { urlHasCredentials } from "../provider/model/secrets";
+import { urlHasCredentials } from "../provider/model/options/secrets";
 import type { NodeArgs } from "./args";
 import type { ClusterArgs, ConnectionArgs, ControllerAddressArgs, ProxyConnectionArgs } from "./connection-args";
 import { filesWithChecksums } from "./files";

@@ -14,7 +14,7 @@ import type {
     Role,
     Timeouts,
 } from "../provider/model/inputs";
-import type { MaintenanceInputs } from "../provider/model/maintenance";
+import type { MaintenanceInputs } from "../provider/model/rollout/maintenance";
 import type { Origin } from "../provider/model/host";
 import type { NodeStatus } from "../provider/state/outputs";
 import type { ClusterInputs } from "./output-types";

@@ -13,11 +13,11 @@ import { ReadBatcher } from "../basics/read-batcher";
 import type { ClusterFacts, ControlNodeObject, Member, MemberHealth } from "../model/cluster";
 import type { ClusterConnection } from "./controller";
 import { type ListedEtcdMember, requireHelperInMembers } from "./members";
-import type { HeartbeatFacts, MemberIdentity } from "../model/heartbeats";
+import type { HeartbeatFacts, MemberIdentity } from "../model/membership/heartbeats";
 import { readNodesAndHeartbeats, type Subject } from "./heartbeats";
 import { queryMemberFailFast } from "./unresponsive-members";
 import { omitUndefined } from "../basics/omit-undefined";
-import { parseUpgradeRecord } from "../model/upgrade";
+import { parseUpgradeRecord } from "../model/versions/upgrade";
 
 /**
  * Milliseconds to wait for a member's API server. An API server whose etcd is hung returns 500 after 2 s (observed.md

@@ -5,8 +5,8 @@
 import { type Kube, type LeaseObject, PAGE_SIZE } from "../adapters/kube";
 import { matchesAnyOf } from "../model/addresses";
 import type { ClusterFacts, NodeObject } from "../model/cluster";
-import { heartbeatLeasesOf, type MemberIdentity } from "../model/heartbeats";
-import { findNodeByName } from "../model/node-lookup";
+import { heartbeatLeasesOf, type MemberIdentity } from "../model/membership/heartbeats";
+import { findNodeByName } from "../model/membership/node-lookup";
 
 /** The namespace of the kubelets' Leases, which are named after their Nodes, and of the k0s controllers' Leases. */
 export const NODE_LEASE_NAMESPACE = "kube-node-lease";

@@ -11,8 +11,8 @@ import type { Log } from "../basics/log";
 import { haveCommonAddress } from "../model/addresses";
 import type { HostFacts } from "../model/host";
 import type { ControllerAddress } from "../model/inputs";
-import { parseLostHosts } from "../model/lost-hosts";
-import type { UnresponsiveHosts } from "../model/unresponsive-hosts";
+import { parseLostHosts } from "../model/recovery/lost-hosts";
+import type { UnresponsiveHosts } from "../model/machine/unresponsive-hosts";
 import {
     type ClusterConnection,
     type ControllerClientFactory,
@@ -25,7 +25,7 @@ import { failFastIfHostLost } from "./lost-hosts";
 import { type SkippedCandidate, toSkippedCandidate } from "./no-helper";
 import { requireSameCluster, describePinMismatch, type ExpectedClusterPins } from "./same-cluster";
 import { AwayError, type ControllerRequest, findController, type HostOpener } from "./shared-controller";
-import { DATA_DIR } from "../model/flags";
+import { DATA_DIR } from "../model/machine/flags";
 
 /** Milliseconds per candidate, so that an unresponsive candidate cannot use up the whole deadline. */
 const CANDIDATE_TIMEOUT = 20_000;

@@ -4,7 +4,7 @@
  */
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
 import { ConnectionError } from "../basics/errors";
-import type { UnresponsiveHosts } from "../model/unresponsive-hosts";
+import type { UnresponsiveHosts } from "../model/machine/unresponsive-hosts";
 import { AwayError } from "./shared-controller";
 
 /** Milliseconds to wait for a lost host. The host is still tried, because another machine may have its address now. */

@@ -10,7 +10,7 @@ import { documentPath } from "../basics/docs-path";
 import { ConnectionError, MkeError, reasonOf, RefusedError, TimeoutError } from "../basics/errors";
 import type { HostFacts } from "../model/host";
 import type { ControllerAddress } from "../model/inputs";
-import { RESTORE_ADVICE, START_SOLE_CONTROLLER_ADVICE } from "../model/start-advice";
+import { RESTORE_ADVICE, START_SOLE_CONTROLLER_ADVICE } from "../model/membership/start-advice";
 import { FIND_HELPER_STAGE } from "./same-cluster";
 import { hostOf } from "./cluster-view";
 import {

@@ -4,8 +4,8 @@ import type { ErrorDetails } from "../basics/errors";
 import { shellQuoteIfNeeded } from "../basics/shell";
 import { haveCommonAddress } from "../model/addresses";
 import type { HostFacts } from "../model/host";
-import { majority } from "../model/majority";
-import { RESTORE_ADVICE } from "../model/start-advice";
+import { majority } from "../model/membership/majority";
+import { RESTORE_ADVICE } from "../model/membership/start-advice";
 
 /**
  * - `blank`: no controller is installed.

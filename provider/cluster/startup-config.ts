@@ -3,7 +3,7 @@ import { CONFIG_PATH } from "../adapters/k0s/paths";
 import { RUNTIME_CONFIG } from "../adapters/kube/local-api-server";
 import type { Deadline } from "../basics/deadline";
 import { RefusedError } from "../basics/errors";
-import { usesDynamicConfig } from "../model/flags";
+import { usesDynamicConfig } from "../model/machine/flags";
 import { readYaml, type RuntimeConfig, UnusableHelper, type ClusterConnection } from "./controller";
 
 /**

@@ -8,7 +8,7 @@
 import type { Kube } from "../adapters/kube";
 import { awaitWithDeadline, Deadline } from "../basics/deadline";
 import type { Member } from "../model/cluster";
-import { DEAD_AFTER_MS, heartbeatAge, type HeartbeatFacts } from "../model/heartbeats";
+import { DEAD_AFTER_MS, heartbeatAge, type HeartbeatFacts } from "../model/membership/heartbeats";
 
 /**
  * Milliseconds to wait for a member that is presumed dead. This exceeds the 2 s that an API server takes to respond if

@@ -3,7 +3,7 @@ import type { Occasion, Settlement, Standing } from "../decide/tables/settlement
 import type { NodeObject } from "../model/cluster";
 import type { Drift } from "../model/drift";
 import type { EffectKind, OpenEffect } from "../model/effects";
-import { OWNER_ANNOTATION } from "../model/node-identity";
+import { OWNER_ANNOTATION } from "../model/membership/node-identity";
 import type { Operation } from "../stages/operation";
 
 /** Where the records of effects are read: the API, or facts that have already been gathered. */

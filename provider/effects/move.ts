@@ -1,6 +1,6 @@
 /** The move of local volumes to another Node. A PersistentVolume may exist only in its record. */
 import { otherDrift } from "../model/drift";
-import type { MoveRecord } from "../model/volume-moves";
+import type { MoveRecord } from "../model/drains/volume-moves";
 import { runsWorkloads } from "../stages/operation";
 import { describeClaims, readMoveRecords, recordNameOf } from "../stages/volumes/move-records";
 import { settleMove } from "../stages/volumes/settle-moves";

@@ -10,7 +10,7 @@ import { DEPARTING_TAINT, hasDepartingTaint } from "../decide/host/taints";
 import { nodeNamesAwaitingDrain } from "../decide/workloads/awaited-drains";
 import type { NodeObject } from "../model/cluster";
 import { otherDrift } from "../model/drift";
-import { isNodeOfStack } from "../model/node-identity";
+import { isNodeOfStack } from "../model/membership/node-identity";
 import { changeTaints } from "../stages/node/evict-taint";
 import type { Operation } from "../stages/operation";
 import { nothingToDo, retryTransientApiErrors, stage } from "../stages/stage";

@@ -1,6 +1,6 @@
 /** A node's unfinished part of a rolling update. Its annotations block the updates of other nodes (safety.md 36). */
 import { type Drift, driftOf } from "../model/drift";
-import { type TurnKind, listUnfinishedUpdates } from "../model/rollout-turn";
+import { type TurnKind, listUnfinishedUpdates } from "../model/rollout/rollout-turn";
 import { setTurnAnnotations } from "../stages/record-update";
 import { type Effect, foundOnNode } from "./effect";
 

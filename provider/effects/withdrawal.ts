@@ -7,7 +7,7 @@ import { readCluster } from "../cluster/cluster-view";
 import type { RecordedNode } from "../decide/identity/recorded-nodes";
 import { isWithdrawn, WITHDRAWN_ANNOTATION, withdrawnControllers } from "../decide/api-access/withdrawn-controllers";
 import { otherDrift } from "../model/drift";
-import { recoveryCommand } from "../model/preview-mode";
+import { recoveryCommand } from "../model/program/preview-mode";
 import { runAfterStart } from "../stages/hooks";
 import { annotateWithdrawal } from "../stages/membership/leave-balancer";
 import type { Operation } from "../stages/operation";

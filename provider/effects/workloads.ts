@@ -6,7 +6,7 @@ import { isExpired } from "../decide/workloads/baseline";
 import { findShortfall } from "../decide/workloads/recovery";
 import { inServiceNodeNames } from "../decide/workloads/successors";
 import { otherDrift } from "../model/drift";
-import type { DrainRecord } from "../model/workloads";
+import type { DrainRecord } from "../model/drains/workloads";
 import { type Operation, runsWorkloads } from "../stages/operation";
 import { deleteDrainRecord, readDrainRecords } from "../stages/workloads/drain-records";
 import { WorkloadReader } from "../stages/workloads/reader";

@@ -7,7 +7,7 @@ import { type YamlDocument, YamlSyntaxError } from "../adapters/local/yaml-text"
 import { omitUndefined, undefinedIfEmpty } from "../basics/omit-undefined";
 import { validateInstallFlag } from "../inputs/kubernetes-validators";
 import { asArray, isObject, objectOrEmpty, type RawObject } from "../model/raw-object";
-import { allFlagValues } from "../model/flags";
+import { allFlagValues } from "../model/machine/flags";
 import { nodeKindOf } from "../model/inputs";
 import { type Overrides, withOpenSsh } from "./complete-inputs";
 import { Diagnostics } from "./diagnostics";

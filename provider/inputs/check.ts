@@ -5,7 +5,7 @@
 import { isSameAddress } from "../model/addresses";
 import { messageOf } from "../basics/errors";
 import { omitUndefined } from "../basics/omit-undefined";
-import { isFlagEnabled } from "../model/flags";
+import { isFlagEnabled } from "../model/machine/flags";
 import type { StoredInputs, NodeInputs, NodeKind } from "../model/inputs";
 import { expandControllers, dedupeConnections } from "./controllers";
 import { checkFileEntries } from "./host-files";
@@ -15,11 +15,11 @@ import { checkHostUnderscores } from "./open-ssh";
 import { NODE_FIELDS, NODE_SHAPES } from "./schema";
 import { type Problem, type ReportProblem, type Shape, ignoreProblems } from "./shape";
 import { type RawObject, objectOrEmpty, containsUnknown, isObject, UNKNOWN } from "../model/raw-object";
-import { CASCADE_LIMIT_INPUT } from "../model/cascade";
-import { parseIntent, parseLifecycle } from "../model/intent";
-import { withoutHiddenInputs } from "../model/hidden-inputs";
-import { MANIFEST_INPUT } from "../model/manifest";
-import { describeIncompleteVersion } from "../model/k0s-version";
+import { CASCADE_LIMIT_INPUT } from "../model/program/cascade";
+import { parseIntent, parseLifecycle } from "../model/program/intent";
+import { withoutHiddenInputs } from "../model/program/hidden-inputs";
+import { MANIFEST_INPUT } from "../model/program/manifest";
+import { describeIncompleteVersion } from "../model/versions/k0s-version";
 
 export interface CheckResult {
     /** The inputs with all defaults applied. Values that are unknown in a preview are unchanged. */

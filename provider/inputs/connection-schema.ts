@@ -6,7 +6,7 @@
  */
 import { isIP } from "node:net";
 import { isObject } from "../model/raw-object";
-import { SSH_DEFAULTS } from "../model/ssh-settings";
+import { SSH_DEFAULTS } from "../model/options/ssh-settings";
 import { validateHostKey, validatePrivateKey } from "./ssh-key-validators";
 import { connectionShape } from "./open-ssh";
 import { KEY_PATH_HINT } from "./hints";

@@ -1,5 +1,5 @@
 import { type RawObject, objectOrEmpty, isObject, UNKNOWN } from "../model/raw-object";
-import { K0S_DATA_DIR_ENTRIES } from "../model/directory-entries";
+import { K0S_DATA_DIR_ENTRIES } from "../model/machine/directory-entries";
 import { validateFilePath } from "./kubernetes-validators";
 import { map, object, pattern, quote, type ReportProblem, text } from "./shape";
 

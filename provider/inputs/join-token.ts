@@ -1,5 +1,5 @@
 /** Validates the inputs of `MkeJoinToken`. Those that a worker also has follow the worker's rules. */
-import { mayKubeletSetLabel } from "../model/flags";
+import { mayKubeletSetLabel } from "../model/machine/flags";
 import { objectOrEmpty, type RawObject } from "../model/raw-object";
 import { checkAgainstShape, checkDirectories, type CheckResult, checkUniqueTaints } from "./check";
 import { dedupeConnections } from "./controllers";

@@ -2,7 +2,7 @@
  * Validators for labels, taints, k0s flags and paths. Each returns an error message, or undefined if the value is
  * valid.
  */
-import { parseSelector } from "../model/selector";
+import { parseSelector } from "../model/drains/selector";
 import { isDualStack } from "./connection-validators";
 import { quote } from "./shape";
 

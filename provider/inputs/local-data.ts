@@ -1,4 +1,4 @@
-import { toStoredDrain } from "../model/stored-drain";
+import { toStoredDrain } from "../model/options/stored-drain";
 import { isObject, type RawObject } from "../model/raw-object";
 import { quote, type Shape, withSchema } from "./shape";
 

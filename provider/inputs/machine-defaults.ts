@@ -8,7 +8,7 @@
  * `intent.machine`.
  */
 import type { ControllerAddress } from "../model/inputs";
-import { parseIntent } from "../model/intent";
+import { parseIntent } from "../model/program/intent";
 import { type RawObject, objectOrEmpty, isObject, isMissing } from "../model/raw-object";
 
 /** Returns the new inputs with the callback's defaults filled in. Values that the program declares take precedence. */

@@ -1,6 +1,6 @@
 /** Validation of `connection.openSsh`. */
 import { isObject, isMissing, UNKNOWN } from "../model/raw-object";
-import { SHELL_SAFE_NAME } from "../model/ssh-settings";
+import { SHELL_SAFE_NAME } from "../model/options/ssh-settings";
 import { validateSingleLine } from "./connection-validators";
 import { bool, withSchema, type Fields, map, object, quote, type ReportProblem, type Shape, text } from "./shape";
 

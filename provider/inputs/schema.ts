@@ -8,7 +8,7 @@ import { DEFAULT_DRAIN_SECONDS } from "../model/inputs";
 import { drainRules } from "./drain-rules";
 import { deleteLocalData, withStoredLocalData } from "./local-data";
 import type { NodeKind } from "../model/inputs";
-import { NODE_NAME_PATTERN } from "../model/node-name";
+import { NODE_NAME_PATTERN } from "../model/membership/node-name";
 import { cluster, connection, host, seconds, positiveInteger } from "./connection-schema";
 import { hostFiles } from "./host-files";
 import { nodeInputHints, hookHints } from "./hints";
@@ -47,7 +47,7 @@ import {
     validateVariableName,
     validateVariableValue,
 } from "./string-validators";
-import { DATA_DIR } from "../model/flags";
+import { DATA_DIR } from "../model/machine/flags";
 
 const positiveSeconds = number({ min: 1, expected: "1 second or more" });
 const optionalThreshold = orFalse(number({ min: 0, expected: "0 or more, or false to turn the check off" }));

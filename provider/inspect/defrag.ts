@@ -18,7 +18,7 @@ import { isEtcdNearlyFull } from "../decide/health/warnings";
 import type { QueryInputs } from "../inputs/query-inputs";
 import { CONTROL_PLANE_LEASE, LOCK_NAMESPACE, LOCK_SELECTOR, withLock } from "../lock";
 import { describeHeldLocks } from "../lock/read-locks";
-import { effectiveArg } from "../model/raw-args";
+import { effectiveArg } from "../model/settings/raw-args";
 import { asString, objectAt } from "../model/raw-object";
 import { DEFRAG_STAGE, defragmentMembers, type DefragReport, type MemberClient } from "../stages/defragment";
 import { type CallerOptions, openHost, withClusterConnection } from "./cluster-connection";

@@ -5,7 +5,7 @@ import { DESTROY_CLUSTER_ADVICE } from "../model/refusals";
 import { recordedControllers } from "../decide/identity/recorded-nodes";
 import { parseClusterQueryInputs } from "../inputs/query-inputs";
 import { memberIdToHex } from "../model/cluster";
-import { findKeyInComponent } from "../model/intent";
+import { findKeyInComponent } from "../model/program/intent";
 import { withClusterConnection } from "./cluster-connection";
 
 /** An `MkeControlPlane` component whose input `hosts` is empty, so that Pulumi would delete all of its controllers. */

@@ -7,7 +7,7 @@ import { clusterProblems, findGhostReason } from "../decide/health/cluster-healt
 import { describeHeldLocks, listUnfinishedOperations } from "../lock/read-locks";
 import { haveCommonAddress } from "../model/addresses";
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../model/cluster";
-import { parseOwner } from "../model/owner";
+import { parseOwner } from "../model/program/owner";
 import type { ClusterReport, MemberReport, NodeReport, Owner } from "../model/report";
 
 export type { ClusterReport, LockReport, MemberReport, NodeReport, OperationReport, Owner } from "../model/report";

@@ -7,8 +7,8 @@ import type { ClusterConnection } from "../cluster/helper";
 import { expandControllers } from "../inputs/controllers";
 import { withClusterConnection } from "../inspect/cluster-connection";
 import type { ClusterInputs, ControllerAddress } from "../model/inputs";
-import { JOIN_TOKEN_TYPE, type JoinTokenInputs, type JoinTokenState } from "../model/join-token";
-import { buildResourceUrn, parseOwner } from "../model/owner";
+import { JOIN_TOKEN_TYPE, type JoinTokenInputs, type JoinTokenState } from "../model/options/join-token";
+import { buildResourceUrn, parseOwner } from "../model/program/owner";
 import type { Run } from "../run/run";
 
 type Action<T> = (connection: ClusterConnection, deadline: Deadline) => Promise<T>;

@@ -18,8 +18,8 @@ import {
 } from "../decide/join/plan-join-token";
 import { isRefusal, type Refusal, toRefusedError } from "../decide/plans/refusal";
 import { apiServerNamesToResolve } from "../decide/api-access/stranded-workers";
-import type { JoinTokenInputs, JoinTokenState } from "../model/join-token";
-import { DEFAULT_WORKER_PROFILE } from "../model/worker-config";
+import type { JoinTokenInputs, JoinTokenState } from "../model/options/join-token";
+import { DEFAULT_WORKER_PROFILE } from "../model/settings/worker-config";
 import { waitForProfile } from "../stages/checks/worker-config";
 import { clusterOf } from "./connect";
 

@@ -9,7 +9,7 @@ import { bestEffort } from "../basics/best-effort";
 import { joinAddressOf, planJoinToken, refuseWorkerVersion } from "../decide/join/plan-join-token";
 import type { CheckResult } from "../inputs/check";
 import { checkJoinToken, JOIN_TOKEN_FIELDS } from "../inputs/join-token";
-import type { JoinTokenInputs, JoinTokenState } from "../model/join-token";
+import type { JoinTokenInputs, JoinTokenState } from "../model/options/join-token";
 import { containsUnknown, objectOrEmpty, type RawObject } from "../model/raw-object";
 import { parseControllers } from "../run/known-controllers";
 import type { Run } from "../run/run";

@@ -4,9 +4,9 @@ import { CommandError, MkeError, RefusedError } from "../basics/errors";
 import { shellQuoteIfNeeded } from "../basics/shell";
 import type { ClusterConnection } from "../cluster/helper";
 import { hasSurelyExpired } from "../decide/join/plan-join-token";
-import { JOIN_TOKEN_TYPE, type JoinTokenState } from "../model/join-token";
-import { buildResourceUrn } from "../model/owner";
-import { JOIN_TOKEN_ANNOTATION_PREFIX, REVOKED_TOKEN_ANNOTATION } from "../model/worker-group";
+import { JOIN_TOKEN_TYPE, type JoinTokenState } from "../model/options/join-token";
+import { buildResourceUrn } from "../model/program/owner";
+import { JOIN_TOKEN_ANNOTATION_PREFIX, REVOKED_TOKEN_ANNOTATION } from "../model/membership/worker-group";
 import type { Run } from "../run/run";
 import { logOf, withIssuingCluster } from "./connect";
 

@@ -1,7 +1,7 @@
 /** Adds to an operation's record what only its caller knows. */
 import type { Kube } from "../adapters/kube";
 import type { OperationRecord } from "../model/host";
-import type { JoinEvidence } from "../model/join-record";
+import type { JoinEvidence } from "../model/membership/join-record";
 import type { HeldLock } from "./held-lease";
 import type { OperationLock } from "./leases";
 import { readLockLease } from "./read-locks";

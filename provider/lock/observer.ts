@@ -1,5 +1,5 @@
 import type { LeaseObject } from "../adapters/kube";
-import { areInSameStack } from "../model/owner";
+import { areInSameStack } from "../model/program/owner";
 import { isHeldByThisProcess, ownerOfHolder } from "./leases";
 import type { LockClock } from "./timing";
 

@@ -1,6 +1,6 @@
 /** Pulumi locks a stack for an update, but not for a preview. Only a renewal tells a running update's lock from a killed one's. */
 import type { Kube, LeaseObject } from "../adapters/kube";
-import { areInSameStack } from "../model/owner";
+import { areInSameStack } from "../model/program/owner";
 import { ageInSeconds } from "./acquire-errors";
 import { isFree, isHeldByThisProcess, LOCK_NAMESPACE, LOCK_SELECTOR, ownerOfHolder } from "./leases";
 import { DEFAULT_TIMING } from "./timing";

@@ -1,5 +1,5 @@
-import type { UpgradeRecord } from "./upgrade";
-import type { WorkerGroup } from "./worker-group";
+import type { UpgradeRecord } from "./versions/upgrade";
+import type { WorkerGroup } from "./membership/worker-group";
 
 /** A snapshot of a cluster's etcd and Kubernetes state, read through one of its controllers. */
 export interface ClusterFacts {

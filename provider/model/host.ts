@@ -1,12 +1,12 @@
 import { objectOrEmpty, isStringArray } from "./raw-object";
-import type { ControllerCertificates } from "./certificates";
+import type { ControllerCertificates } from "./machine/certificates";
 import { tryParseMemberId } from "./cluster";
-import { hostnameOverride } from "./flags";
-import type { NodeHealth } from "./health";
+import { hostnameOverride } from "./machine/flags";
+import type { NodeHealth } from "./checks/health";
 import type { NodeKind } from "./inputs";
-import type { MaintenanceRecord } from "./maintenance";
-import type { NextStartFacts } from "./next-start";
-import type { PodNetwork } from "./pod-network";
+import type { MaintenanceRecord } from "./rollout/maintenance";
+import type { NextStartFacts } from "./machine/next-start";
+import type { PodNetwork } from "./checks/pod-network";
 
 /** The member and cluster that an etcd database belongs to. Neither ID changes during a member's lifetime. */
 export interface EtcdIds {

@@ -1,4 +1,4 @@
-import type { MaintenanceInputs } from "./maintenance";
+import type { MaintenanceInputs } from "./rollout/maintenance";
 
 /**
  * Inputs as the provider sees them: checked, defaults filled in, plain values. `sdk/args.ts` and

@@ -26,7 +26,7 @@ import type { DestroyClusterPlan } from "../decide/tasks/remove";
 import type { UpdatePlan } from "../decide/tasks/update";
 import { NO_LOCK } from "../lock/no-lock";
 import type { ClusterFacts } from "../model/cluster";
-import type { Handover } from "../model/handover";
+import type { Handover } from "../model/drains/handover";
 import type { NodeInputs } from "../model/inputs";
 import type { KnownNode } from "../model/outputs";
 import { addController } from "../pipelines/add-controller";

@@ -17,7 +17,7 @@ import { listLockTraces } from "../lock/read-locks";
 import { isAnyHolderRunning, selectRecentLocks } from "../lock/running-update";
 import { otherDrift } from "../model/drift";
 import type { ObservedOutputs } from "../model/outputs";
-import { parseUpgradeRecord } from "../model/upgrade";
+import { parseUpgradeRecord } from "../model/versions/upgrade";
 import type { Run } from "../run/run";
 import { type NodeOutputs, diagnosticRowOf, inputsFromOutputs, withAddedDrift } from "../state/outputs";
 import { claimAbandonedJoins } from "./inventory/join-drift";

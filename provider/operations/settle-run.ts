@@ -9,7 +9,7 @@ import { DEPARTING_TAINT } from "../decide/host/taints";
 import type { Occasion } from "../decide/tables/settlement";
 import type { HeldLock } from "../lock/held-lease";
 import { NO_LOCK } from "../lock/no-lock";
-import { recoveryCommand } from "../model/preview-mode";
+import { recoveryCommand } from "../model/program/preview-mode";
 import type { TrackedNode } from "../run/in-flight";
 import type { Run } from "../run/run";
 import { buildFacts } from "./reconcile/facts";

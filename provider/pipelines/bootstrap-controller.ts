@@ -1,4 +1,4 @@
-import { NO_CLUSTER_YET } from "../model/bootstrap";
+import { NO_CLUSTER_YET } from "../model/membership/bootstrap";
 import { replanIfHostRenamed } from "../stages/checks/new-host";
 import { checkDropIns, dropInsOfInstall, listDropInsExcept } from "../stages/files/drop-ins";
 import { requireFlagFilesKept, warnOfMissingFlagFiles } from "../stages/files/files-in-use";

@@ -17,10 +17,10 @@ import { inputsBeforeEdit, inputsWithSettings } from "../decide/settings/revert"
 import { listPendingSettings, listSettingsToLoad } from "../decide/settings/workers";
 import { ownershipMarkerOf } from "../decide/identity/identity";
 import { lastGoodSettingsOf, settingsWithVariables } from "../decide/tasks/changes";
-import { acceptDegradedCommand } from "../model/health";
+import { acceptDegradedCommand } from "../model/checks/health";
 import { type OperationRecord, RECONFIGURE } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
-import { previewsLive, recoveryCommand } from "../model/preview-mode";
+import { previewsLive, recoveryCommand } from "../model/program/preview-mode";
 import { measureBalancerRotation, waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";
 import { checkWorkerProfile } from "../stages/checks/worker-config";
 import { requireReferencedFiles } from "../stages/files/files-in-use";

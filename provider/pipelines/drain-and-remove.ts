@@ -12,7 +12,7 @@ import { throwIfCancelled } from "../basics/cancel-scope";
 import { ownershipMarkerOf } from "../decide/identity/identity";
 import { protectsWorkloads } from "../decide/workloads/protection";
 import { settleEffects } from "../effects";
-import type { DrainRecord } from "../model/workloads";
+import type { DrainRecord } from "../model/drains/workloads";
 import { runAfterStart, runBeforeStop, hasHook, runLeaveBalancer } from "../stages/hooks";
 import { leaveBalancer } from "../stages/membership/leave-balancer";
 import type { KubeletWatch } from "../stages/node/kubelet-watch";

@@ -6,7 +6,7 @@
  */
 import { hasVolumeRule, ordersOf, treatmentOf } from "../decide/workloads/rules";
 import { taintDepartingNodes } from "../effects/soft-taint";
-import type { DrainRecord } from "../model/workloads";
+import type { DrainRecord } from "../model/drains/workloads";
 import type { PodFilter } from "../stages/node/drain-round";
 import { waitForVolumeDetach } from "../stages/node/volumes";
 import { cordonNode, drainNode, type DrainConditions } from "../stages/node/drain-node";
@@ -21,7 +21,7 @@ import { moveReplicas } from "../stages/workloads/move-replicas";
 import { recordWorkloads, waitForStartingPods, forgetSucceeded } from "../stages/workloads/record-workloads";
 import { copyVolumesAhead, relocateReplicas, ANY_MOVE, switchToCopies } from "./relocate-replicas";
 import { returnToServiceOnError } from "./return-to-service";
-import { optionsOf } from "../model/defaults";
+import { optionsOf } from "../model/options/defaults";
 
 /** Waits for a pool slot, and holds the slot until `run` has finished (safety.md 21). */
 export function holdPoolSlot(operation: Operation, run: () => Promise<void>): Promise<void> {

@@ -5,7 +5,7 @@
 import type { HostView } from "../adapters/host";
 import type { Findings } from "../decide/preview/findings";
 import { upgradeByJoin } from "../decide/upgrade/upgrade-by-join";
-import { findEtcdUpgradeStep } from "../model/etcd-upgrade";
+import { findEtcdUpgradeStep } from "../model/versions/etcd-upgrade";
 import { requireStableCluster } from "../stages/checks/check-cluster";
 import { findJoinBinary, checkFlags } from "../stages/checks/check-flags";
 import { checkReachability } from "../stages/checks/check-reachability";

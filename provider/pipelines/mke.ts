@@ -6,7 +6,7 @@
  * Throughout this file, `membershipChanged` is true if etcd has gained or lost a member.
  */
 import { planFlagsChange, planHostAddition, type HostsChangePlanner, planHostRemoval } from "../decide/mke/mke-hosts";
-import { kubeletLabels } from "../model/flags";
+import { kubeletLabels } from "../model/machine/flags";
 import type { NodeInputs } from "../model/inputs";
 import { updateMkeConfig, updateMkeHostFlags } from "../stages/mke/update-mke-config";
 import { redistributeWorkloads, waitForAddons, waitForRelease } from "../stages/mke/scale-mke";

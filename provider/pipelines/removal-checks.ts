@@ -24,7 +24,7 @@ import {
 import { checkVolumesOfOtherWorkers } from "../stages/workloads/other-leaving-workers";
 import { erasurePolicyOf } from "../stages/workloads/overrides";
 import { waitForNewLabels } from "../stages/health/new-labels";
-import type { DrainRecord } from "../model/workloads";
+import type { DrainRecord } from "../model/drains/workloads";
 import { type Check, dryRunChecks } from "./checks";
 import { runOn, pipeline, step, type Steps } from "./pipeline";
 import { externalServerOf } from "../adapters/k0s/api-address";

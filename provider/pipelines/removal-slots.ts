@@ -4,7 +4,7 @@
  */
 import { hasVolumeRule } from "../decide/workloads/rules";
 import type { HeldLock } from "../lock";
-import { findNodeByName } from "../model/node-lookup";
+import { findNodeByName } from "../model/membership/node-lookup";
 import type { Operation } from "../stages/operation";
 import { mayMoveVolumes } from "../stages/workloads/may-move";
 

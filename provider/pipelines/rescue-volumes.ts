@@ -8,7 +8,7 @@ import { isCancelled } from "../basics/cancel-scope";
 import { MkeError, reasonOf, TimeoutError } from "../basics/errors";
 import { settleEffects } from "../effects";
 import type { NodeObject } from "../model/cluster";
-import type { MoveRecord } from "../model/volume-moves";
+import type { MoveRecord } from "../model/drains/volume-moves";
 import { cordonNode, type DrainConditions } from "../stages/node/drain-node";
 import { fencePods } from "../stages/node/fence-pods";
 import type { HostOperation } from "../stages/operation";

@@ -8,7 +8,7 @@
 import { readEnvList } from "../basics/env-list";
 import { Queue } from "../basics/queue";
 import type { ReachableNode } from "../decide/backups/plan-restore";
-import { ACCEPT_DEGRADED_ENV } from "../model/health";
+import { ACCEPT_DEGRADED_ENV } from "../model/checks/health";
 import { labelSelinux, relabelSelinux } from "../stages/files/label-selinux";
 import { checkDropIns, dropInsOfInstall, listUnmanagedDropIns } from "../stages/files/drop-ins";
 import { checkFiles, writeManagedFiles } from "../stages/files/managed-files";

@@ -6,7 +6,7 @@
 import type { Rollback } from "../decide/upgrade/plan-rollback";
 import type { VersionChange } from "../decide/upgrade/plan-upgrade";
 import type { Changes } from "../decide/tasks/changes";
-import { isContainerdDropIn } from "../model/upgrade";
+import { isContainerdDropIn } from "../model/versions/upgrade";
 import { waitForMkeDefragmentation } from "../stages/mke/leaving-controller";
 import { relabelSelinux } from "../stages/files/label-selinux";
 import { removeObsoleteFiles, writeManagedFiles } from "../stages/files/managed-files";

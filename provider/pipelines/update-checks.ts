@@ -22,7 +22,7 @@ import { causesDisruption, hasChange, planChangeSequence, withoutRepairs } from 
 import { EXTERNAL_ADDRESS } from "../model/settings/table";
 import type { Changes } from "../decide/tasks/changes";
 import type { NodeUpdate } from "../decide/tasks/update";
-import { findEtcdUpgradeStep } from "../model/etcd-upgrade";
+import { findEtcdUpgradeStep } from "../model/versions/etcd-upgrade";
 import { checkFlags } from "../stages/checks/check-flags";
 import {
     checkWorkersLeftBehind,

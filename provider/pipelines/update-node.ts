@@ -8,7 +8,7 @@
 import { MkeError } from "../basics/errors";
 import { causesDisruption, withoutRepairs } from "../decide/rollout/change-sequence";
 import type { NodeUpdate } from "../decide/tasks/update";
-import { acceptDegradedAdvice } from "../model/health";
+import { acceptDegradedAdvice } from "../model/checks/health";
 import { checkVersions, refuseDuringVersionChange } from "../stages/checks/check-versions";
 import { checkExternalAddress } from "../stages/checks/external-address";
 import { completeMaintenance, recordRemovedMaintenanceId } from "../stages/maintenance/progress";

@@ -11,9 +11,9 @@ import { causesDisruption, blockingWorkOf, withoutRepairs } from "../decide/roll
 import { listExemptChecks } from "../decide/settings/cluster-checks";
 import { ownershipMarkerOf } from "../decide/identity/identity";
 import { settleEffects } from "../effects";
-import { optionsOf } from "../model/defaults";
-import { findNodeByName } from "../model/node-lookup";
-import type { TurnKind } from "../model/rollout-turn";
+import { optionsOf } from "../model/options/defaults";
+import { findNodeByName } from "../model/membership/node-lookup";
+import type { TurnKind } from "../model/rollout/rollout-turn";
 import { waitForBalancerRotation } from "../stages/checks/load-balancer-rotation";
 import { requireNoRevertedPeer } from "../stages/checks/setting-effects";
 import { takeBaseline, tolerateSystemPods } from "../stages/health/baseline";

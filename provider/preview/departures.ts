@@ -5,9 +5,9 @@
 import type { Declared, Inventory } from "../decide/inventory/inventory";
 import type { StoredNode } from "../decide/inventory/stored-nodes";
 import { normalizeAddress } from "../model/addresses";
-import { findKeyInComponent, parseLifecycle } from "../model/intent";
-import { type DeclaredGroup, parseManifest } from "../model/manifest";
-import { nodeKey } from "../model/owner";
+import { findKeyInComponent, parseLifecycle } from "../model/program/intent";
+import { type DeclaredGroup, parseManifest } from "../model/program/manifest";
+import { nodeKey } from "../model/program/owner";
 import { isObject, type RawObject } from "../model/raw-object";
 
 export interface Departure {

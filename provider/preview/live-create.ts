@@ -24,7 +24,7 @@ import { type AddPlanWithHost, isJoin } from "../decide/tasks/add";
 import type { Facts, Plan } from "../decide/tasks/facts";
 import { haveCommonAddress } from "../model/addresses";
 import { containsUnknown } from "../model/raw-object";
-import { findTicketMarker } from "../model/bootstrap";
+import { findTicketMarker } from "../model/membership/bootstrap";
 import type { ClusterFacts } from "../model/cluster";
 import type { NodeInputs } from "../model/inputs";
 import { surveyForCluster } from "../operations/bootstrap/survey";

@@ -7,9 +7,9 @@ import { NODE_FIELDS } from "../inputs/schema";
 import { type RawObject, objectOrEmpty, containsUnknown, isObject } from "../model/raw-object";
 import type { ControllerAddress, NodeInputs, NodeKind } from "../model/inputs";
 import { parseControllers } from "../run/known-controllers";
-import { readField } from "../model/config-fields";
+import { readField } from "../model/settings/config-fields";
 import { EXTERNAL_ADDRESS } from "../model/settings/table";
-import { optionsOf } from "../model/defaults";
+import { optionsOf } from "../model/options/defaults";
 
 /** A short connection timeout, because Pulumi waits for each `check` before it shows the next resource. */
 const CONNECT_SECONDS = 10;

@@ -6,8 +6,8 @@ import { refuseLateRemovals } from "../decide/removal/late-removals";
 import type { Facts } from "../decide/tasks/facts";
 import type { NodeUpdate } from "../decide/tasks/update";
 import type { NodeInputs } from "../model/inputs";
-import { isOlder } from "../model/k0s-version";
-import { upgradeTarget } from "../model/upgrade";
+import { isOlder } from "../model/versions/k0s-version";
+import { upgradeTarget } from "../model/versions/upgrade";
 import type { LivePreviewContext } from "./live-report";
 import { precedesThirdController, SECOND_RUN, THIRD_CONTROLLER_WARNING } from "./second-run";
 

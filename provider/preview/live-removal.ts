@@ -11,8 +11,8 @@ import { type Facts, toMatrixSituation, isHostSilent } from "../decide/tasks/fac
 import type { DestroyClusterPlan, RemovalDecision } from "../decide/tasks/remove";
 import type { ClusterFacts } from "../model/cluster";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
-import type { DepartingNode } from "../model/intent";
-import type { Handover } from "../model/handover";
+import type { DepartingNode } from "../model/program/intent";
+import type { Handover } from "../model/drains/handover";
 import { conditionOf, isStillInService } from "../operations/delete/handover";
 import { withDryRun } from "../operations/dry-run";
 import type { Component } from "../run/program";
@@ -20,7 +20,7 @@ import type { Run } from "../run/run";
 import type { ObservedOutputs } from "../state/outputs";
 import { withPreviewTimeouts } from "./live-inputs";
 import type { LivePreviewContext } from "./live-report";
-import { optionsOf } from "../model/defaults";
+import { optionsOf } from "../model/options/defaults";
 import { failOnChangedHostKey, isAboutOtherNodes, reportJoinObstacles, reportRemovalObstacles } from "./live-obstacles";
 
 const OWN_CONNECTION_ADVICE =

@@ -16,13 +16,13 @@ import type { EarlierSteps } from "./live-steps";
 import { findLossesOfUpdate } from "../stages/workloads/check-losses";
 import { describeLosses } from "../stages/workloads/refuse-losses";
 import { findStrandedVolumes } from "../stages/workloads/volume-evidence";
-import { qualifiedName } from "../model/workloads";
+import { qualifiedName } from "../model/drains/workloads";
 import { isCertain } from "../decide/workloads/losses";
 import { acceptedDegradedFromEnv } from "../run/permissions";
 import { isHealthWaived } from "../stages/node/node-host";
 import { adviceFor } from "../stages/workloads/loss-advice";
 import { type PolicyContext, policyOf } from "../stages/workloads/overrides";
-import { optionsOf } from "../model/defaults";
+import { optionsOf } from "../model/options/defaults";
 
 /** The context for checking one planned change against the real hosts and cluster (`PULUMI_MKE_PREVIEW=live`). */
 export interface LivePreviewContext {

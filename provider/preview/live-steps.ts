@@ -8,7 +8,7 @@ import type { FutureNode } from "../decide/join/future-joins";
 import { haveCommonAddress } from "../model/addresses";
 import type { ClusterFacts } from "../model/cluster";
 import type { ControllerAddress } from "../model/inputs";
-import type { DepartingNode } from "../model/intent";
+import type { DepartingNode } from "../model/program/intent";
 import type { Component } from "../run/program";
 
 /** The predicted effect of one Pulumi step (a create, update or delete) on its cluster. */

@@ -25,7 +25,7 @@ import { forecastTiming } from "./live-order";
 import { failOnChangedHostKey, reportObstacles, reportSkippedHost, reportUnredirectableWorker } from "./live-obstacles";
 import { type LivePreviewContext, OTHER_RESOURCES_ADVICE } from "./live-report";
 import { describeWork } from "./live-work";
-import { optionsOf } from "../model/defaults";
+import { optionsOf } from "../model/options/defaults";
 
 /** How the preview's messages refer to the operation. */
 export const UPDATE_SUBJECT = "the update";

@@ -15,7 +15,7 @@ import { ConnectionError } from "../basics/errors";
 import { omitUndefined } from "../basics/omit-undefined";
 import { FIND_HELPER_STAGE } from "../cluster/same-cluster";
 import { expandControllers } from "../inputs/controllers";
-import { optionsOf } from "../model/defaults";
+import { optionsOf } from "../model/options/defaults";
 import { type RawObject, asKnownString } from "../model/raw-object";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
 import { successorKeepsVolumes } from "../operations/delete/handover";

@@ -1,7 +1,7 @@
 /** Without a live preview, only Pulumi's pending creates hint at the abandoned joins that `pulumi up` would remove. */
 import { takeInventory } from "../decide/inventory/inventory";
 import type { StoredNode } from "../decide/inventory/stored-nodes";
-import { parseOwner } from "../model/owner";
+import { parseOwner } from "../model/program/owner";
 import { declaredOf, readStoredNodes } from "../operations/inventory/lists";
 import type { Run } from "../run/run";
 import { describeRemoval } from "./effects";

@@ -2,7 +2,7 @@
 import { selectControllersOf } from "../decide/inventory/previous-controllers";
 import { expandControllers } from "../inputs/controllers";
 import type { Connection } from "../model/inputs";
-import { parseLifecycle } from "../model/intent";
+import { parseLifecycle } from "../model/program/intent";
 import { isMissing, isObject, objectOrEmpty, type RawObject } from "../model/raw-object";
 import { readStoredNodes } from "../operations/inventory/lists";
 import { addressOf } from "../operations/inventory/previous-controllers";

@@ -2,12 +2,12 @@
 import { RefusedError } from "../basics/errors";
 import { formatCount } from "../basics/text";
 import { haveCommonAddress } from "../model/addresses";
-import { poolOf } from "../model/defaults";
+import { poolOf } from "../model/options/defaults";
 import { type RawObject, objectOrEmpty, containsUnknown } from "../model/raw-object";
-import { describeShortfall, ONE_MACHINE_PER_RUN_ADVICE, CASCADE_LIMIT_INPUT } from "../model/cascade";
+import { describeShortfall, ONE_MACHINE_PER_RUN_ADVICE, CASCADE_LIMIT_INPUT } from "../model/program/cascade";
 import { nodeKindOf } from "../model/inputs";
-import type { DeclaredNode } from "../model/manifest";
-import { resolveMaxUnavailable } from "../model/pool";
+import type { DeclaredNode } from "../model/program/manifest";
+import { resolveMaxUnavailable } from "../model/rollout/pool";
 import { DESTROY_CLUSTER_ADVICE, otherClusterError, notReplacedError } from "../model/refusals";
 import type { NodeOutputs } from "../state/outputs";
 import { faultTolerance } from "./effects";

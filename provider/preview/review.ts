@@ -17,13 +17,13 @@ import { isDeepStrictEqual } from "node:util";
 import { rowLog } from "../basics/diagnostics";
 import type { Log } from "../basics/log";
 import { normalizeAddress } from "../model/addresses";
-import { isLivePreviewEnabled, previewsLive } from "../model/preview-mode";
+import { isLivePreviewEnabled, previewsLive } from "../model/program/preview-mode";
 import { type RawObject, objectOrEmpty, containsUnknown } from "../model/raw-object";
 import { nodeKindOf, type NodeKind } from "../model/inputs";
-import type { NodeIntent } from "../model/intent";
-import { DEPARTING_INPUT } from "../model/hidden-inputs";
-import { MANIFEST_INPUT } from "../model/manifest";
-import { parseOwner } from "../model/owner";
+import type { NodeIntent } from "../model/program/intent";
+import { DEPARTING_INPUT } from "../model/program/hidden-inputs";
+import { MANIFEST_INPUT } from "../model/program/manifest";
+import { parseOwner } from "../model/program/owner";
 import { KEEP_KEYS_ADVICE } from "../model/refusals";
 import { resourceKeyOf, parseResourceId } from "../run/program";
 import type { Run } from "../run/run";
@@ -55,7 +55,7 @@ import {
 import { listedControllerHosts, HostListReview } from "./review-host-lists";
 import { precedesThirdController, THIRD_CONTROLLER_WARNING } from "./second-run";
 import { directoryWarnings, reviewSettings } from "./settings";
-import { optionsOf } from "../model/defaults";
+import { optionsOf } from "../model/options/defaults";
 
 const CASCADE_ORDER: ReplacementOrder = { deletesFirst: true, isCertain: true };
 

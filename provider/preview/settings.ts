@@ -11,7 +11,7 @@ import {
 } from "../model/settings/changes";
 import { ALLOW_SETTINGS_ENV, type SettingEffect, isReadAtStart } from "../model/settings/table";
 import { effectiveValuesOf } from "../model/settings/values";
-import { usesDynamicConfig } from "../model/flags";
+import { usesDynamicConfig } from "../model/machine/flags";
 import type { RawObject } from "../model/raw-object";
 import type { Run } from "../run/run";
 import type { NodeOutputs } from "../state/outputs";

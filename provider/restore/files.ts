@@ -10,7 +10,7 @@ import { parseEncryptionKeys, findEncryptionConfigPath } from "../adapters/k0s/e
 import { isCreatedByK0s, referencesIn } from "../adapters/k0s/file-references";
 import { readHostFileText } from "../adapters/local/check-file";
 import type { EncryptionKeySources } from "../decide/backups/restore-types";
-import { lastFlagValue, DATA_DIR } from "../model/flags";
+import { lastFlagValue, DATA_DIR } from "../model/machine/flags";
 import type { NodeInputs } from "../model/inputs";
 
 export interface RestoredFiles {

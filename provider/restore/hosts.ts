@@ -8,11 +8,11 @@ import { withoutHostArgs } from "../adapters/k0s/restored-flags";
 import { omitUndefined } from "../basics/omit-undefined";
 import { InputError } from "../basics/errors";
 import { haveCommonAddress } from "../model/addresses";
-import { lastFlagValue, nodeIps } from "../model/flags";
+import { lastFlagValue, nodeIps } from "../model/machine/flags";
 import type { Directories } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
 import type { KnownNode } from "../model/outputs";
-import { RESTORING_OWNER } from "../model/restore";
+import { RESTORING_OWNER } from "../model/recovery/restore";
 
 /** A node as read from the hosts file or the stack export. */
 export interface RestoreInputNode {

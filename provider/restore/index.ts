@@ -9,7 +9,7 @@ import { createHostPool } from "../adapters/ssh/pool";
 import { RefusedError } from "../basics/errors";
 import { planRestore, type RestorePlan } from "../decide/backups/plan-restore";
 import { isRefusal, type Refusal, refuse } from "../decide/plans/refusal";
-import type { BackupFacts } from "../model/restore";
+import type { BackupFacts } from "../model/recovery/restore";
 import { applyRestore, checkHosts } from "./apply";
 import { selectRestoredFiles } from "./files";
 import { type RestoreInputNode, resolveRestoreHosts } from "./hosts";

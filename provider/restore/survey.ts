@@ -20,7 +20,7 @@ import { isProbed, lostControllers } from "../decide/backups/restore-hosts";
 import type { EtcdState, RestoreSituation, SurveyedNode } from "../decide/backups/restore-types";
 import { addressesOf, isSameMachine } from "../model/addresses";
 import type { HostFacts } from "../model/host";
-import { RESTORE_CLAIMS_DIRECTORY } from "../model/restore";
+import { RESTORE_CLAIMS_DIRECTORY } from "../model/recovery/restore";
 import { isEtcdPortClosed } from "../operations/reconcile/probe-etcd";
 import { shortTimeoutSeconds, probeTarget } from "../operations/reconcile/target";
 import { commandDeadline } from "../stages/timing";

@@ -1,5 +1,5 @@
 import { type RawObject, objectOrEmpty } from "../model/raw-object";
-import { type Cascade, type CascadeLimit, CASCADE_LIMIT_INPUT } from "../model/cascade";
+import { type Cascade, type CascadeLimit, CASCADE_LIMIT_INPUT } from "../model/program/cascade";
 import type { NodeOutputs } from "../state/outputs";
 
 /** The output `token` is the unique ID of a node resource. */

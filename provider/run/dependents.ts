@@ -8,7 +8,7 @@
  * An `owner` identifies a node resource, as organisation/project/stack/name.
  */
 import type { RawObject } from "../model/raw-object";
-import { type DeclaredDependent, parseIntent, parseLifecycle } from "../model/intent";
+import { type DeclaredDependent, parseIntent, parseLifecycle } from "../model/program/intent";
 
 /** What the dependents are being prepared for. */
 type ClaimPurpose = "join" | "upgrade";

@@ -4,7 +4,7 @@
  * writes it, without defaults.
  */
 import { omitUndefined } from "../basics/omit-undefined";
-import { toStoredDrain } from "../model/stored-drain";
+import { toStoredDrain } from "../model/options/stored-drain";
 import type { DrainInputs, Protection, DrainRule } from "../model/inputs";
 import { containsUnknown, isMissing, type RawObject } from "../model/raw-object";
 

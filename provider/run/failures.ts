@@ -3,7 +3,7 @@
  * avoid weakening the cluster further. After any failure, the run removes and resets no healthy node of that cluster
  * (safety.md 31). For example, if the join of w2 fails, w1 is not removed.
  */
-import type { FailedOperation } from "../model/manifest";
+import type { FailedOperation } from "../model/program/manifest";
 import type { NodeResourceId, Program } from "./program";
 
 /**

@@ -13,7 +13,7 @@
  * And renaming a component with a Pulumi alias changes its prefix.
  */
 import { haveCommonAddress } from "../model/addresses";
-import { findKeyInComponent } from "../model/intent";
+import { findKeyInComponent } from "../model/program/intent";
 import { inputsFromOutputs, type NodeOutputs } from "../state/outputs";
 
 /** A component that the current program declares. */

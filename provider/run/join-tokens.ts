@@ -1,4 +1,4 @@
-import type { JoinTokenState } from "../model/join-token";
+import type { JoinTokenState } from "../model/options/join-token";
 
 /** What this run has seen of the program's `MkeJoinToken` resources. */
 export class KnownJoinTokens {

@@ -1,6 +1,6 @@
 import type { Log } from "../basics/log";
 import { haveCommonAddress } from "../model/addresses";
-import { parseLifecycle } from "../model/intent";
+import { parseLifecycle } from "../model/program/intent";
 import { containsUnknown, objectOrEmpty, type RawObject } from "../model/raw-object";
 import type { Run } from "./run";
 

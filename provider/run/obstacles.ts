@@ -3,7 +3,7 @@
  * while w2 is down. Failing at once could keep Pulumi from repairing w2, which it may show the provider only later.
  */
 import type { MkeError } from "../basics/errors";
-import type { Obstacle } from "../model/obstacle";
+import type { Obstacle } from "../model/checks/obstacle";
 
 /** The obstacles of one cluster. The call that proves one to be lasting throws its error. */
 export class Obstacles {

@@ -1,14 +1,14 @@
 import { readEnvList } from "../basics/env-list";
 import { omitUndefined } from "../basics/omit-undefined";
-import { ACCEPT_DEGRADED_ENV } from "../model/health";
+import { ACCEPT_DEGRADED_ENV } from "../model/checks/health";
 import type { Connection, ControllerAddress, NodeInputs, NodeKind } from "../model/inputs";
 import { normalizeAddress, haveCommonAddress } from "../model/addresses";
-import { REMOVE_UNREACHABLE_ENV } from "../model/intent";
+import { REMOVE_UNREACHABLE_ENV } from "../model/program/intent";
 import { type RawObject, objectOrEmpty, containsUnknown, isMissing } from "../model/raw-object";
-import { nodeKey } from "../model/owner";
+import { nodeKey } from "../model/program/owner";
 import { parseControllers } from "./known-controllers";
 import type { NodeOutputs } from "../state/outputs";
-import { optionsOf } from "../model/defaults";
+import { optionsOf } from "../model/options/defaults";
 
 /**
  * Makes the current program's removal settings and SSH credentials available to `delete`.

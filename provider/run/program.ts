@@ -16,12 +16,12 @@
 import { isDeepStrictEqual } from "node:util";
 import { haveCommonAddress } from "../model/addresses";
 import { type RawObject, objectOrEmpty, containsUnknown, isObject, isMissing } from "../model/raw-object";
-import type { BootstrapTicket } from "../model/bootstrap";
+import type { BootstrapTicket } from "../model/membership/bootstrap";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
-import { type Lifecycle, type ListedHost, type NodeIntent, parseIntent, parseLifecycle } from "../model/intent";
-import { type DeclaredGroup, type DeclaredNode, ownersOf, parseClusterLinks, parseManifest } from "../model/manifest";
-import { nodeKey } from "../model/owner";
-import { DeclaredNodeIndex } from "../model/declared-node-index";
+import { type Lifecycle, type ListedHost, type NodeIntent, parseIntent, parseLifecycle } from "../model/program/intent";
+import { type DeclaredGroup, type DeclaredNode, ownersOf, parseClusterLinks, parseManifest } from "../model/program/manifest";
+import { nodeKey } from "../model/program/owner";
+import { DeclaredNodeIndex } from "../model/program/declared-node-index";
 import type { NodeOutputs } from "../state/outputs";
 import { needsMaintenance } from "../state/pending-maintenance";
 import { needsUpgrade } from "../state/pending-upgrade";

@@ -1,6 +1,6 @@
 import { type RawObject, objectOrEmpty, isObject } from "../model/raw-object";
 import { type Connection, nodeKindOf, type NodeInputs } from "../model/inputs";
-import { parseLifecycle } from "../model/intent";
+import { parseLifecycle } from "../model/program/intent";
 
 /**
  * Guesses the current SSH settings for a host that the program no longer lists. For example, one change drops w1 and

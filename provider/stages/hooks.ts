@@ -14,7 +14,7 @@ import { requireEngine } from "../basics/engine";
 import { type Advice, CommandError, TimeoutError, nothingChangedNote } from "../basics/errors";
 import { formatCount } from "../basics/text";
 import type { HookInputs, NodeInputs } from "../model/inputs";
-import { redactCommandOutput, redactSecrets } from "../model/secrets";
+import { redactCommandOutput, redactSecrets } from "../model/options/secrets";
 import type { InstallContext, HostContext } from "./operation";
 import { type TimeLimit, loggedStage, onlyIf, stage } from "./stage";
 

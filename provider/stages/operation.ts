@@ -2,23 +2,23 @@ import type { Host, HostView } from "../adapters/host";
 import type { HostVolumes } from "../adapters/host/host-volumes";
 import type { RecordedNode } from "../decide/identity/recorded-nodes";
 import type { NodeInCluster } from "../decide/rollout/unfinished-update";
-import type { RunBackups } from "../model/backups";
+import type { RunBackups } from "../model/recovery/backups";
 import type { ClusterFacts, NodeObject } from "../model/cluster";
 import type { ClusterConnection } from "../cluster/helper";
-import type { ValueChanges } from "../model/declared-values";
-import type { DrainMemory } from "../model/drain-memory";
-import type { NodeHealth } from "../model/health";
+import type { ValueChanges } from "../model/settings/declared-values";
+import type { DrainMemory } from "../model/drains/drain-memory";
+import type { NodeHealth } from "../model/checks/health";
 import type { Directories, HostFacts, HostMarker, Origin } from "../model/host";
 import type { HookInputs, NodeInputs, NodeKind } from "../model/inputs";
-import type { KubeletStartEvidence } from "../model/kubelet-start";
-import type { RemovalContext } from "../model/manifest";
+import type { KubeletStartEvidence } from "../model/checks/kubelet-start";
+import type { RemovalContext } from "../model/program/manifest";
 import type { HeldLock } from "../lock";
 import type { Log } from "../basics/log";
 import type { KnownNode } from "../model/outputs";
-import type { FinishedMove, PlannedMove } from "../model/volume-moves";
-import type { WithdrawalReceipts } from "../model/withdrawal";
-import type { ClaimToRecreate } from "../model/workloads";
-import type { Handover } from "../model/handover";
+import type { FinishedMove, PlannedMove } from "../model/drains/volume-moves";
+import type { WithdrawalReceipts } from "../model/membership/withdrawal";
+import type { ClaimToRecreate } from "../model/drains/workloads";
+import type { Handover } from "../model/drains/handover";
 
 /**
  * The context that all steps ("stages") of a node's create, update or delete share.

@@ -18,7 +18,7 @@ import { ownershipMarkerOf } from "../decide/identity/identity";
 import { joinRecordOf } from "../decide/tasks/changes";
 import { joinSettingsOf } from "../decide/tasks/join-attempts";
 import { OtherMachineError } from "../basics/errors";
-import { environmentHash } from "../model/environment";
+import { environmentHash } from "../model/options/environment";
 import type { AppliedInputs, HostMarker, OperationRecord, CreatedOnHost } from "../model/host";
 import type { NodeInputs } from "../model/inputs";
 import { clearRemovalRecords } from "./membership/record-removed";

@@ -8,8 +8,8 @@
 import type { Annotations } from "../adapters/kube";
 import type { Deadline } from "../basics/deadline";
 import { findNodeOrEtcdMember } from "../decide/rollout/unfinished-update";
-import { parseOwner } from "../model/owner";
-import { TURN_ANNOTATIONS, type TurnKind } from "../model/rollout-turn";
+import { parseOwner } from "../model/program/owner";
+import { TURN_ANNOTATIONS, type TurnKind } from "../model/rollout/rollout-turn";
 import { type HostOperation, runsWorkloads, type Operation } from "./operation";
 import { updateMarker } from "./record-operation";
 import { stage } from "./stage";

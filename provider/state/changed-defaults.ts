@@ -1,5 +1,5 @@
 import { type RawObject, isObject } from "../model/raw-object";
-import { formatOwner, parseOwner } from "../model/owner";
+import { formatOwner, parseOwner } from "../model/program/owner";
 
 /**
  * Defaults that have changed, with the values that earlier releases stored. The state does not distinguish a default

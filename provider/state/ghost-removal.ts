@@ -1,7 +1,7 @@
 import { readEnvList } from "../basics/env-list";
 import { haveCommonAddress } from "../model/addresses";
 import { parseReportedDrift } from "../model/drift";
-import { hostsInRemoveCommand, REMOVE_UNREACHABLE_ENV } from "../model/intent";
+import { hostsInRemoveCommand, REMOVE_UNREACHABLE_ENV } from "../model/program/intent";
 import { asArray, type RawObject } from "../model/raw-object";
 import type { NodeOutputs } from "./outputs";
 

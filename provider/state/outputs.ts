@@ -7,8 +7,8 @@ import { type StoredInputs, nodeKindOf, type NodeInputs } from "../model/inputs"
 import { completeInputs } from "../inputs/check";
 import { migrateOutputs, SCHEMA_VERSION } from "./migrations";
 import { type RawObject, containsMatch } from "../model/raw-object";
-import { parseOwner, buildNodeUrn } from "../model/owner";
-import type { Lifecycle } from "../model/intent";
+import { parseOwner, buildNodeUrn } from "../model/program/owner";
+import type { Lifecycle } from "../model/program/intent";
 
 export type { ObservedOutputs, NodeStatus } from "../model/outputs";
 

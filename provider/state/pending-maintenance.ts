@@ -7,7 +7,7 @@
  */
 import { driftOf, hasDrift } from "../model/drift";
 import type { StoredInputs } from "../model/inputs";
-import { requestsMaintenance } from "../model/maintenance";
+import { requestsMaintenance } from "../model/rollout/maintenance";
 import type { RawObject } from "../model/raw-object";
 import { type NodeOutputs, withDriftOnce } from "./outputs";
 

@@ -6,8 +6,8 @@ import { RefusedError } from "../basics/errors";
 import { hasDrift, pendingUpgradeDrift, summarizeDrift } from "../model/drift";
 import type { StoredInputs } from "../model/inputs";
 import { type RawObject, objectOrEmpty, stringify, UNKNOWN, asKnownString } from "../model/raw-object";
-import { isOlder } from "../model/k0s-version";
-import { findUpgradePathProblem, type UpgradePathInputs, upgradeTarget } from "../model/upgrade";
+import { isOlder } from "../model/versions/k0s-version";
+import { findUpgradePathProblem, type UpgradePathInputs, upgradeTarget } from "../model/versions/upgrade";
 import type { DiffResult } from "./diff";
 import { type NodeOutputs, withAddedDrift } from "./outputs";
 

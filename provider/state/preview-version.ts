@@ -2,7 +2,7 @@
 import type { RefusedError } from "../basics/errors";
 import type { Problem } from "../inputs/shape";
 import { type RawObject, objectOrEmpty, stringify, UNKNOWN } from "../model/raw-object";
-import { describeUnsupportedVersion, isOlder } from "../model/k0s-version";
+import { describeUnsupportedVersion, isOlder } from "../model/versions/k0s-version";
 import { notReplacedError } from "../model/refusals";
 import type { DiffResult } from "./diff";
 

@@ -6,7 +6,7 @@
  * run, whose retry must not delete the old load balancer before every worker has left it.
  */
 import type { NodeOutputs, WorkerSettingsRevision } from "./outputs";
-import { optionsOf } from "../model/defaults";
+import { optionsOf } from "../model/options/defaults";
 
 export function latestRevision(
     nodes: readonly Pick<NodeOutputs, "workerSettings">[],

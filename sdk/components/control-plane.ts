@@ -1,6 +1,6 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { omitUndefined } from "../../provider/basics/omit-undefined";
-import { nodeResourceType } from "../../provider/model/owner";
+import { nodeResourceType } from "../../provider/model/program/owner";
 import type { MkeControllerNodeArgs } from "../args";
 import type { ClusterArgs } from "../connection-args";
 import { MkeControllerNode } from "../controller-node";

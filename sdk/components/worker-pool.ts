@@ -1,6 +1,6 @@
 import type * as pulumi from "@pulumi/pulumi";
-import { nodeResourceType } from "../../provider/model/owner";
-import { resolveMaxUnavailable } from "../../provider/model/pool";
+import { nodeResourceType } from "../../provider/model/program/owner";
+import { resolveMaxUnavailable } from "../../provider/model/rollout/pool";
 import type { MkeWorkerNodeArgs } from "../args";
 import { Dependents } from "../dependents";
 import { inheritedDefaults } from "../inherited-defaults";

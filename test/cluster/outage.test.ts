@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { UnresponsiveHosts } from "../../provider/model/unresponsive-hosts";
+import { UnresponsiveHosts } from "../../provider/model/machine/unresponsive-hosts";
 import type { ClusterConnection } from "../../provider/cluster/controller";
 import { connectToFirstUsable, type CandidateResult } from "../../provider/cluster/first-usable";
 import { LostHostError, failFastIfHostLost } from "../../provider/cluster/lost-hosts";

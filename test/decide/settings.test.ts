@@ -8,7 +8,7 @@ import {
     settingWarnings,
 } from "../../provider/model/settings/changes";
 import { editClusterConfig } from "../../provider/decide/settings/cluster-config";
-import { applyEdit } from "../../provider/model/config-edit";
+import { applyEdit } from "../../provider/model/settings/config-edit";
 import { UNKNOWN, type RawObject } from "../../provider/model/raw-object";
 import { directoryWarnings } from "../../provider/preview/settings";
 import { helmChart, withCharts } from "../world/support/k0s-config";

@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { readSnapshot } from "../../provider/adapters/backup/snapshot";
 import { configPathOf } from "../../provider/adapters/k0s/paths";
 import { parseAdminConf } from "../../provider/adapters/kube/credentials";
-import { effectiveArg } from "../../provider/model/raw-args";
+import { effectiveArg } from "../../provider/model/settings/raw-args";
 import { etcdSnapshot } from "../world/support/etcd-snapshot";
 
 describe("parsers of URLs and arguments", () => {

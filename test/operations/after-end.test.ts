@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { closeAll } from "../../provider/adapters/ssh/pool";
-import { REMOVE_UNREACHABLE_ENV } from "../../provider/model/intent";
+import { REMOVE_UNREACHABLE_ENV } from "../../provider/model/program/intent";
 import { failFast } from "../world/sim/fail-fast";
 import { TestCluster } from "../world/support/test-cluster";
 import { controller, newRun, worker } from "../world/support/provider";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
-import { PRESERVE_DIRECTORY } from "../../provider/model/directory-entries";
+import { PRESERVE_DIRECTORY } from "../../provider/model/machine/directory-entries";
 import type { SimHost } from "../world/sim";
 import { useShortLockRelease, TestCluster } from "../world/support/test-cluster";
 import { controller, newRun, worker } from "../world/support/provider";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { afterEach, describe, it } from "mocha";
 import { buildHostReport } from "../../provider/inspect/host-report";
-import { NODE_UPGRADING_ANNOTATION } from "../../provider/model/upgrade";
+import { NODE_UPGRADING_ANNOTATION } from "../../provider/model/versions/upgrade";
 import { dryRun } from "../../provider/operations/dry-run";
 import { Run } from "../../provider/run/run";
 import { inputsFromOutputs } from "../../provider/state/outputs";

@@ -4,7 +4,7 @@ import { afterEach, describe, it } from "mocha";
 import { RefusedError } from "../../provider/basics/errors";
 import { logInto } from "../../provider/basics/log";
 import { type RawObject, UNKNOWN } from "../../provider/model/raw-object";
-import { MANIFEST_INPUT } from "../../provider/model/manifest";
+import { MANIFEST_INPUT } from "../../provider/model/program/manifest";
 import { createNodeProvider } from "../../provider/node-provider";
 import { Run } from "../../provider/run/run";
 import {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { RawObject } from "../../provider/model/raw-object";
-import { REMOVE_UNREACHABLE_ENV } from "../../provider/model/intent";
+import { REMOVE_UNREACHABLE_ENV } from "../../provider/model/program/intent";
 import { createNodeProvider } from "../../provider/node-provider";
 import { Run } from "../../provider/run/run";
 import type { NodeOutputs } from "../../provider/state/outputs";

@@ -7,7 +7,7 @@ import { open } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { InputError, LocalFileError, reasonOf } from "../../basics/errors";
 import { objectOrEmpty } from "../../model/raw-object";
-import type { BackupFacts, BackupManifest } from "../../model/restore";
+import type { BackupFacts, BackupManifest } from "../../model/recovery/restore";
 import { caFingerprint } from "../host/probe";
 import { parseServiceArgs } from "../k0s/unit-file";
 import { parseK0sYaml } from "../k0s/yaml";

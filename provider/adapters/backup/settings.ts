@@ -1,6 +1,6 @@
-import { usesDynamicConfig } from "../../model/flags";
+import { usesDynamicConfig } from "../../model/machine/flags";
 import type { NodeInputs } from "../../model/inputs";
-import type { RestoredSettings } from "../../model/restore";
+import type { RestoredSettings } from "../../model/recovery/restore";
 import { apiAccessOf, externalHostOf } from "../k0s/api-address";
 import { configForJoiner } from "../k0s/config";
 import { buildRestoredFlags } from "../k0s/restored-flags";

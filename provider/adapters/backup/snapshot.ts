@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { normalizeAddress, hostOfUrl } from "../../model/addresses";
 import { objectOrEmpty, stringify } from "../../model/raw-object";
-import type { BackedUpMember, SecretSample } from "../../model/restore";
+import type { BackedUpMember, SecretSample } from "../../model/recovery/restore";
 import { parseEncryptionKeyName } from "../k0s/encryption";
 import { decodeProtobuf } from "../protobuf";
 import { BoltDatabase, type KeyValuePair } from "./bolt";

@@ -1,6 +1,6 @@
 import { X509Certificate } from "node:crypto";
 import { omitUndefined } from "../../basics/omit-undefined";
-import type { CertificateFacts, ControllerCertificates } from "../../model/certificates";
+import type { CertificateFacts, ControllerCertificates } from "../../model/machine/certificates";
 import type { ProbeRecord } from "./probe-record";
 
 /** Parses a controller's certificates from the host probe. Returns undefined if there is no API server certificate. */

@@ -1,7 +1,7 @@
 /** Reads the kubelet's disk eviction thresholds as it does: from its file, then its drop-ins, then its flags. */
-import { lastFlagValue } from "../../model/flags";
+import { lastFlagValue } from "../../model/machine/flags";
 import { objectOrEmpty, type RawObject } from "../../model/raw-object";
-import type { EvictionThreshold } from "../../model/volume-moves";
+import type { EvictionThreshold } from "../../model/drains/volume-moves";
 import { tryParseK0sYaml } from "../k0s/yaml";
 import { parseQuantity } from "../kube/placement";
 

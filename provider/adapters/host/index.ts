@@ -1,10 +1,10 @@
 import type { Duplex, Readable } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
 import type { HostFacts, HostMarker } from "../../model/host";
-import type { Listener } from "../../model/kubelet-start";
+import type { Listener } from "../../model/checks/kubelet-start";
 import type { NodeKind } from "../../model/inputs";
-import type { HttpProxy } from "../../model/proxy";
-import type { BackupManifest } from "../../model/restore";
+import type { HttpProxy } from "../../model/options/proxy";
+import type { BackupManifest } from "../../model/recovery/restore";
 import type { HostAssets, PathPermissions } from "./host-assets";
 import type { HostVolumes } from "./host-volumes";
 import type { MachineIdentity } from "./machine-guard";

@@ -7,7 +7,7 @@ import { sha256Hex } from "../../basics/hash";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { CommandError, messageOf } from "../../basics/errors";
 import { deepPrintable } from "../../basics/text";
-import { isNodeHealth } from "../../model/health";
+import { isNodeHealth } from "../../model/checks/health";
 import type { NodeKind } from "../../model/inputs";
 import { isStringArray } from "../../model/raw-object";
 import { parseCertificates } from "./certificate-expiry";
@@ -25,15 +25,15 @@ import {
     type UnitFacts,
     type SupervisedProcess,
 } from "../../model/host";
-import { isMaintenanceRecord } from "../../model/maintenance";
-import { isCidr, type PodNetwork } from "../../model/pod-network";
+import { isMaintenanceRecord } from "../../model/rollout/maintenance";
+import { isCidr, type PodNetwork } from "../../model/checks/pod-network";
 import { ProbeRecord } from "./probe-record";
 import {
     KUBELET_ENTRIES,
     topLevelEntryNames,
     K0S_DATA_DIR_ENTRIES,
     TEMPORARY_PREFIX,
-} from "../../model/directory-entries";
+} from "../../model/machine/directory-entries";
 import { findEtcdDirectories } from "../k0s/host-specific-config";
 import { parseRouterConfig } from "../k0s/router-config";
 import { tryParseK0sYaml } from "../k0s/yaml";

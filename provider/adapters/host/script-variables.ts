@@ -1,5 +1,5 @@
 import { InputError } from "../../basics/errors";
-import { KUBELET_ENTRIES, K0S_DATA_DIR_ENTRIES, PRESERVE_DIRECTORY } from "../../model/directory-entries";
+import { KUBELET_ENTRIES, K0S_DATA_DIR_ENTRIES, PRESERVE_DIRECTORY } from "../../model/machine/directory-entries";
 import type { NodeKind } from "../../model/inputs";
 import type { DirsToEmpty, InstallDirs } from "./index";
 import type { ScriptVariables } from "./script-protocol";

@@ -5,7 +5,7 @@ import { CommandError, ConnectionError, InputError, messageOf } from "../../basi
 import type { HostFacts } from "../../model/host";
 import { MARKER_PATH, parseHostProbe } from "./probe";
 import type { NodeKind } from "../../model/inputs";
-import type { Listener } from "../../model/kubelet-start";
+import type { Listener } from "../../model/checks/kubelet-start";
 import type { SshEndpoint } from "../ssh/endpoint";
 import { isShellSafePath } from "./command-line";
 import { FileReader } from "./file-reader";

@@ -5,8 +5,8 @@ import type { HostMarker } from "../../model/host";
 import { HostVolumes } from "./host-volumes";
 import { MARKER_PATH } from "./probe";
 import type { NodeKind } from "../../model/inputs";
-import { KUBE_ROUTER_BRIDGE } from "../../model/pod-network";
-import type { HttpProxy } from "../../model/proxy";
+import { KUBE_ROUTER_BRIDGE } from "../../model/checks/pod-network";
+import type { HttpProxy } from "../../model/options/proxy";
 import type { SshEndpoint } from "../ssh/endpoint";
 import { backupScriptVariables, parseBackupOutput } from "./backup-script";
 import {

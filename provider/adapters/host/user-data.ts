@@ -1,11 +1,11 @@
 /** Renders the script with which a machine joins by itself. It embeds the scripts that a join over SSH runs. */
 import { omitUndefined } from "../../basics/omit-undefined";
 import { shellQuote } from "../../basics/shell";
-import { renderEnvironmentFile } from "../../model/environment";
-import { KUBELET_EXTRA_ARGS } from "../../model/flags";
-import type { WorkerTemplate, JoinTokenState } from "../../model/join-token";
-import { parseProxySettings } from "../../model/proxy";
-import { RELEASE_ARCHITECTURES, releaseUrls } from "../../model/release";
+import { renderEnvironmentFile } from "../../model/options/environment";
+import { KUBELET_EXTRA_ARGS } from "../../model/machine/flags";
+import type { WorkerTemplate, JoinTokenState } from "../../model/options/join-token";
+import { parseProxySettings } from "../../model/options/proxy";
+import { RELEASE_ARCHITECTURES, releaseUrls } from "../../model/versions/release";
 import { ENVIRONMENT_PATH, envLoaderPath, renderEnvLoader } from "../k0s/environment";
 import { buildInstallFlags } from "../k0s/install-flags";
 import { TOKEN_PATH } from "../k0s/paths";

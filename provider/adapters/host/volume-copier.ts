@@ -1,6 +1,6 @@
 /** Copies a volume's directory between hosts. `scripts/lib-volume.sh` describes what a move stores there. */
 import type { Deadline } from "../../basics/deadline";
-import type { VolumeDirectory } from "../../model/volume-moves";
+import type { VolumeDirectory } from "../../model/drains/volume-moves";
 import { relay, type RelayWatch, type ScriptStream } from "./relay";
 import type { RunScript, ScriptVariables } from "./script-protocol";
 

@@ -18,14 +18,14 @@ import {
     readReplacedValues,
     restoreValues,
     withReplacedValues,
-} from "../../model/config-edit";
-import { listFields, readField, withField } from "../../model/config-fields";
+} from "../../model/settings/config-edit";
+import { listFields, readField, withField } from "../../model/settings/config-fields";
 import { isObject, type RawObject, objectOrEmpty, objectAt } from "../../model/raw-object";
 import { listFormerAddresses, readFormerAddresses, withFormerAddresses } from "./former-addresses";
 import { lacksUnicastPeer, stripHostSettings } from "./host-specific-config";
 import { readNodeLocalBalancer } from "./network";
 import { stringifyK0sYaml, parseK0sYaml, rewriteK0sYaml } from "./yaml";
-import type { NodeLocalBalancerType } from "../../model/network";
+import type { NodeLocalBalancerType } from "../../model/checks/network";
 import { externalHostOf } from "./api-address";
 import { readHostSans, withHostSans } from "./host-sans";
 

@@ -1,6 +1,6 @@
 import { posix } from "node:path";
 import { isObject, objectOrEmpty, type RawObject } from "../../model/raw-object";
-import type { DropInSummary } from "../../model/upgrade";
+import type { DropInSummary } from "../../model/versions/upgrade";
 
 /** Drop-ins that k0s imports; it never writes there itself (k0s 1.27 and later). */
 export const CONTAINERD_DROP_IN_DIR = "/etc/k0s/containerd.d";

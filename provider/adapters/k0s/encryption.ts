@@ -1,6 +1,6 @@
 /** Encryption at rest, as kube-apiserver configures and stores it. */
 import { objectOrEmpty, stringify, asArray } from "../../model/raw-object";
-import { type EncryptionKey, type EncryptionKeys, IDENTITY_PROVIDER } from "../../model/encryption";
+import { type EncryptionKey, type EncryptionKeys, IDENTITY_PROVIDER } from "../../model/settings/encryption";
 import { referencesIn } from "./file-references";
 import { tryParseK0sYaml } from "./yaml";
 

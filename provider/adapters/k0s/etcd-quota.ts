@@ -1,5 +1,5 @@
 import { objectAt } from "../../model/raw-object";
-import { effectiveArg } from "../../model/raw-args";
+import { effectiveArg } from "../../model/settings/raw-args";
 
 const QUOTA_FLAG = "quota-backend-bytes";
 const DEFAULT_QUOTA = 2 * 1024 ** 3;

@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import type { FileReference } from "../../model/host";
 import { asArray, asNonEmptyString, isObject, objectOrEmpty } from "../../model/raw-object";
 import { parseYamlDocuments } from "../yaml-documents";
-import { parseRawArgs } from "../../model/raw-args";
+import { parseRawArgs } from "../../model/settings/raw-args";
 
 /** Arguments that name a path which the component writes. */
 const OUTPUT_ARG_PATTERN = /(^|-)(log-path|log-file|log-dir|cert-dir|data-dir|wal-dir)$/;

@@ -4,7 +4,7 @@
  * (safety.md 39). An annotation in k0s.yaml lists these former addresses.
  */
 import { type HostPort, formatHostPort, haveCommonAddress, isSameServer } from "../../model/addresses";
-import { annotationPath, readField, withField } from "../../model/config-fields";
+import { annotationPath, readField, withField } from "../../model/settings/config-fields";
 import type { RawObject } from "../../model/raw-object";
 import { externalHostOf, externalServerOf, splitHostPort } from "./api-address";
 import { readSans, withSans } from "./host-sans";

@@ -5,7 +5,7 @@
  */
 import { isIP } from "node:net";
 import { DNS_NAME, normalizeAddress, haveCommonAddress } from "../../model/addresses";
-import { annotationPath, withField } from "../../model/config-fields";
+import { annotationPath, withField } from "../../model/settings/config-fields";
 import { type RawObject, stringify, objectAt } from "../../model/raw-object";
 
 const ANNOTATION = "pulumi-mke/host-sans";

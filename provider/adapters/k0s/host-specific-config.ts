@@ -1,6 +1,6 @@
 import { haveCommonAddress, hostOfUrl, isSameAddress } from "../../model/addresses";
 import { isObject, objectOrEmpty, stringify, objectAt, asArray } from "../../model/raw-object";
-import { parseRawArgs, replaceRawArgValue, componentArgs } from "../../model/raw-args";
+import { parseRawArgs, replaceRawArgValue, componentArgs } from "../../model/settings/raw-args";
 
 type MutableTree = Record<string, unknown>;
 

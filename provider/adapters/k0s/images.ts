@@ -1,5 +1,5 @@
-import { listDisabledComponents } from "../../model/flags";
-import type { ImageSettings } from "../../model/images";
+import { listDisabledComponents } from "../../model/machine/flags";
+import type { ImageSettings } from "../../model/settings/images";
 import { objectOrEmpty, objectAt } from "../../model/raw-object";
 
 /** Reads the image settings from a controller's k0s.yaml and service arguments. */

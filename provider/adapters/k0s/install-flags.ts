@@ -1,4 +1,4 @@
-import { kubeletLabels, nodeIps } from "../../model/flags";
+import { kubeletLabels, nodeIps } from "../../model/machine/flags";
 import type { NodeInputs } from "../../model/inputs";
 import { CONFIG_PATH, TOKEN_PATH } from "./paths";
 

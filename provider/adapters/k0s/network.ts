@@ -1,5 +1,5 @@
-import { listDisabledComponents } from "../../model/flags";
-import type { ControlPlaneAccess } from "../../model/network";
+import { listDisabledComponents } from "../../model/machine/flags";
+import type { ControlPlaneAccess } from "../../model/checks/network";
 import { type RawObject, objectOrEmpty, objectAt } from "../../model/raw-object";
 import { apiServerOf, splitHostPort } from "./api-address";
 

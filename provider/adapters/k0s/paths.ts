@@ -1,4 +1,4 @@
-import { lastFlagValue } from "../../model/flags";
+import { lastFlagValue } from "../../model/machine/flags";
 
 /** The paths of k0s's configuration and join token (observed.md 8). k0sctl uses the same paths. */
 export const CONFIG_PATH = "/etc/k0s/k0s.yaml";

@@ -1,7 +1,7 @@
 import type { NodeSettings } from "../../model/host";
-import { splitFlag } from "../../model/flags";
+import { splitFlag } from "../../model/machine/flags";
 import type { NodeInputs } from "../../model/inputs";
-import { redactToSingleLine } from "../../model/secrets";
+import { redactToSingleLine } from "../../model/options/secrets";
 
 /**
  * Redacts all user-supplied values from a k0s validation error, because Pulumi does not reveal which are secrets. k0s

@@ -1,6 +1,6 @@
-import { flagNames, splitFlag, KUBELET_EXTRA_ARGS } from "../../model/flags";
+import { flagNames, splitFlag, KUBELET_EXTRA_ARGS } from "../../model/machine/flags";
 import type { NodeInputs } from "../../model/inputs";
-import { parseRawArgs } from "../../model/raw-args";
+import { parseRawArgs } from "../../model/settings/raw-args";
 import { buildInstallFlags } from "./install-flags";
 
 /** Flags that are never copied from the backup, even if the inputs do not set them. `-c` is short for `--config`. */

@@ -1,5 +1,5 @@
 /** kube-router's CNI configuration. */
-import { isCidr } from "../../model/pod-network";
+import { isCidr } from "../../model/checks/pod-network";
 import { objectOrEmpty, asArray, parseJsonObject } from "../../model/raw-object";
 
 export interface RouterConfig {

@@ -1,4 +1,4 @@
-import type { SelectorRequirement } from "../../model/selector";
+import type { SelectorRequirement } from "../../model/drains/selector";
 import { JsonReader } from "./json-reader";
 import type { BudgetStatus, DisruptionBudget } from "./index";
 

@@ -10,7 +10,7 @@ import {
     isSameTaint,
 } from "../../model/cluster";
 import type { RawObject } from "../../model/raw-object";
-import type { WorkerToken } from "../../model/worker-group";
+import type { WorkerToken } from "../../model/membership/worker-group";
 import type { HostView } from "../host";
 import { KubeRequester, type CustomKind, withPreconditions, parseListPage, ignoringStatuses } from "./requester";
 import { CertificateClient } from "./certificates";

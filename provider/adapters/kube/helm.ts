@@ -2,7 +2,7 @@
  * Reads Helm's releases, and protects them from k0s. The protection relies on k0s's applier (pkg/applier/stack.go), which
  * prunes no object that has an owner, and patches only the fields that differ from its last-applied annotation.
  */
-import type { ChartObject, ReleaseId, ReleaseRevision } from "../../model/helm";
+import type { ChartObject, ReleaseId, ReleaseRevision } from "../../model/settings/helm";
 import { NOT_FOUND } from "./errors";
 import type { KubeHelm } from "./index";
 import { JsonReader } from "./json-reader";

@@ -1,4 +1,4 @@
-import type { WorkerToken } from "../../model/worker-group";
+import type { WorkerToken } from "../../model/membership/worker-group";
 import type { Deadline } from "../../basics/deadline";
 import type { ControlNodeObject, EtcdMemberObject, NodeObject, NodeTaint } from "../../model/cluster";
 import type {
@@ -10,10 +10,10 @@ import type {
     WorkloadObject,
 } from "../../model/mke";
 import type { RawObject } from "../../model/raw-object";
-import type { SelectorRequirement } from "../../model/selector";
-import type { ChartObject, ReleaseId, ReleaseRevision } from "../../model/helm";
-import type { DaemonSet, SystemPod, Toleration, ClusterDns, SystemRollout } from "../../model/system-pods";
-import type { WorkerConfig } from "../../model/worker-config";
+import type { SelectorRequirement } from "../../model/drains/selector";
+import type { ChartObject, ReleaseId, ReleaseRevision } from "../../model/settings/helm";
+import type { DaemonSet, SystemPod, Toleration, ClusterDns, SystemRollout } from "../../model/checks/system-pods";
+import type { WorkerConfig } from "../../model/settings/worker-config";
 import type {
     Claim,
     DisruptionBudget,
@@ -24,9 +24,9 @@ import type {
     WorkloadOwner,
     WorkloadPod,
     Resources,
-} from "../../model/workloads";
+} from "../../model/drains/workloads";
 
-export type { BudgetStatus, DisruptionBudget } from "../../model/workloads";
+export type { BudgetStatus, DisruptionBudget } from "../../model/drains/workloads";
 
 /** The objects per page of a list. Parsing many large Nodes at once would block the event loop. */
 export const PAGE_SIZE = 100;

@@ -1,7 +1,7 @@
 /** Reads the state of what k0s's leader deploys from its configuration. */
 import { parseGoDuration } from "../../basics/go-duration";
 import { sha256Hex } from "../../basics/hash";
-import type { ClusterDns, SystemRollout } from "../../model/system-pods";
+import type { ClusterDns, SystemRollout } from "../../model/checks/system-pods";
 import { JsonReader } from "./json-reader";
 import type { CustomKind, KubeRequester } from "./requester";
 

@@ -1,7 +1,7 @@
 import type { Deadline } from "../../basics/deadline";
 import type { HostPort } from "../../model/addresses";
 import type { HostView } from "../host";
-import { effectiveArg } from "../../model/raw-args";
+import { effectiveArg } from "../../model/settings/raw-args";
 import { PORTS } from "../k0s/paths";
 import { tryParseK0sYaml } from "../k0s/yaml";
 import { asNonEmptyString, objectAt } from "../../model/raw-object";

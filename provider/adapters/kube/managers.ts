@@ -1,5 +1,5 @@
 /** Recognises the deployment tool that applies an object, by the marks that each tool leaves in the metadata. */
-import type { VolumeManager } from "../../model/workloads";
+import type { VolumeManager } from "../../model/drains/workloads";
 import type { JsonReader } from "./json-reader";
 
 /** Helm is last, because the others also apply rendered charts, which have Helm's label. */

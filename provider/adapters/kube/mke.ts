@@ -15,7 +15,7 @@ import { asArray, asNonEmptyString, objectAt, objectOrEmpty, type RawObject, asN
 import { type KubeRequester, type CustomKind, ignoringStatuses } from "./requester";
 import { CONFLICT, INVALID, KubeError } from "./errors";
 import { JsonReader } from "./json-reader";
-import { type WorkerConfig, workerConfigName } from "../../model/worker-config";
+import { type WorkerConfig, workerConfigName } from "../../model/settings/worker-config";
 
 const MKE_NAMESPACE = "mke";
 const MKE_API: Omit<CustomKind, "plural"> = { group: "mke.mirantis.com", version: "v1alpha1" };

@@ -1,5 +1,5 @@
 /** Reads the owner of a pod, whatever its kind. API discovery supplies the path of a custom resource. */
-import { isBuiltIn, type OwnerObject, type WorkloadOwner, workloadName } from "../../model/workloads";
+import { isBuiltIn, type OwnerObject, type WorkloadOwner, workloadName } from "../../model/drains/workloads";
 import { parseSelectorRequirements } from "./budgets";
 import { KubeError } from "./errors";
 import { JsonReader } from "./json-reader";

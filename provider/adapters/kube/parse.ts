@@ -7,11 +7,11 @@ import {
     type NodeTaint,
     CORDON_TAINT,
 } from "../../model/cluster";
-import { tolerates, type Toleration } from "../../model/system-pods";
-import type { GracePeriod } from "../../model/workloads";
+import { tolerates, type Toleration } from "../../model/checks/system-pods";
+import type { GracePeriod } from "../../model/drains/workloads";
 import { JsonReader } from "./json-reader";
 import type { LeaseObject, NewLease, PodObject } from "./index";
-import { withoutInheritedOwner } from "../../model/node-identity";
+import { withoutInheritedOwner } from "../../model/membership/node-identity";
 import type { Parse } from "./requester";
 
 /** The valid statuses of the Joined condition. Any other value counts as unset. */

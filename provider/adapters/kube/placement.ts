@@ -1,6 +1,6 @@
 /** Parses what the scheduler requires of a pod's Node. */
-import type { SelectorRequirement } from "../../model/selector";
-import type { Placement, Resources, SpreadConstraint } from "../../model/workloads";
+import type { SelectorRequirement } from "../../model/drains/selector";
+import type { Placement, Resources, SpreadConstraint } from "../../model/drains/workloads";
 import { labelRequirements, parseRequirement, parseSelectorRequirements } from "./budgets";
 import type { JsonReader } from "./json-reader";
 

@@ -1,5 +1,5 @@
 import type { V1Pod } from "@kubernetes/client-node" with { "resolution-mode": "import" };
-import { PROBE_POD_NAME } from "../../model/system-pods";
+import { PROBE_POD_NAME } from "../../model/checks/system-pods";
 
 export const COMPONENT_LABEL = "app.kubernetes.io/component";
 

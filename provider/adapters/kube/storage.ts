@@ -1,5 +1,5 @@
 import type { RawObject } from "../../model/raw-object";
-import { MOVED_FROM_ANNOTATION, PROVISIONED_BY_ANNOTATION, STATIC_PROVISIONER_PREFIX } from "../../model/volume-moves";
+import { MOVED_FROM_ANNOTATION, PROVISIONED_BY_ANNOTATION, STATIC_PROVISIONER_PREFIX } from "../../model/drains/volume-moves";
 import { Collection } from "./collection";
 import { CONFLICT, NOT_FOUND } from "./errors";
 import { parseManager } from "./managers";
@@ -8,7 +8,7 @@ import { parseNodeTerms, parseResources } from "./placement";
 import { ignoringStatuses, type KubeRequester, withPreconditions } from "./requester";
 import { JsonReader } from "./json-reader";
 import type { KubeStorage, VolumeAttachment, Annotations } from "./index";
-import type { Claim, ObjectName, PersistentVolume } from "../../model/workloads";
+import type { Claim, ObjectName, PersistentVolume } from "../../model/drains/workloads";
 
 const VOLUMES_PATH = "/api/v1/persistentvolumes";
 const ATTACHMENTS_PATH = "/apis/storage.k8s.io/v1/volumeattachments";

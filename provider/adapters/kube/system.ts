@@ -11,7 +11,7 @@ import {
     type SystemPod,
     type ClusterDns,
     type SystemRollout,
-} from "../../model/system-pods";
+} from "../../model/checks/system-pods";
 import { labelRequirements, parseSelectorRequirements } from "./budgets";
 import { CONFLICT } from "./errors";
 import { STACK_LABEL, listSystemRollouts, readClusterDns } from "./k0s-components";

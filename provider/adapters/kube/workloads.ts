@@ -1,6 +1,6 @@
 import { sha256Hex } from "../../basics/hash";
-import { formatSelector, matchesSelector, type SelectorRequirement } from "../../model/selector";
-import { type Crash, hasFinished, type WorkloadPod, type Resources } from "../../model/workloads";
+import { formatSelector, matchesSelector, type SelectorRequirement } from "../../model/drains/selector";
+import { type Crash, hasFinished, type WorkloadPod, type Resources } from "../../model/drains/workloads";
 import { parsePlacement, parseResources } from "./placement";
 import { JsonReader } from "./json-reader";
 import type { KubeWorkloads } from "./index";

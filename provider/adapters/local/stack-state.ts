@@ -2,7 +2,7 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { engineAddress } from "../../basics/engine";
 import { asString, objectOrEmpty } from "../../model/raw-object";
-import { parseStackExport, type StackState, type UnreadableState } from "../../model/stack-state";
+import { parseStackExport, type StackState, type UnreadableState } from "../../model/program/stack-state";
 
 const EXPORT_TIMEOUT_SECONDS = 30;
 const MAX_STATE_BYTES = 2 ** 29;

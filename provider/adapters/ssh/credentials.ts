@@ -2,7 +2,7 @@ import type { AnyAuthMethod, AuthenticationType, BaseAgent, ConnectConfig, Parse
 import { omitUndefined } from "../../basics/omit-undefined";
 import { InputError } from "../../basics/errors";
 import type { Connection } from "../../model/inputs";
-import { SSH_DEFAULTS } from "../../model/ssh-settings";
+import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
 import { readPrivateKey } from "./private-key";
 
 export type SshSettings = Omit<Connection, "proxy" | "sudoPassword">;

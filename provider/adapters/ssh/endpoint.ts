@@ -3,7 +3,7 @@ import type { Deadline } from "../../basics/deadline";
 import { ConnectionError, type MkeError } from "../../basics/errors";
 import { sha256Hex } from "../../basics/hash";
 import type { Connection, ProxyConnection } from "../../model/inputs";
-import { SSH_DEFAULTS } from "../../model/ssh-settings";
+import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
 import type { SshSettings } from "./credentials";
 import { expectedKeyFor } from "./host-key";
 import { type MachinePin, type SshPeer, peerKey } from "./peer";

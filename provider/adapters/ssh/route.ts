@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import type { Deadline } from "../../basics/deadline";
-import { SSH_DEFAULTS } from "../../model/ssh-settings";
+import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
 import { type Credentials, resolveCredentials, type SshSettings } from "./credentials";
 import { expandTokens, readConfig } from "./openssh/config";
 import { readIdentities } from "./openssh/identities";

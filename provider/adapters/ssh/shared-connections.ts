@@ -11,7 +11,7 @@
 import { awaitWithDeadline, type Deadline } from "../../basics/deadline";
 import { ConnectionError, MkeError } from "../../basics/errors";
 import { firstLine } from "../../basics/text";
-import { SSH_DEFAULTS } from "../../model/ssh-settings";
+import { SSH_DEFAULTS } from "../../model/options/ssh-settings";
 import type { SshSettings } from "./credentials";
 import { dial } from "./dial";
 import { unreachableAdvice } from "./dial-failure";

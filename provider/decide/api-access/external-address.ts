@@ -10,7 +10,7 @@
 import { type AddressSample, haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
-import type { RemovalContext } from "../../model/manifest";
+import type { RemovalContext } from "../../model/program/manifest";
 import { departingControllers } from "../removal/departing-nodes";
 import { isWorker, nodesThatCount } from "../health/other-nodes";
 

@@ -1,7 +1,7 @@
 import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
-import { parseVersion } from "../../model/k0s-version";
-import type { ControlPlaneAccess, ControlPlaneRoute } from "../../model/network";
+import { parseVersion } from "../../model/versions/k0s-version";
+import type { ControlPlaneAccess, ControlPlaneRoute } from "../../model/checks/network";
 
 /** By minor version, the first k0s patch release that restarts kube-proxy when its configuration changes. */
 const KUBE_PROXY_RESTART_SINCE: Readonly<Record<number, number>> = { 33: 11, 34: 7, 35: 4 };

@@ -5,7 +5,7 @@
 import { isIPv6 } from "node:net";
 import { normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import { objectOrEmpty, isObject } from "../../model/raw-object";
-import type { DaemonSet } from "../../model/system-pods";
+import type { DaemonSet } from "../../model/checks/system-pods";
 
 /**
  * These settings are expected to contain a controller's address. Workers that depend on `externalAddress` are checked

@@ -4,7 +4,7 @@
  */
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, type EtcdMemberObject, tryParseMemberId } from "../../model/cluster";
-import type { NodeDeleteContext } from "../../model/handover";
+import type { NodeDeleteContext } from "../../model/drains/handover";
 import type { KnownNode } from "../../model/outputs";
 import { selectDepartingNodes } from "../removal/departing-nodes";
 import { recordedControllers, type RecordedNode } from "../identity/recorded-nodes";

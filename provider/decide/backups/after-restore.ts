@@ -9,7 +9,7 @@ import { registeredNodeName } from "../../model/host";
 import { controllerObjectName, OWNER_ANNOTATION } from "../host/names";
 import type { ReachableNode, RestorePlan } from "./plan-restore";
 import { isNodeOf } from "../identity/scenario";
-import { hasControllerKubelet } from "../../model/node-identity";
+import { hasControllerKubelet } from "../../model/membership/node-identity";
 
 export interface StaleObjects extends Pick<ClusterFacts, "nodes" | "etcdMembers" | "controlNodes"> {
     /** The restored controller's EtcdMember; undefined until k0s has written its new member ID. */

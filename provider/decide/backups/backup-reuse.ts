@@ -3,7 +3,7 @@
  * c3, the backups "after c2" and "before c3" would be almost identical. This file decides when the previous backup can
  * be reused instead of taking a new backup.
  */
-import type { BackupContext, ReusableBackup } from "../../model/backups";
+import type { BackupContext, ReusableBackup } from "../../model/recovery/backups";
 import type { BackupInputs } from "../../model/inputs";
 
 /** In milliseconds. A reused backup must be recent, because a restore loses every write made since the backup. */

@@ -8,9 +8,9 @@
  * - "lost": it cannot be probed. The user must confirm with `--gone` that it will not return.
  */
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
-import { describeUnsupportedVersion } from "../../model/k0s-version";
+import { describeUnsupportedVersion } from "../../model/versions/k0s-version";
 import { MKE_RESTORE_WARNING } from "../../model/refusals";
-import { isRestoredController } from "../../model/restore";
+import { isRestoredController } from "../../model/recovery/restore";
 import { refuseDirectoryMismatch, refuseUnconfirmedKubeletRoot } from "../host/directories";
 import { nodeNameOf, selectPeerAddress } from "../host/names";
 import { ownershipMarkerOf, identifyHostCluster } from "../identity/identity";

@@ -5,8 +5,8 @@
  * The keys are in the API server's EncryptionConfiguration file, which has two possible sources: the backup
  * (`keys.backup`) and the target's `files` input (`keys.inputs`). The backup's file takes precedence.
  */
-import { keysForResource } from "../../model/encryption";
-import type { SecretSample } from "../../model/restore";
+import { keysForResource } from "../../model/settings/encryption";
+import type { SecretSample } from "../../model/recovery/restore";
 import { type Refusal, refuse } from "../plans/refusal";
 import { isDeletedByReset, isResumedRestore, survivingControllers } from "./restore-hosts";
 import type { RestoreSituation } from "./restore-types";

@@ -9,7 +9,7 @@
  */
 import { haveCommonAddress } from "../../model/addresses";
 import type { HostFacts } from "../../model/host";
-import type { BackupFacts } from "../../model/restore";
+import type { BackupFacts } from "../../model/recovery/restore";
 import { isController, ownershipMarkerOf, identifyHostCluster } from "../identity/identity";
 import type { ReachableNode, RestoreSituation, SurveyedNode } from "./restore-types";
 import { isErasedByReset } from "../join/reuse-host";

@@ -12,7 +12,7 @@ import { haveCommonAddress } from "../../model/addresses";
 import { describeCustomEtcdDir } from "../host/directories";
 import { isController } from "../identity/identity";
 import { isActiveOrActivating, k0sUnitOf } from "../identity/scenario";
-import { majority } from "../../model/majority";
+import { majority } from "../../model/membership/majority";
 import { type Refusal, refuse } from "../plans/refusal";
 import { probedHosts, belongsToBackupCluster, lostControllers, survivingControllers } from "./restore-hosts";
 import type { ReachableNode, RestoreSituation } from "./restore-types";

@@ -4,10 +4,10 @@
  * The command restores a backup on one host, the "target", which becomes the cluster's only controller. The user lists
  * the cluster's hosts in a "hosts file" (docs/hosts-files.md). Each host is first "probed": inspected over SSH.
  */
-import type { EncryptionKeys } from "../../model/encryption";
+import type { EncryptionKeys } from "../../model/settings/encryption";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import type { BackupFacts, RestoredSettings, SecretSample } from "../../model/restore";
+import type { BackupFacts, RestoredSettings, SecretSample } from "../../model/recovery/restore";
 
 /**
  * `quorum`: etcd served a linearizable request. `no-quorum`: etcd reported no leader, or its port is closed. Otherwise,

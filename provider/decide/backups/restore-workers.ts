@@ -7,7 +7,7 @@
  */
 import { haveCommonAddress } from "../../model/addresses";
 import { registeredNodeName } from "../../model/host";
-import { isOlder, minorsBehind } from "../../model/k0s-version";
+import { isOlder, minorsBehind } from "../../model/versions/k0s-version";
 import { isController } from "../identity/identity";
 import { hasK0sState } from "../join/bootstrap";
 import { installedVersion } from "../upgrade/plan-upgrade";

@@ -1,13 +1,13 @@
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
-import { DEAD_AFTER_MS, heartbeatAge } from "../../model/heartbeats";
+import { DEAD_AFTER_MS, heartbeatAge } from "../../model/membership/heartbeats";
 import type { HostFacts } from "../../model/host";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import type { KnownNode } from "../../model/outputs";
 import { hasK0sState } from "../join/bootstrap";
 import { type NodeLiveness, assessLiveness, type NodeAndMember } from "./liveness";
 import type { HealthExemptions } from "../health/cluster-health";
-import { isNodeOfMember, isOnOtherMachine } from "../../model/node-identity";
+import { isNodeOfMember, isOnOtherMachine } from "../../model/membership/node-identity";
 
 /** Finds the node's Node object and etcd member. Ignores a Node of the same name on another machine. */
 export function findNodeAndMember({ nodeName, machineId, memberId }: KnownNode, cluster: ClusterFacts): NodeAndMember {

@@ -1,5 +1,5 @@
 import type { ClusterFacts, Member, NodeObject } from "../../model/cluster";
-import { DEAD_AFTER_MS } from "../../model/heartbeats";
+import { DEAD_AFTER_MS } from "../../model/membership/heartbeats";
 
 /** A kubelet renews its Lease every 10 s. After two missed renewals it is no longer known to be alive. */
 const HEARTBEAT_MAX_AGE_MS = 20_000;

@@ -2,7 +2,7 @@ import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { KnownNode } from "../../model/outputs";
-import { isRestoredController } from "../../model/restore";
+import { isRestoredController } from "../../model/recovery/restore";
 import { hasK0sState } from "../join/bootstrap";
 
 export interface NodePresenceFacts {

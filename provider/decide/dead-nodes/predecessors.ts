@@ -18,9 +18,9 @@ import {
     type Lifecycle,
     type ListedHost,
     removeUnreachableCommand,
-} from "../../model/intent";
-import { areInSameStack } from "../../model/owner";
-import { hostsToNodes, DeclaredNodeIndex } from "../../model/declared-node-index";
+} from "../../model/program/intent";
+import { areInSameStack } from "../../model/program/owner";
+import { hostsToNodes, DeclaredNodeIndex } from "../../model/program/declared-node-index";
 import { hasHeartbeat } from "./liveness";
 import { findNodeAndMember } from "./dead-nodes";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../identity/recorded-nodes";

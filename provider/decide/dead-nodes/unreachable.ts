@@ -2,8 +2,8 @@ import { type NodeLiveness, LIVENESS_RECHECK_SECONDS } from "./liveness";
 import type { RemovalSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
 import { haveCommonAddress } from "../../model/addresses";
-import { removeUnreachableCommand } from "../../model/intent";
-import { LOST_IN_RESTORE_ANNOTATION } from "../../model/restore";
+import { removeUnreachableCommand } from "../../model/program/intent";
+import { LOST_IN_RESTORE_ANNOTATION } from "../../model/recovery/restore";
 
 function unreachableAdvice(host: string): string {
     return (

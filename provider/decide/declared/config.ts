@@ -1,9 +1,9 @@
 /** Compares the fields of `k0sConfig` with a controller's k0s.yaml and the ClusterConfig object, however they are spelled. */
 import { parseGoDuration } from "../../basics/go-duration";
-import { type Field, type FieldPath, formatPath, isListEntry, readField, withField } from "../../model/config-fields";
-import type { ActualValues } from "../../model/declared-values";
-import { usesDynamicConfig } from "../../model/flags";
-import { listConfiguredReleases, listsChart } from "../../model/helm";
+import { type Field, type FieldPath, formatPath, isListEntry, readField, withField } from "../../model/settings/config-fields";
+import type { ActualValues } from "../../model/settings/declared-values";
+import { usesDynamicConfig } from "../../model/machine/flags";
+import { listConfiguredReleases, listsChart } from "../../model/settings/helm";
 import { type RawObject, asArray, isList, isMissing, isObject, stringify } from "../../model/raw-object";
 import { compareSettingValues, namesWithEffect } from "../../model/settings/changes";
 import { DEFAULT_VALUES, ENCRYPTION, isClusterWideField, isReadAtStart } from "../../model/settings/table";

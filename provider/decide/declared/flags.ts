@@ -1,6 +1,6 @@
 /** Compares `installFlags` with the arguments of the k0s service, which `k0s install` writes in its own spelling. */
-import { allFlagValues, flagNames, KUBELET_EXTRA_ARGS } from "../../model/flags";
-import { parseRawArgs } from "../../model/raw-args";
+import { allFlagValues, flagNames, KUBELET_EXTRA_ARGS } from "../../model/machine/flags";
+import { parseRawArgs } from "../../model/settings/raw-args";
 import { normalizeScalar } from "./config";
 
 /** These flags configure `k0s install` itself, and never reach the service's arguments. */

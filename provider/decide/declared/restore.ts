@@ -1,6 +1,6 @@
 import { omitUndefined } from "../../basics/omit-undefined";
-import { withField } from "../../model/config-fields";
-import type { ValueDrift } from "../../model/declared-values";
+import { withField } from "../../model/settings/config-fields";
+import type { ValueDrift } from "../../model/settings/declared-values";
 import type { NodeInputs } from "../../model/inputs";
 import { withoutMissingFlags } from "../host/flag-drift";
 import { type Changes, settingsWithVariables } from "../tasks/changes";

@@ -10,11 +10,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { deepPrintable, shortList } from "../../basics/text";
 import { memberIdToHex } from "../../model/cluster";
-import { type Field, formatPath, listFields, readField } from "../../model/config-fields";
-import type { ValueDrift } from "../../model/declared-values";
-import { environmentHash } from "../../model/environment";
-import { desiredSha256 } from "../../model/files";
-import { allFlagValues, changedFlagNames, flagNames } from "../../model/flags";
+import { type Field, formatPath, listFields, readField } from "../../model/settings/config-fields";
+import type { ValueDrift } from "../../model/settings/declared-values";
+import { environmentHash } from "../../model/options/environment";
+import { desiredSha256 } from "../../model/options/files";
+import { allFlagValues, changedFlagNames, flagNames } from "../../model/machine/flags";
 import type { HostFacts, NodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { findSettingRow } from "../../model/settings/table";

@@ -1,4 +1,4 @@
-import { parseVersion } from "../../model/k0s-version";
+import { parseVersion } from "../../model/versions/k0s-version";
 
 /**
  * How controllers join and leave etcd, by k0s version (observed.md 11):

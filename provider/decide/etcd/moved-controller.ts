@@ -1,7 +1,7 @@
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
-import { removeUnreachableCommand } from "../../model/intent";
+import { removeUnreachableCommand } from "../../model/program/intent";
 import { type Refusal, refuse } from "../plans/refusal";
 import { describeMember } from "../health/cluster-health";
 

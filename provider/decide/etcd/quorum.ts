@@ -1,7 +1,7 @@
 import type { MembershipProtocol } from "./membership-protocol";
 import { formatCount } from "../../basics/text";
-import { majority } from "../../model/majority";
-import { RESTORE_ADVICE, START_REQUIRES_DATA_WARNING } from "../../model/start-advice";
+import { majority } from "../../model/membership/majority";
+import { RESTORE_ADVICE, START_REQUIRES_DATA_WARNING } from "../../model/membership/start-advice";
 
 /** etcd's voter counts before a removal, and the state of the target: the member to be removed. */
 export interface MemberRemoval {

@@ -1,9 +1,9 @@
 /** Warnings about a controller's certificates. */
 import { RENEW_CERTIFICATES_ADVICE } from "../../basics/certificate-dates";
 import { documentPath } from "../../basics/docs-path";
-import type { CertificateFacts, ControllerCertificates } from "../../model/certificates";
+import type { CertificateFacts, ControllerCertificates } from "../../model/machine/certificates";
 import type { HostFacts } from "../../model/host";
-import { isBeforeMinor } from "../../model/k0s-version";
+import { isBeforeMinor } from "../../model/versions/k0s-version";
 
 const DAY_MS = 86_400_000;
 /**

@@ -8,11 +8,11 @@
 import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../../model/cluster";
 import { haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
-import { removeUnreachableCommand } from "../../model/intent";
-import { isNodeOfMember } from "../../model/node-identity";
-import { DEAD_AFTER_MS, heartbeatAge } from "../../model/heartbeats";
-import type { Obstacle } from "../../model/obstacle";
-import { MISSED_RESTORE_ANNOTATION } from "../../model/restore";
+import { removeUnreachableCommand } from "../../model/program/intent";
+import { isNodeOfMember } from "../../model/membership/node-identity";
+import { DEAD_AFTER_MS, heartbeatAge } from "../../model/membership/heartbeats";
+import type { Obstacle } from "../../model/checks/obstacle";
+import { MISSED_RESTORE_ANNOTATION } from "../../model/recovery/restore";
 import { assessLiveness } from "../dead-nodes/liveness";
 import { type CheckPurpose, isWorker, nodesThatCount } from "./other-nodes";
 import { awaitsNetwork, describeNotReady } from "./readiness";

@@ -13,7 +13,7 @@ import {
     type NodeHealth,
     OUTBOUND_CHECK_PREFIX,
     toCheckOutcome,
-} from "../../model/health";
+} from "../../model/checks/health";
 import { describeNotReady } from "./readiness";
 
 /** The checks that passed `before` and do not pass `after`. Ignores checks that are absent from `after`. */

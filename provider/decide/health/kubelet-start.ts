@@ -7,7 +7,7 @@
  * kubelet's port was open (`isListening`). `whileStopped` holds the `renewTime` from a moment when no kubelet was
  * running.
  */
-import type { KubeletStartEvidence, Listener } from "../../model/kubelet-start";
+import type { KubeletStartEvidence, Listener } from "../../model/checks/kubelet-start";
 import { countRenewals } from "../dead-nodes/lease-renewals";
 
 /** The new kubelet has reached the API. The statuses of its Node and pods may still be the old kubelet's. */

@@ -1,10 +1,10 @@
 /** Selects the problems that, with `defaults: "v1"`, fail a run and its preview unless one of its steps lifts them. */
 import { haveCommonAddress } from "../../model/addresses";
-import { isNodeOfStack } from "../../model/node-identity";
-import { findNodeByName } from "../../model/node-lookup";
-import type { Obstacle } from "../../model/obstacle";
-import { listUnfinishedUpdates } from "../../model/rollout-turn";
-import { areInSameStack } from "../../model/owner";
+import { isNodeOfStack } from "../../model/membership/node-identity";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import type { Obstacle } from "../../model/checks/obstacle";
+import { listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
+import { areInSameStack } from "../../model/program/owner";
 import type { Problem } from "./cluster-health";
 import { isWorker } from "./other-nodes";
 import { recordedControllers } from "../identity/recorded-nodes";
@@ -12,7 +12,7 @@ import type { Facts } from "../tasks/facts";
 import type { NodeUpdate } from "../tasks/update";
 import { hasUpgradeOrMaintenance } from "../rollout/plan-node-update";
 import { type Refusal, refuse } from "../plans/refusal";
-import { optionsOf } from "../../model/defaults";
+import { optionsOf } from "../../model/options/defaults";
 
 export interface RefusedObstacle extends Obstacle {
     readonly refusal: Refusal;

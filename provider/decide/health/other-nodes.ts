@@ -2,9 +2,9 @@
  * Decides which Nodes a check takes into account (safety.md 22). Controllers and the workers of any stack always count.
  * The other workers, the "group", come and go without a run, and often leave their Nodes behind.
  */
-import { isControllerNode } from "../../model/node-identity";
+import { isControllerNode } from "../../model/membership/node-identity";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
-import { SILENCED_ANNOTATION } from "../../model/worker-group";
+import { SILENCED_ANNOTATION } from "../../model/membership/worker-group";
 import { isScalingInOrOut, isUnmanaged } from "./autoscaled";
 import { assessLiveness, hasHeartbeat } from "../dead-nodes/liveness";
 import type { OperationRecord } from "../../model/host";

@@ -9,8 +9,8 @@
  * `PROBE_POD_NAME` marks pulumi-mke's own short-lived network test pods, which are not reported as failing here.
  */
 import type { NodeObject, NodeTaint } from "../../model/cluster";
-import { HEALTH_CHECK, type CheckOutcome, type NodeHealth, toCheckOutcome, POD_CHECK_PREFIX } from "../../model/health";
-import { matchesSelector } from "../../model/selector";
+import { HEALTH_CHECK, type CheckOutcome, type NodeHealth, toCheckOutcome, POD_CHECK_PREFIX } from "../../model/checks/health";
+import { matchesSelector } from "../../model/drains/selector";
 import {
     BALANCER_POD_NAME,
     type DaemonSet,
@@ -19,7 +19,7 @@ import {
     PROBE_POD_NAME,
     REQUIRED_DAEMON_SETS,
     type SystemPod,
-} from "../../model/system-pods";
+} from "../../model/checks/system-pods";
 import { EVICT_TAINT_ANNOTATION } from "../host/names";
 import { taintId } from "../host/taints";
 import { failingChecks, isConditionTaint } from "./health";

@@ -6,11 +6,11 @@ import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { deepPrintable } from "../../basics/text";
 import { type Drift, otherDrift } from "../../model/drift";
-import { environmentHash } from "../../model/environment";
-import { areFlagsEquivalent } from "../../model/flags";
+import { environmentHash } from "../../model/options/environment";
+import { areFlagsEquivalent } from "../../model/machine/flags";
 import type { AppliedInputs, HostFacts, NodeSettings, StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { hasNewRestartTriggers } from "../../model/restart-triggers";
+import { hasNewRestartTriggers } from "../../model/rollout/restart-triggers";
 import { ownershipMarkerOf } from "../identity/identity";
 import { findDriftedFiles } from "./file-drift";
 

@@ -1,6 +1,6 @@
 import type { HostFacts } from "../../model/host";
-import { isBeforeMinor } from "../../model/k0s-version";
-import type { NodeLocalBalancerType } from "../../model/network";
+import { isBeforeMinor } from "../../model/versions/k0s-version";
+import type { NodeLocalBalancerType } from "../../model/checks/network";
 import { type Refusal, refuse } from "../plans/refusal";
 
 /** Architectures (GOARCH) without an Envoy image, according to k0s's documentation of node-local load balancing. */

@@ -1,4 +1,4 @@
-import { splitFlag, isFlagEnabled, flagNames } from "../../model/flags";
+import { splitFlag, isFlagEnabled, flagNames } from "../../model/machine/flags";
 import type { Role } from "../../model/inputs";
 
 /**

@@ -2,7 +2,7 @@
 import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { Role } from "../../model/inputs";
-import { NODE_NAME_PATTERN } from "../../model/node-name";
+import { NODE_NAME_PATTERN } from "../../model/membership/node-name";
 import { addressesOf, isSameMachine, haveCommonAddress } from "../../model/addresses";
 import { controllerObjectName } from "./names";
 import { isNodeOf } from "../identity/scenario";

@@ -6,12 +6,12 @@ import type { MkeConfigObject, NodePlanObject, AutopilotPlanObject } from "../..
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../../model/inputs";
 import { versionProblems } from "../health/cluster-health";
-import { isOlder, parseVersion, describeUnsupportedVersion } from "../../model/k0s-version";
-import { type UpgradePathInputs, upgradeTarget } from "../../model/upgrade";
+import { isOlder, parseVersion, describeUnsupportedVersion } from "../../model/versions/k0s-version";
+import { type UpgradePathInputs, upgradeTarget } from "../../model/versions/upgrade";
 import { upgradeProblem } from "../upgrade/plan-upgrade";
 import { learnerMayStall } from "../upgrade/upgrade-by-join";
 import { oldestControllerVersion } from "../upgrade/controller-versions";
-import { hasControllerKubelet } from "../../model/node-identity";
+import { hasControllerKubelet } from "../../model/membership/node-identity";
 
 /** The facts from which version skew and running upgrades are detected. */
 export interface VersionFacts {

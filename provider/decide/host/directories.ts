@@ -10,7 +10,7 @@ import type { ReachableSituation } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
 import { ownershipMarkerOf } from "../identity/identity";
 import { k0sUnitOf } from "../identity/scenario";
-import { lastFlagValue, DATA_DIR } from "../../model/flags";
+import { lastFlagValue, DATA_DIR } from "../../model/machine/flags";
 
 /**
  * The directories that k0s actually uses, according to `k0s status` or else the flags of the k0s service. Undefined if

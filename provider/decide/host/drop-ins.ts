@@ -2,10 +2,10 @@
  * Predicts whether k0s starts with a containerd drop-in. A running k0s tolerates files that it rejects at its next
  * start, so a bad file could reach every node unnoticed. Messages never quote a file, which may hold passwords.
  */
-import { lastFlagValue, isFlagEnabled } from "../../model/flags";
+import { lastFlagValue, isFlagEnabled } from "../../model/machine/flags";
 import type { HostFacts } from "../../model/host";
-import { isBeforeMinor } from "../../model/k0s-version";
-import { type DropInSummary, legacyDropInMessage } from "../../model/upgrade";
+import { isBeforeMinor } from "../../model/versions/k0s-version";
+import { type DropInSummary, legacyDropInMessage } from "../../model/versions/upgrade";
 import { ownershipMarkerOf } from "../identity/identity";
 
 /** The host's drop-ins that pulumi-mke did not create, and therefore neither overwrites nor deletes. */

@@ -1,4 +1,4 @@
-import { allFlagValues } from "../../model/flags";
+import { allFlagValues } from "../../model/machine/flags";
 import type { Role } from "../../model/inputs";
 
 /**

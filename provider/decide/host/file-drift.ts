@@ -1,5 +1,5 @@
 import type { FileOnHost, HostFacts, HostMarker } from "../../model/host";
-import { desiredSha256 } from "../../model/files";
+import { desiredSha256 } from "../../model/options/files";
 import type { HostFile, NodeInputs } from "../../model/inputs";
 
 /**

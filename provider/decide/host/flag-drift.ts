@@ -8,7 +8,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { HostMarker, NodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { flagNames, normalizeFlags, splitFlag, allFlagValues, KUBELET_EXTRA_ARGS } from "../../model/flags";
+import { flagNames, normalizeFlags, splitFlag, allFlagValues, KUBELET_EXTRA_ARGS } from "../../model/machine/flags";
 
 /** The flags to save in the marker: those arguments of the service that come from `installFlags`. */
 export function managedServiceFlags(args: readonly string[], installFlags: readonly string[]): string[] {

@@ -1,5 +1,5 @@
 /** Finds faults in the log of the k0s service, which includes the output of the kubelet and containerd. */
-import type { PodFault } from "../../model/system-pods";
+import type { PodFault } from "../../model/checks/system-pods";
 
 const MAX_ERRORS = 4;
 

@@ -2,7 +2,7 @@ import { haveCommonAddress, intersectAddresses } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import type { KnownNode } from "../../model/outputs";
 import { isOtherMachine } from "../identity/identity";
 import { findEtcdPeerAddress } from "../etcd/host-member";

@@ -3,7 +3,7 @@
  * input that has its default value counts as unspecified.
  */
 import { omitUndefined } from "../../basics/omit-undefined";
-import { DATA_DIR } from "../../model/flags";
+import { DATA_DIR } from "../../model/machine/flags";
 import type { Directories, HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { runningDirectories } from "./directories";

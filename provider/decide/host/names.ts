@@ -1,9 +1,9 @@
 import type { HostFacts } from "../../model/host";
-import { hostnameOverride, nodeIps } from "../../model/flags";
+import { hostnameOverride, nodeIps } from "../../model/machine/flags";
 import type { NodeInputs } from "../../model/inputs";
 import { normalizeAddress, intersectAddresses } from "../../model/addresses";
 
-export { OWNER_ANNOTATION, POOL_ANNOTATION, TOKEN_ANNOTATION } from "../../model/node-identity";
+export { OWNER_ANNOTATION, POOL_ANNOTATION, TOKEN_ANNOTATION } from "../../model/membership/node-identity";
 
 /** API server a worker's kubelet uses (safety.md 20), e.g. `https://10.0.0.1:6443`. */
 export const API_SERVER_ANNOTATION = "pulumi-mke/api-server";

@@ -4,11 +4,11 @@
  */
 import { shortList } from "../../basics/text";
 import type { ClusterFacts } from "../../model/cluster";
-import { changedFlagNames, lastFlagValue } from "../../model/flags";
+import { changedFlagNames, lastFlagValue } from "../../model/machine/flags";
 import type { HostFacts, UnitFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { isOlder, VERSION_REQUIRING_JOIN_TOKEN } from "../../model/k0s-version";
-import type { StartFault, StartProblem } from "../../model/next-start";
+import { isOlder, VERSION_REQUIRING_JOIN_TOKEN } from "../../model/versions/k0s-version";
+import type { StartFault, StartProblem } from "../../model/machine/next-start";
 import { controllerVersions } from "../upgrade/controller-versions";
 import { ownershipMarkerOf } from "../identity/identity";
 import { isActiveOrActivating, k0sUnitOf } from "../identity/scenario";

@@ -8,7 +8,7 @@
  * - `routes`: the CIDRs that the host routes to other nodes.
  */
 import type { NodeObject } from "../../model/cluster";
-import { containsCidr, isCidr, type PodNetwork } from "../../model/pod-network";
+import { containsCidr, isCidr, type PodNetwork } from "../../model/checks/pod-network";
 
 type NodeWithCidrs = Pick<NodeObject, "name" | "annotations" | "podCidrs">;
 

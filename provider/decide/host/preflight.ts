@@ -1,6 +1,6 @@
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs, Preflight, Role } from "../../model/inputs";
-import { isBeforeMinor } from "../../model/k0s-version";
+import { isBeforeMinor } from "../../model/versions/k0s-version";
 
 /** Distributions for MKE 4 and k0s, matched against `ID` and `ID_LIKE` of os-release. */
 const SUPPORTED_OS = [

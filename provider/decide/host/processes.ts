@@ -3,7 +3,7 @@
  * controller works only if its controller manager, its scheduler and its other processes stay up (safety.md 39).
  */
 import { type Drift, otherDrift } from "../../model/drift";
-import { listDisabledComponents } from "../../model/flags";
+import { listDisabledComponents } from "../../model/machine/flags";
 import type { HostFacts, SupervisedProcess } from "../../model/host";
 
 /** A process that rejects its flags or its configuration exits sooner than this. */

@@ -1,4 +1,4 @@
-import { splitFlag } from "../../model/flags";
+import { splitFlag } from "../../model/machine/flags";
 import type { Role } from "../../model/inputs";
 
 /**

@@ -4,7 +4,7 @@
  * Each poll looks for "faults" in the pods' statuses and in k0s's log. A fault is a reason why a pod does not run, such
  * as `ErrImageNeverPull`. An "image bundle" is an archive of images on the host, which k0s imports into containerd.
  */
-import { BALANCER_POD_NAME, type PodFault } from "../../model/system-pods";
+import { BALANCER_POD_NAME, type PodFault } from "../../model/checks/system-pods";
 import { describeFault } from "../health/system-pods";
 import type { LogFindings, LoggedFault } from "./k0s-log";
 

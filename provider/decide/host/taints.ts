@@ -1,7 +1,7 @@
 import { type NodeObject, type NodeTaint, isSameTaint } from "../../model/cluster";
-import { isFlagEnabled } from "../../model/flags";
+import { isFlagEnabled } from "../../model/machine/flags";
 import type { NodeSettings } from "../../model/host";
-import { minorsBehind } from "../../model/k0s-version";
+import { minorsBehind } from "../../model/versions/k0s-version";
 import { TAINTS_ANNOTATION } from "./names";
 
 /** A patch for the Node. An undefined field needs no change. */

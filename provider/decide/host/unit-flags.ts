@@ -1,7 +1,7 @@
 /** Edits the command line of an installed k0s service (the "unit") when `installFlags` or `taints` changes. */
 import { isDeepStrictEqual } from "node:util";
 import type { NodeSettings } from "../../model/host";
-import { flagNames, splitFlag, allFlagValues, KUBELET_EXTRA_ARGS, changedFlagNames } from "../../model/flags";
+import { flagNames, splitFlag, allFlagValues, KUBELET_EXTRA_ARGS, changedFlagNames } from "../../model/machine/flags";
 
 /** The settings that appear in the k0s service's command line. */
 export type UnitSettings = Pick<NodeSettings, "installFlags" | "taints" | "labels">;

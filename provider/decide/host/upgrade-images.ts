@@ -1,7 +1,7 @@
 /** Detects pinned images that an upgrade would not update, and airgap bundles that lack the new release's images. */
-import { isSameKubernetesVersion, minorsBehind } from "../../model/k0s-version";
-import type { ImageSettings } from "../../model/images";
-import type { DaemonSet } from "../../model/system-pods";
+import { isSameKubernetesVersion, minorsBehind } from "../../model/versions/k0s-version";
+import type { ImageSettings } from "../../model/settings/images";
+import type { DaemonSet } from "../../model/checks/system-pods";
 import type { VersionChange } from "../upgrade/plan-upgrade";
 
 /**

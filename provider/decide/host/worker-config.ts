@@ -1,10 +1,10 @@
 /** What a node's k0s version and flags require of the cluster's worker ConfigMaps. */
 import { objectOrEmpty, objectAt } from "../../model/raw-object";
-import { lastFlagValue } from "../../model/flags";
+import { lastFlagValue } from "../../model/machine/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { isBeforeMinor, minorsBehind } from "../../model/k0s-version";
-import { DEFAULT_WORKER_PROFILE, type WorkerConfig } from "../../model/worker-config";
+import { isBeforeMinor, minorsBehind } from "../../model/versions/k0s-version";
+import { DEFAULT_WORKER_PROFILE, type WorkerConfig } from "../../model/settings/worker-config";
 
 export const MISSING_PROFILE_ADVICE =
     "correct `--profile`, or add the profile to `spec.workerProfiles` in the controllers' `k0sConfig`";

@@ -11,7 +11,7 @@ import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { HostFacts, HostMarker } from "../../model/host";
 import type { NodeInputs, NodeKind } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
-import { parseOwner, buildNodeUrn } from "../../model/owner";
+import { parseOwner, buildNodeUrn } from "../../model/program/owner";
 
 /**
  * Which cluster's CA a host has.

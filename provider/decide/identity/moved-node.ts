@@ -6,10 +6,10 @@
  */
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
-import type { DeclaredNode } from "../../model/manifest";
-import { parseOwner } from "../../model/owner";
+import type { DeclaredNode } from "../../model/program/manifest";
+import { parseOwner } from "../../model/program/owner";
 import { KEEP_KEYS_ADVICE } from "../../model/refusals";
-import { DeclaredNodeIndex } from "../../model/declared-node-index";
+import { DeclaredNodeIndex } from "../../model/program/declared-node-index";
 import type { Facts } from "../tasks/facts";
 import { ownershipMarkerOf } from "./identity";
 

@@ -11,9 +11,9 @@ import { matchesAnyOf } from "../../model/addresses";
 import { type RawObject, parseJsonObject } from "../../model/raw-object";
 import { type ClusterFacts, type EtcdMemberObject, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { OperationRecord } from "../../model/host";
-import { type DepartingNode, parseLifecycle } from "../../model/intent";
+import { type DepartingNode, parseLifecycle } from "../../model/program/intent";
 import { OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../host/names";
-import { hasControllerKubelet, isNodeOfMember } from "../../model/node-identity";
+import { hasControllerKubelet, isNodeOfMember } from "../../model/membership/node-identity";
 
 /**
  * An EtcdMember annotation that describes the controller's resource as JSON: `owner`, `host`, `memberId`,

@@ -1,5 +1,5 @@
 import type { ClusterFacts } from "../../model/cluster";
-import { isFlagEnabled } from "../../model/flags";
+import { isFlagEnabled } from "../../model/machine/flags";
 import type { HostFacts, UnitFacts } from "../../model/host";
 import type { NodeKind, Role } from "../../model/inputs";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";

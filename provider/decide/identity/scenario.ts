@@ -1,7 +1,7 @@
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { HostFacts, UnitFacts } from "../../model/host";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import { isController, identifyHostCluster } from "./identity";
 import { MATRIX, type Scenario } from "../tables/matrix";
 import { type Refusal, refuse } from "../plans/refusal";

@@ -1,10 +1,10 @@
 /** Decides what a run does about the joins that Pulumi never stored (safety.md 41). */
 import { haveCommonAddress } from "../../model/addresses";
 import { type Member, memberIdToHex, tryParseMemberId } from "../../model/cluster";
-import type { DepartingNode } from "../../model/intent";
-import { findNodeByName } from "../../model/node-lookup";
-import { parseOwner } from "../../model/owner";
-import type { PulumiCommand } from "../../model/pulumi-command";
+import type { DepartingNode } from "../../model/program/intent";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import { parseOwner } from "../../model/program/owner";
+import type { PulumiCommand } from "../../model/program/pulumi-command";
 import type { RemovePlan } from "../plans/plan-types";
 import { type Refusal, refuse } from "../plans/refusal";
 import { findNodeAndMember } from "../dead-nodes/dead-nodes";

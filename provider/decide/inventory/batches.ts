@@ -2,7 +2,7 @@
  * A program declares its nodes in batches: a new batch begins after each `await`, and has a manifest of its own. So a
  * node that no manifest lists is dropped only if its batch has arrived. The stored manifests tell what its batch was.
  */
-import { ownersOf, parseManifest } from "../../model/manifest";
+import { ownersOf, parseManifest } from "../../model/program/manifest";
 import type { StoredNode } from "./stored-nodes";
 
 /** The owners of nodes that were declared together. */

@@ -5,12 +5,12 @@
 import { formatCount } from "../../basics/text";
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, type Member, memberIdToHex } from "../../model/cluster";
-import type { Ghost } from "../../model/ghost";
-import { heartbeatAge } from "../../model/heartbeats";
-import { type DepartingNode, removeUnreachableCommand } from "../../model/intent";
-import { majority } from "../../model/majority";
-import { isNodeOfMember } from "../../model/node-identity";
-import { areInSameStack, stackOfOwner } from "../../model/owner";
+import type { Ghost } from "../../model/membership/ghost";
+import { heartbeatAge } from "../../model/membership/heartbeats";
+import { type DepartingNode, removeUnreachableCommand } from "../../model/program/intent";
+import { majority } from "../../model/membership/majority";
+import { isNodeOfMember } from "../../model/membership/node-identity";
+import { areInSameStack, stackOfOwner } from "../../model/program/owner";
 import { countVoters } from "../plans/plan-common";
 import { describeMember } from "../health/cluster-health";
 import { livenessOf } from "../dead-nodes/dead-nodes";

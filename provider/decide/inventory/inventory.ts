@@ -10,8 +10,8 @@
  *
  * Any other running node was released from the state, or is not this stack's. The inventory omits it.
  */
-import type { DeclaredNodeIndex, ExistingNode, NodeMatch } from "../../model/declared-node-index";
-import { type DeclaredGroup, type DeclaredNode, ownersOf } from "../../model/manifest";
+import type { DeclaredNodeIndex, ExistingNode, NodeMatch } from "../../model/program/declared-node-index";
+import { type DeclaredGroup, type DeclaredNode, ownersOf } from "../../model/program/manifest";
 import { type Batch, listBatches } from "./batches";
 import type { StoredNode } from "./stored-nodes";
 import type { UnstoredJoin } from "./unstored-joins";

@@ -1,5 +1,5 @@
 /** Selects the stored controllers that lead to a node's cluster when those that the program lists do not. */
-import { findKeyInComponent, parseLifecycle } from "../../model/intent";
+import { findKeyInComponent, parseLifecycle } from "../../model/program/intent";
 import type { Declared, Inventory } from "./inventory";
 import type { StoredNode } from "./stored-nodes";
 

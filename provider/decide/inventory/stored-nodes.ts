@@ -1,9 +1,9 @@
 /** The nodes in a stack's state. */
-import { DEPARTING_INPUT, TOKEN_INPUT } from "../../model/hidden-inputs";
+import { DEPARTING_INPUT, TOKEN_INPUT } from "../../model/program/hidden-inputs";
 import type { NodeKind } from "../../model/inputs";
-import { MANIFEST_INPUT } from "../../model/manifest";
+import { MANIFEST_INPUT } from "../../model/program/manifest";
 import { asArray, asNonEmptyString, asString, type RawObject } from "../../model/raw-object";
-import type { StackState, StoredResource } from "../../model/stack-state";
+import type { StackState, StoredResource } from "../../model/program/stack-state";
 
 const NODE_TYPE = /mke:(Controller|Worker)Node::/;
 

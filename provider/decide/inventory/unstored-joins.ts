@@ -7,12 +7,12 @@ import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { LockTrace } from "../../model/effects";
 import type { NodeKind } from "../../model/inputs";
-import type { JoinRecord } from "../../model/join-record";
-import { hasControllerKubelet, OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../../model/node-identity";
-import { findNodeByName } from "../../model/node-lookup";
-import { areInSameStack, parseOwner } from "../../model/owner";
+import type { JoinRecord } from "../../model/membership/join-record";
+import { hasControllerKubelet, OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../../model/membership/node-identity";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import { areInSameStack, parseOwner } from "../../model/program/owner";
 import { asString } from "../../model/raw-object";
-import type { UnreadableState } from "../../model/stack-state";
+import type { UnreadableState } from "../../model/program/stack-state";
 import { parseResourceAnnotation } from "../identity/recorded-nodes";
 import type { StoredNode, StoredNodes } from "./stored-nodes";
 

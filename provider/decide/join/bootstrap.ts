@@ -7,19 +7,19 @@
  * names the cluster, and the ticket is spent.
  */
 import { isSameMachine } from "../../model/addresses";
-import { findTicketMarker } from "../../model/bootstrap";
-import { lastFlagValue } from "../../model/flags";
+import { findTicketMarker } from "../../model/membership/bootstrap";
+import { lastFlagValue } from "../../model/machine/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { describeUnsupportedVersion } from "../../model/k0s-version";
-import { parseOwner } from "../../model/owner";
+import { describeUnsupportedVersion } from "../../model/versions/k0s-version";
+import { parseOwner } from "../../model/program/owner";
 import { nodeNameOf, selectPeerAddress } from "../host/names";
 import { ownershipMarkerOf } from "../identity/identity";
 import { hasK0sData, k0sUnitOf } from "../identity/scenario";
 import { findClonedHosts, refuseFutureJoins, refuseUnsuitableHost } from "./future-joins";
 import { refuseIfK0sctlLocked } from "../plans/guards";
 import { type Refusal, refuse } from "../plans/refusal";
-import { START_REQUIRES_DATA_WARNING } from "../../model/start-advice";
+import { START_REQUIRES_DATA_WARNING } from "../../model/membership/start-advice";
 
 /** The facts probed from a host, or the reason why the host is unreachable. */
 export type SurveyedHost = HostFacts | { readonly address: string; readonly unreachable: string };

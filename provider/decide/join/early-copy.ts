@@ -6,12 +6,12 @@
  * the host again (safety.md 28).
  */
 import type { HostFacts } from "../../model/host";
-import { imageBundlesOf } from "../../model/image-bundles";
+import { imageBundlesOf } from "../../model/machine/image-bundles";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
-import { isOlder } from "../../model/k0s-version";
-import { hasProxyCredentials } from "../../model/proxy";
-import { urlHasCredentials } from "../../model/secrets";
-import { upgradeTarget } from "../../model/upgrade";
+import { isOlder } from "../../model/versions/k0s-version";
+import { hasProxyCredentials } from "../../model/options/proxy";
+import { urlHasCredentials } from "../../model/options/secrets";
+import { upgradeTarget } from "../../model/versions/upgrade";
 import { preflightFor, preflightProblems } from "../host/preflight";
 import { ownershipMarkerOf } from "../identity/identity";
 import { hasK0sState } from "./bootstrap";

@@ -7,8 +7,8 @@
 import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
-import type { DeclaredNode, FailedOperation, ClusterLinks } from "../../model/manifest";
-import { DeclaredNodeIndex } from "../../model/declared-node-index";
+import type { DeclaredNode, FailedOperation, ClusterLinks } from "../../model/program/manifest";
+import { DeclaredNodeIndex } from "../../model/program/declared-node-index";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../identity/recorded-nodes";
 
 /** What is known about the cluster of the departing node: the node that is about to be removed. */

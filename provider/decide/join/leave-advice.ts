@@ -1,7 +1,7 @@
 import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts, Member } from "../../model/cluster";
 import { shellQuoteIfNeeded } from "../../basics/shell";
-import { majority } from "../../model/majority";
+import { majority } from "../../model/membership/majority";
 
 /**
  * Advises how to manually remove the unhealthy etcd members that block a join. Returns no advice if etcd lacks the

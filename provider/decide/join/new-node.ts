@@ -1,6 +1,6 @@
 /** Whether a Node that has just joined is still being set up by the cluster's controllers. */
 import type { NodeObject } from "../../model/cluster";
-import type { SystemPod } from "../../model/system-pods";
+import type { SystemPod } from "../../model/checks/system-pods";
 
 /** How long a Node may get labels after its registration, or after a DaemonSet's pod has become Ready on it. */
 export const LABEL_DELAY_MS = { afterRegistration: 120_000, afterPodStart: 30_000 };

@@ -15,7 +15,7 @@
 import { omitUndefined } from "../../basics/omit-undefined";
 import { nodeKindOf } from "../../model/inputs";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
-import { isRestoredController } from "../../model/restore";
+import { isRestoredController } from "../../model/recovery/restore";
 import { describeMember } from "../health/cluster-health";
 import { nameCollisions, refuseInvalidNodeName, refuseDuplicateMachineId } from "../host/collisions";
 import { refuseForeignContent } from "../host/directories";

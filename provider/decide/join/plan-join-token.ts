@@ -1,9 +1,9 @@
 /** Decides whether a cluster can issue a long-lived worker token, what its user data installs, and when it is replaced. */
 import { formatHostPort, haveCommonAddress, type HostPort } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
-import type { JoinTokenState, WorkerTemplate } from "../../model/join-token";
-import { describeUnsupportedVersion, minorsBehind } from "../../model/k0s-version";
-import { RELEASE_ARCHITECTURES, releaseUrls } from "../../model/release";
+import type { JoinTokenState, WorkerTemplate } from "../../model/options/join-token";
+import { describeUnsupportedVersion, minorsBehind } from "../../model/versions/k0s-version";
+import { RELEASE_ARCHITECTURES, releaseUrls } from "../../model/versions/release";
 import { cloudProviderFlags } from "../host/cloud-provider";
 import { inheritedSharedFlags } from "../host/shared-flags";
 import { MISSING_PROFILE_ADVICE } from "../host/worker-config";

@@ -3,7 +3,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import type { Member } from "../../model/cluster";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
-import { isRestoredController } from "../../model/restore";
+import { isRestoredController } from "../../model/recovery/restore";
 import { checkHostOwnership, ownershipMarkerOf } from "../identity/identity";
 import { isOwnMember } from "../etcd/member-ownership";
 import { findNodeOfHost, hasK0sData, isForeignClusterScenario, k0sUnitOf } from "../identity/scenario";

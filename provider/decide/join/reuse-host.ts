@@ -5,7 +5,7 @@
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import type { DepartingNode } from "../../model/intent";
+import type { DepartingNode } from "../../model/program/intent";
 import { withoutNodes } from "../dead-nodes/predecessors";
 import { predictHostAfterReset } from "../removal/rebuild";
 

@@ -2,7 +2,7 @@
  * The `installFlags` of a node's entry in MkeConfig. k0sctl, on which `mkectl apply` is built, reinstalls and restarts a
  * k0s service whose flags differ from them, so they include `--labels` and `--taints`.
  */
-import { allFlagValues, areFlagsEquivalent, kubeletLabels } from "../../model/flags";
+import { allFlagValues, areFlagsEquivalent, kubeletLabels } from "../../model/machine/flags";
 import type { NodeInputs } from "../../model/inputs";
 import { mergeUnitArgs, type UnitSettings } from "../host/unit-flags";
 

@@ -7,7 +7,7 @@ import { shortList } from "../../basics/text";
 import type { NodeObject } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import type { PatchOperation } from "../../model/mke";
-import { areFlagsEquivalent } from "../../model/flags";
+import { areFlagsEquivalent } from "../../model/machine/flags";
 import type { NodeInputs, Role } from "../../model/inputs";
 import {
     addressesOf,

@@ -1,6 +1,6 @@
-import { isOlder } from "../../model/k0s-version";
+import { isOlder } from "../../model/versions/k0s-version";
 import type { BackupSchedule, MkeConfigObject, MkeReleaseObject, WorkloadObject } from "../../model/mke";
-import { qualifiedName } from "../../model/workloads";
+import { qualifiedName } from "../../model/drains/workloads";
 
 /** The namespaces of MKE's own workloads. */
 export const MKE_NAMESPACES = ["mke", "k0rdent"] as const;

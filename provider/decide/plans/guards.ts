@@ -7,7 +7,7 @@ import type { HostFacts } from "../../model/host";
 import type { AutopilotPlanObject } from "../../model/mke";
 import { type VersionFacts, versionConflicts, unfinishedPlans } from "../host/component-versions";
 import { refuse, type Refusal } from "./refusal";
-import { START_REQUIRES_DATA_WARNING } from "../../model/start-advice";
+import { START_REQUIRES_DATA_WARNING } from "../../model/membership/start-advice";
 
 /**
  * k0sctl's lock file expires 30 s after its last renewal (observed.md 10). `shouldRecheck` therefore asks the caller to

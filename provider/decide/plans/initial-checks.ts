@@ -1,6 +1,6 @@
 import { omitUndefined } from "../../basics/omit-undefined";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
-import type { RemovalContext } from "../../model/manifest";
+import type { RemovalContext } from "../../model/program/manifest";
 import type { VersionFacts } from "../host/component-versions";
 import { isUnmanaged } from "../health/autoscaled";
 import {

@@ -9,7 +9,7 @@
 import { shortList } from "../../basics/text";
 import { findMemberByAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
-import type { DepartingNode } from "../../model/intent";
+import type { DepartingNode } from "../../model/program/intent";
 import type { Topic } from "../../basics/topics";
 import { oldestControllerVersion } from "../upgrade/controller-versions";
 import { findNodeAndMember } from "../dead-nodes/dead-nodes";

@@ -6,10 +6,10 @@
 import { haveCommonAddress } from "../../model/addresses";
 import { type ClusterFacts, tryParseMemberId, type NodeObject } from "../../model/cluster";
 import type { NodeKind } from "../../model/inputs";
-import type { RemovalContext } from "../../model/manifest";
-import { isControllerNode, isNodeOfMember, isNodeOfStack } from "../../model/node-identity";
-import { stackOfOwner } from "../../model/owner";
-import { DeclaredNodeIndex } from "../../model/declared-node-index";
+import type { RemovalContext } from "../../model/program/manifest";
+import { isControllerNode, isNodeOfMember, isNodeOfStack } from "../../model/membership/node-identity";
+import { stackOfOwner } from "../../model/program/owner";
+import { DeclaredNodeIndex } from "../../model/program/declared-node-index";
 import { CORDON_ANNOTATION } from "../host/names";
 import type { HealthExemptions } from "../health/cluster-health";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../identity/recorded-nodes";

@@ -1,8 +1,8 @@
 import { shortList } from "../../basics/text";
 import type { ClusterFacts } from "../../model/cluster";
-import { findKeyInComponent } from "../../model/intent";
-import { minorsBehind } from "../../model/k0s-version";
-import { hostsToNodes, DeclaredNodeIndex } from "../../model/declared-node-index";
+import { findKeyInComponent } from "../../model/program/intent";
+import { minorsBehind } from "../../model/versions/k0s-version";
+import { hostsToNodes, DeclaredNodeIndex } from "../../model/program/declared-node-index";
 import { versionOfMember } from "../upgrade/controller-versions";
 import { findNodeAndMember } from "../dead-nodes/dead-nodes";
 import { recordedControllers, type RecordedNode } from "../identity/recorded-nodes";

@@ -3,14 +3,14 @@
  * Applications lose their protection only if the command, the state and the cluster all show that it ends (safety.md 38).
  */
 import { type ClusterFacts, memberIdToHex, type NodeObject } from "../../model/cluster";
-import type { NodeDeleteContext, PartialDestroy } from "../../model/handover";
+import type { NodeDeleteContext, PartialDestroy } from "../../model/drains/handover";
 import type { NodeKind } from "../../model/inputs";
-import { buildNodeUrn, stackOfOwner } from "../../model/owner";
-import { isTargeted, type PulumiCommand } from "../../model/pulumi-command";
-import { findSpared, findUnresolvedExclusion } from "../../model/selection";
-import type { StoredResource } from "../../model/stack-state";
+import { buildNodeUrn, stackOfOwner } from "../../model/program/owner";
+import { isTargeted, type PulumiCommand } from "../../model/program/pulumi-command";
+import { findSpared, findUnresolvedExclusion } from "../../model/program/selection";
+import type { StoredResource } from "../../model/program/stack-state";
 import { recordedControllers, recordedWorkers, type RecordedNode } from "../identity/recorded-nodes";
-import { type DepartingNode, parseLifecycle } from "../../model/intent";
+import { type DepartingNode, parseLifecycle } from "../../model/program/intent";
 import type { RawObject } from "../../model/raw-object";
 
 export interface CommandFacts {

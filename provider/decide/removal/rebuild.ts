@@ -1,7 +1,7 @@
 import type { ClusterFacts } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
 import { unmanagedDropInsOf } from "../host/drop-ins";
-import type { DepartingNode } from "../../model/intent";
+import type { DepartingNode } from "../../model/program/intent";
 import { describeCustomEtcdDir } from "../host/directories";
 import { isOtherMachine } from "../identity/identity";
 import { planAdd } from "../join/plan-add";

@@ -22,7 +22,7 @@ import {
 import type { RemovalSituation, RemovePlan } from "../plans/plan-types";
 import { chooseLeaveMethod, type LeaveMethod } from "../etcd/quorum";
 import type { Refusal } from "../plans/refusal";
-import { formerMachineOf } from "../../model/node-identity";
+import { formerMachineOf } from "../../model/membership/node-identity";
 
 /** The planned steps of a removal, before the quorum check. */
 export interface RemovalOutline {

@@ -5,12 +5,12 @@
  */
 import { addressesOf, normalizeAddress, haveCommonAddress } from "../../model/addresses";
 import type { ControlNodeObject, NodeObject } from "../../model/cluster";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import { isOtherMachine } from "../identity/identity";
 import { controllerObjectName } from "../host/names";
 import type { RemovalSituation, ReachableSituation } from "../plans/plan-types";
 import { isNodeOf } from "../identity/scenario";
-import { isOnOtherMachine } from "../../model/node-identity";
+import { isOnOtherMachine } from "../../model/membership/node-identity";
 
 /** False if the host is unreachable or is now a different machine. The node is then removed from the cluster only. */
 export function canReachOriginalHost(situation: RemovalSituation): situation is RemovalSituation & ReachableSituation {

@@ -4,11 +4,11 @@
  *
  * Machines are distinguished by machine ID. `state` holds the stored Pulumi outputs of the node that is being removed.
  */
-import type { DepartingNode } from "../../model/intent";
+import type { DepartingNode } from "../../model/program/intent";
 import type { ClusterFacts, Member, NodeObject } from "../../model/cluster";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { RemovalSituation } from "../plans/plan-types";
-import { isOnOtherMachine } from "../../model/node-identity";
+import { isOnOtherMachine } from "../../model/membership/node-identity";
 import { hasHeartbeat } from "../dead-nodes/liveness";
 
 /** Finds another machine's Node that has this node's SSH address (`inputs.host`) or cluster address (`peerAddress`). */

@@ -15,16 +15,16 @@
  */
 import { shortList } from "../../basics/text";
 import { haveCommonAddress } from "../../model/addresses";
-import { type Cascade, describeShortfall, ONE_MACHINE_PER_RUN_ADVICE } from "../../model/cascade";
+import { type Cascade, describeShortfall, ONE_MACHINE_PER_RUN_ADVICE } from "../../model/program/cascade";
 import { type ClusterFacts, memberIdToHex, type NodeObject } from "../../model/cluster";
-import type { NodeDeleteContext } from "../../model/handover";
+import type { NodeDeleteContext } from "../../model/drains/handover";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type Role } from "../../model/inputs";
-import type { DepartingNode } from "../../model/intent";
-import type { DeclaredNode, FailedOperation } from "../../model/manifest";
-import { parseOwner, buildNodeUrn, areInSameStack } from "../../model/owner";
+import type { DepartingNode } from "../../model/program/intent";
+import type { DeclaredNode, FailedOperation } from "../../model/program/manifest";
+import { parseOwner, buildNodeUrn, areInSameStack } from "../../model/program/owner";
 import { DESTROY_CLUSTER_ADVICE } from "../../model/refusals";
-import { listUnfinishedUpdates } from "../../model/rollout-turn";
+import { listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
 import { CORDON_ANNOTATION } from "../host/names";
 import { isServing } from "../dead-nodes/dead-nodes";
 import { selectDepartingNodes } from "./departing-nodes";

@@ -10,7 +10,7 @@ import { describeCustomEtcdDir } from "../host/directories";
 import { isOtherMachine, ownershipMarkerOf, identifyHostCluster } from "../identity/identity";
 import { type Refusal, refuse } from "../plans/refusal";
 import { refuseIfK0sctlLocked } from "../plans/guards";
-import { MISSING_ETCD_DATA_ADVICE, START_REQUIRES_DATA_WARNING } from "../../model/start-advice";
+import { MISSING_ETCD_DATA_ADVICE, START_REQUIRES_DATA_WARNING } from "../../model/membership/start-advice";
 import type { ObservedOutputs } from "../../model/outputs";
 
 /** The controller and its cluster, as recorded in the state. */

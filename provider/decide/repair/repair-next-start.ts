@@ -1,9 +1,9 @@
 /** Decides which of the problems of a node's next start an update repairs, and which it only reports. */
 import { isDeepStrictEqual } from "node:util";
-import { listFields, readField } from "../../model/config-fields";
+import { listFields, readField } from "../../model/settings/config-fields";
 import { otherDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
-import type { StartProblem, StartRepair } from "../../model/next-start";
+import type { StartProblem, StartRepair } from "../../model/machine/next-start";
 import { findStartProblems } from "../host/next-start";
 import { describeHostRename, findChangedNodeName } from "../identity/renamed-host";
 import { mergeRepairs, type Repair, type RepairSituation, reportOnly } from "./repair-plan";

@@ -1,8 +1,8 @@
 import type { HostPort } from "../../model/addresses";
 import type { OpenEffect } from "../../model/effects";
-import type { Ghost } from "../../model/ghost";
+import type { Ghost } from "../../model/membership/ghost";
 import type { RawObject } from "../../model/raw-object";
-import type { ValueDrift } from "../../model/declared-values";
+import type { ValueDrift } from "../../model/settings/declared-values";
 import type { ApiAddresses } from "../settings/workers";
 import type { RepairAction } from "../tables/repair-actions";
 import { omitUndefined } from "../../basics/omit-undefined";
@@ -12,7 +12,7 @@ import type { Verdict } from "../tables/verdicts";
 import type { KnownNode } from "../../model/outputs";
 import type { ReachableSituation } from "../plans/plan-types";
 import type { Refusal } from "../plans/refusal";
-import type { StartRepair } from "../../model/next-start";
+import type { StartRepair } from "../../model/machine/next-start";
 import type { ApiAccess } from "../api-access/stranded-workers";
 import type { Topic } from "../../basics/topics";
 

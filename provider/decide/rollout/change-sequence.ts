@@ -3,8 +3,8 @@
  * changes, avoids redundant restarts, and determines how disruptive each change is (safety.md 36).
  */
 import type { NodeInputs } from "../../model/inputs";
-import type { RemainingMaintenance } from "../../model/maintenance";
-import { type Disruption, DISRUPTION_LEVELS, type TurnKind } from "../../model/rollout-turn";
+import type { RemainingMaintenance } from "../../model/rollout/maintenance";
+import { type Disruption, DISRUPTION_LEVELS, type TurnKind } from "../../model/rollout/rollout-turn";
 import type { Changes } from "../tasks/changes";
 import { isDisruptive } from "./plan-maintenance";
 import type { Rollback } from "../upgrade/plan-rollback";

@@ -1,7 +1,7 @@
 import { shortList } from "../../basics/text";
 import { haveCommonAddress } from "../../model/addresses";
-import { parseOwner } from "../../model/owner";
-import type { DeclaredNode } from "../../model/manifest";
+import { parseOwner } from "../../model/program/owner";
+import type { DeclaredNode } from "../../model/program/manifest";
 import { findNodeAndMember } from "../dead-nodes/dead-nodes";
 import { recordedControllers } from "../identity/recorded-nodes";
 import type { Facts, Plan } from "../tasks/facts";

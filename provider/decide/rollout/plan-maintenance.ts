@@ -12,8 +12,8 @@ import {
     type RemainingMaintenance,
     requestedMaintenanceHashes,
     requestsMaintenance,
-} from "../../model/maintenance";
-import type { DeclaredNode } from "../../model/manifest";
+} from "../../model/rollout/maintenance";
+import type { DeclaredNode } from "../../model/program/manifest";
 import { OWNER_ANNOTATION } from "../host/names";
 import { ownershipMarkerOf } from "../identity/identity";
 import { type NodeInCluster, unfinishedUpdatesOnNode } from "./unfinished-update";

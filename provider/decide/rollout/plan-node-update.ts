@@ -7,9 +7,9 @@
 import { shortList } from "../../basics/text";
 import { addressesOf } from "../../model/addresses";
 import type { NodeObject, NodeTaint } from "../../model/cluster";
-import { isOlder } from "../../model/k0s-version";
-import type { RemainingMaintenance } from "../../model/maintenance";
-import { findNodeByName } from "../../model/node-lookup";
+import { isOlder } from "../../model/versions/k0s-version";
+import type { RemainingMaintenance } from "../../model/rollout/maintenance";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import { CORDON_ANNOTATION, EVICT_TAINT_ANNOTATION } from "../host/names";
 import { taintId } from "../host/taints";
 import type { Problem } from "../health/cluster-health";

@@ -1,7 +1,7 @@
 import type { NodeObject } from "../../model/cluster";
 import type { PoolInputs } from "../../model/inputs";
-import { findNodeByName } from "../../model/node-lookup";
-import { resolveMaxUnavailable } from "../../model/pool";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import { resolveMaxUnavailable } from "../../model/rollout/pool";
 import { CORDON_ANNOTATION, POOL_ANNOTATION } from "../host/names";
 
 /** The names of the pool's unavailable Nodes: NotReady for any reason, or cordoned by pulumi-mke. */

@@ -11,13 +11,13 @@
  */
 import { findMemberByAddress } from "../../model/addresses";
 import type { EtcdMemberObject, NodeObject } from "../../model/cluster";
-import { optionsOf } from "../../model/defaults";
+import { optionsOf } from "../../model/options/defaults";
 import type { NodeInputs } from "../../model/inputs";
-import { isOlder, minorsBehind } from "../../model/k0s-version";
-import { isControllerNode, OWNER_ANNOTATION } from "../../model/node-identity";
-import { parseOwner, areInSameStack } from "../../model/owner";
-import { recoveryCommand } from "../../model/preview-mode";
-import { TURN_ANNOTATIONS, type TurnKind, listUnfinishedUpdates } from "../../model/rollout-turn";
+import { isOlder, minorsBehind } from "../../model/versions/k0s-version";
+import { isControllerNode, OWNER_ANNOTATION } from "../../model/membership/node-identity";
+import { parseOwner, areInSameStack } from "../../model/program/owner";
+import { recoveryCommand } from "../../model/program/preview-mode";
+import { TURN_ANNOTATIONS, type TurnKind, listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
 import {
     clusterProblems,
     type HealthExemptions,

@@ -7,8 +7,8 @@
 import { findMemberByAddress } from "../../model/addresses";
 import type { ClusterFacts, EtcdMemberObject, NodeObject } from "../../model/cluster";
 import type { HostFacts } from "../../model/host";
-import { findNodeByName } from "../../model/node-lookup";
-import { listUnfinishedUpdates, type TurnKind } from "../../model/rollout-turn";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import { listUnfinishedUpdates, type TurnKind } from "../../model/rollout/rollout-turn";
 import { ownershipMarkerOf } from "../identity/identity";
 
 export interface NodeInCluster {

@@ -1,7 +1,7 @@
 /** Keeps the Nodes that do not count, and their pods, from failing the trial of new settings or excusing a failure. */
 import { shortList } from "../../basics/text";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
-import type { DaemonSet, SystemPod, SystemRollout } from "../../model/system-pods";
+import type { DaemonSet, SystemPod, SystemRollout } from "../../model/checks/system-pods";
 import { shouldRunOnNode } from "../health/system-pods";
 import type { SettingChange } from "../../model/settings/changes";
 import { DAEMON_SET_SETTINGS, isBelowAny } from "../../model/settings/table";

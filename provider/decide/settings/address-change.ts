@@ -9,9 +9,9 @@ import { ALLOW_SETTINGS_ENV, EXTERNAL_ADDRESS, isBelowAny } from "../../model/se
 import { isAddressOfOneController } from "../api-access/stranded-workers";
 import { nodesThatCount, unmanagedWorkers } from "../health/other-nodes";
 import { joinAddressOf } from "../join/plan-join-token";
-import { optionsOf } from "../../model/defaults";
+import { optionsOf } from "../../model/options/defaults";
 import type { NodeInputs } from "../../model/inputs";
-import { containsCiphertext, type StoredResource } from "../../model/stack-state";
+import { containsCiphertext, type StoredResource } from "../../model/program/stack-state";
 
 export interface AddressChange {
     readonly from: HostPort | undefined;

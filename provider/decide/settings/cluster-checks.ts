@@ -3,9 +3,9 @@
  * node's, and are named after their objects: `Lease/kube-scheduler`, `Node/w1`, `Deployment/coredns`, `DNS/w1`.
  * "pending" means that a rollout or an election is in progress, and "failing" that users are affected.
  */
-import { type CheckOutcome, type NodeHealth, PASSED, filterHealth } from "../../model/health";
+import { type CheckOutcome, type NodeHealth, PASSED, filterHealth } from "../../model/checks/health";
 import { parseJsonObject } from "../../model/raw-object";
-import type { SystemRollout } from "../../model/system-pods";
+import type { SystemRollout } from "../../model/checks/system-pods";
 import { failingChecks, nonPassingChecks } from "../health/health";
 import type { SettingChange } from "../../model/settings/changes";
 import { AGENT_PORT, LOCAL_BALANCER, isBelowAny } from "../../model/settings/table";

@@ -1,8 +1,8 @@
 /** Works out the inputs to which each controller returns when an edit has harmed the cluster. */
 import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { formatPath, readField, withField } from "../../model/config-fields";
-import type { ValueChanges } from "../../model/declared-values";
+import { formatPath, readField, withField } from "../../model/settings/config-fields";
+import type { ValueChanges } from "../../model/settings/declared-values";
 import type { StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { type RawObject, objectOrEmpty } from "../../model/raw-object";

@@ -3,7 +3,7 @@
  * disappears. Undoing such an edit would destroy a release that is older than the edit, so the Chart object is protected
  * until every controller has the chart and k0s has applied it (safety.md 39).
  */
-import { listFields, startsWithPath } from "../../model/config-fields";
+import { listFields, startsWithPath } from "../../model/settings/config-fields";
 import {
     CHARTS_PATH,
     type ChartObject,
@@ -11,8 +11,8 @@ import {
     type ReleaseRevision,
     listConfiguredReleases,
     listsChart,
-} from "../../model/helm";
-import { isOlder } from "../../model/k0s-version";
+} from "../../model/settings/helm";
+import { isOlder } from "../../model/versions/k0s-version";
 
 /** An older k0s only installs a chart, which Helm refuses while a release has its name. */
 export const FIRST_VERSION_WITH_TAKEOVERS = "v1.35.2";

@@ -5,11 +5,11 @@
 import { type HostPort, controllerAddresses, haveCommonAddress, isSameServer } from "../../model/addresses";
 import type { ClusterFacts, NodeObject } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import { workerProfileOf } from "../host/worker-config";
 import { type ApiAccess, isLoopback } from "../api-access/stranded-workers";
 import { EXTERNAL_ADDRESS, LOCAL_BALANCER_ENABLED, WORKER_PROFILES, findSettingRow } from "../../model/settings/table";
-import { optionsOf } from "../../model/defaults";
+import { optionsOf } from "../../model/options/defaults";
 
 export const PENDING_SETTINGS_ANNOTATION = "pulumi-mke/pending-settings";
 

@@ -11,7 +11,7 @@ import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { type HostFacts, type StoredNodeSettings, type OperationRecord, RECONFIGURE } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
-import { isContainerdDropIn } from "../../model/upgrade";
+import { isContainerdDropIn } from "../../model/versions/upgrade";
 import { settingsOf, findUnappliedSettings, withAppliedSettings } from "../host/applied-inputs";
 import { pathsWithChangedContent, findDriftedFiles } from "../host/file-drift";
 import { findDriftedFlags, hasEnvironmentDrift, missingFlags, withoutMissingFlags } from "../host/flag-drift";

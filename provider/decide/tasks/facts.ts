@@ -5,13 +5,13 @@
  */
 import { firstLine } from "../../basics/text";
 import type { ClusterFacts } from "../../model/cluster";
-import type { ActualValues } from "../../model/declared-values";
+import type { ActualValues } from "../../model/settings/declared-values";
 import type { OpenEffect } from "../../model/effects";
-import type { Ghost } from "../../model/ghost";
+import type { Ghost } from "../../model/membership/ghost";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import type { DepartingNode } from "../../model/intent";
-import type { RemovalContext } from "../../model/manifest";
+import type { DepartingNode } from "../../model/program/intent";
+import type { RemovalContext } from "../../model/program/manifest";
 import type { KnownNode } from "../../model/outputs";
 import { refuseIfK0sctlLocked } from "../plans/guards";
 import { hasInterruptedOperation } from "../plans/plan-common";

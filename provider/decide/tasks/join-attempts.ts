@@ -1,11 +1,11 @@
 /** Compares the inputs with the settings that the earlier attempts at a join have recorded in the host's marker. */
 import { isDeepStrictEqual } from "node:util";
 import { omitUndefined } from "../../basics/omit-undefined";
-import { environmentHash } from "../../model/environment";
-import { kubeletLabels } from "../../model/flags";
+import { environmentHash } from "../../model/options/environment";
+import { kubeletLabels } from "../../model/machine/flags";
 import type { HostFacts, NodeSettings, OperationRecord, StoredNodeSettings } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import { hasNewRestartTriggers, restartTriggersHash } from "../../model/restart-triggers";
+import { hasNewRestartTriggers, restartTriggersHash } from "../../model/rollout/restart-triggers";
 import { ownershipMarkerOf } from "../identity/identity";
 import { joinRecordOf } from "./changes";
 import { settingsOf } from "../host/applied-inputs";

@@ -4,7 +4,7 @@
  * `decideWithGuards` first runs the safety checks that all operations share.
  */
 import { memberIdToHex } from "../../model/cluster";
-import type { DepartingNode } from "../../model/intent";
+import type { DepartingNode } from "../../model/program/intent";
 import { planClusterDestroy } from "../removal/last-controller";
 import { type SkipDeletePlan, planRemove, type RemovePlan } from "../plans/plan";
 import { blocksJoin } from "../dead-nodes/predecessors";

@@ -6,12 +6,12 @@
 import { nothingChangedNote } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { firstLine } from "../../basics/text";
-import { optionsOf } from "../../model/defaults";
+import { optionsOf } from "../../model/options/defaults";
 import { otherDrift, summarizeDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
-import { removeUnreachableCommand } from "../../model/intent";
-import { upgradeTarget } from "../../model/upgrade";
+import { removeUnreachableCommand } from "../../model/program/intent";
+import { upgradeTarget } from "../../model/versions/upgrade";
 import { withRestoredValues } from "../declared/restore";
 import { decideValueDrift } from "../declared/values";
 import { nodeNameOf } from "../host/names";

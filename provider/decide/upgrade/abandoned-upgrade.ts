@@ -1,8 +1,8 @@
 import { findMemberByAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
-import { compareVersions, isOlder } from "../../model/k0s-version";
-import { upgradeTarget } from "../../model/upgrade";
+import { compareVersions, isOlder } from "../../model/versions/k0s-version";
+import { upgradeTarget } from "../../model/versions/upgrade";
 import { controllerVersions } from "./controller-versions";
 
 /**

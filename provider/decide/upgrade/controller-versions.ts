@@ -1,6 +1,6 @@
 import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts, Member } from "../../model/cluster";
-import { compareVersions, isOlder } from "../../model/k0s-version";
+import { compareVersions, isOlder } from "../../model/versions/k0s-version";
 
 /** The k0s version that the etcd member's ControlNode (k0s's custom resource for a controller) reports. */
 export function versionOfMember(

@@ -1,5 +1,5 @@
-import { findEtcdFlagProblem, type EtcdUpgradeStep } from "../../model/etcd-upgrade";
-import { isOlder } from "../../model/k0s-version";
+import { findEtcdFlagProblem, type EtcdUpgradeStep } from "../../model/versions/etcd-upgrade";
+import { isOlder } from "../../model/versions/k0s-version";
 
 /** A controller's running etcd, and the k0s configuration that its next start will use. */
 export interface ControllerEtcd {

@@ -1,7 +1,7 @@
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
-import { parseVersion } from "../../model/k0s-version";
-import { upgradeTarget } from "../../model/upgrade";
+import { parseVersion } from "../../model/versions/k0s-version";
+import { upgradeTarget } from "../../model/versions/upgrade";
 import { ownershipMarkerOf } from "../identity/identity";
 import { installedVersion, type VersionChange } from "./plan-upgrade";
 import { refuse, type Refusal } from "../plans/refusal";

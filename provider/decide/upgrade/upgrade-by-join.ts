@@ -8,8 +8,8 @@
  */
 import type { ClusterFacts } from "../../model/cluster";
 import type { NodeInputs } from "../../model/inputs";
-import { isOlder, minorsBehind } from "../../model/k0s-version";
-import { upgradeTarget } from "../../model/upgrade";
+import { isOlder, minorsBehind } from "../../model/versions/k0s-version";
+import { upgradeTarget } from "../../model/versions/upgrade";
 import { controllerVersions, oldestControllerVersion } from "./controller-versions";
 import { membershipProtocolOf } from "../etcd/membership-protocol";
 import type { Upgrade } from "./plan-upgrade";

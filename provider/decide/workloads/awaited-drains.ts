@@ -1,5 +1,5 @@
 import type { NodeObject } from "../../model/cluster";
-import type { DeclaredNode } from "../../model/manifest";
+import type { DeclaredNode } from "../../model/program/manifest";
 import { OWNER_ANNOTATION } from "../host/names";
 
 /**

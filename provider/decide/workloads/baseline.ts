@@ -4,7 +4,7 @@
  */
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { NodeObject } from "../../model/cluster";
-import { matchesSelector } from "../../model/selector";
+import { matchesSelector } from "../../model/drains/selector";
 import {
     type DisruptionBudget,
     type DrainRecord,
@@ -14,7 +14,7 @@ import {
     type WorkloadPod,
     isBuiltIn,
     type ObservedWorkload,
-} from "../../model/workloads";
+} from "../../model/drains/workloads";
 import { isPinned } from "./placement";
 
 /** Kubernetes truncates timestamps to seconds. */

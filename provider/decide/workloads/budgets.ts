@@ -7,7 +7,7 @@ import {
     type OwnerObject,
     qualifiedName,
     type WorkloadPod,
-} from "../../model/workloads";
+} from "../../model/drains/workloads";
 import { selectsPod } from "./baseline";
 import { staysDown } from "./pod-outlook";
 

@@ -2,14 +2,14 @@
  * Each drain protects a workload as if it were the only drain. If w1 and w2 hold both replicas and drain at once, each
  * counts on the other's replica. So Nodes drain together only if they hold a small part of what they share.
  */
-import type { DrainShare } from "../../model/drain-memory";
+import type { DrainShare } from "../../model/drains/drain-memory";
 import {
     type ObservedWorkload,
     qualifiedName,
     workloadName,
     type WorkloadPod,
     type DisruptionBudget,
-} from "../../model/workloads";
+} from "../../model/drains/workloads";
 import { selectsPod } from "./baseline";
 
 /** A third leaves every majority intact. */

@@ -3,15 +3,15 @@
  * protection.ts decides which losses stop the removal. `pulumi up`, the live preview and `inspect` all ask here.
  */
 import { shortList } from "../../basics/text";
-import { POD_CHECK_PREFIX } from "../../model/health";
-import { PROBE_POD_NAME } from "../../model/system-pods";
+import { POD_CHECK_PREFIX } from "../../model/checks/health";
+import { PROBE_POD_NAME } from "../../model/checks/system-pods";
 import {
     type ObservedWorkload,
     qualifiedName,
     type WorkloadOwner,
     workloadName,
     type WorkloadPod,
-} from "../../model/workloads";
+} from "../../model/drains/workloads";
 import { describeFault, podHealth, type SystemPodFacts } from "../health/system-pods";
 import type { Loss, Policy } from "./protection";
 import { byOrdinal, describePod, type DrainContext, findShortfall, readyPods } from "./recovery";

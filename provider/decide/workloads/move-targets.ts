@@ -1,7 +1,7 @@
 /** Decides whether local volumes can be moved, and to which Node. */
 import type { NodeObject } from "../../model/cluster";
-import type { DirectoryFacts, MovingVolume } from "../../model/volume-moves";
-import type { PersistentVolume, WorkloadPod } from "../../model/workloads";
+import type { DirectoryFacts, MovingVolume } from "../../model/drains/volume-moves";
+import type { PersistentVolume, WorkloadPod } from "../../model/drains/workloads";
 import { claimsOf, isNetworkFileSystem, isWithin, matchesVolumeAffinity, mayBeOn } from "./volumes";
 
 const ZONE_LABEL = "topology.kubernetes.io/zone";

@@ -3,10 +3,10 @@
  * across namespaces are not predicted: a move that fails on those is undone.
  */
 import type { NodeObject } from "../../model/cluster";
-import { findNodeByName } from "../../model/node-lookup";
-import { matchesSelector } from "../../model/selector";
-import type { PlannedMove } from "../../model/volume-moves";
-import { hasFinished, qualifiedName, type Resources, type WorkloadPod } from "../../model/workloads";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import { matchesSelector } from "../../model/drains/selector";
+import type { PlannedMove } from "../../model/drains/volume-moves";
+import { hasFinished, qualifiedName, type Resources, type WorkloadPod } from "../../model/drains/workloads";
 import { findSpreadViolation } from "./spread";
 import { areTaintsTolerated, claimsOf, HOSTNAME_LABEL, matchesNodeAffinity } from "./volumes";
 

@@ -1,6 +1,6 @@
 /** What a pod's status shows about its near future: whether to wait for it, and whether to count on it. */
 import type { NodeObject } from "../../model/cluster";
-import { type GracePeriod, hasFinished, type ObservedWorkload, type WorkloadPod } from "../../model/workloads";
+import { type GracePeriod, hasFinished, type ObservedWorkload, type WorkloadPod } from "../../model/drains/workloads";
 
 const MINUTE_MS = 60_000;
 const MAX_START_MS = 15 * MINUTE_MS;

@@ -2,10 +2,10 @@
  * The table of which losses stop a node's removal (safety.md 38). losses.ts finds the losses. A loss that does not stop
  * the removal causes a warning.
  */
-import type { Handover } from "../../model/handover";
+import type { Handover } from "../../model/drains/handover";
 import type { Protection } from "../../model/inputs";
 import type { RuleSubject } from "./rules";
-import type { WorkloadPod } from "../../model/workloads";
+import type { WorkloadPod } from "../../model/drains/workloads";
 
 /** Whether the loss stops: any removal under "strict", a replacement under "standard", a shrink under "standard". */
 type Row = readonly [strict: boolean, replacement: boolean, shrink: boolean];

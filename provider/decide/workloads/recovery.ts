@@ -12,7 +12,7 @@ import {
     type PreJoinRecord,
     workloadName,
     type WorkloadPod,
-} from "../../model/workloads";
+} from "../../model/drains/workloads";
 import { selectsPod } from "./baseline";
 import type { Loss, LossKind } from "./protection";
 import { isLastInTopologyDomain } from "./spread";

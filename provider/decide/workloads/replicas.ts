@@ -5,7 +5,7 @@ import {
     type WorkloadOwner,
     workloadName,
     type WorkloadPod,
-} from "../../model/workloads";
+} from "../../model/drains/workloads";
 import { shouldAwaitReplacement } from "./baseline";
 import { byOrdinal, causeOf, type DrainContext, readyPods } from "./recovery";
 import { claimsOf } from "./volumes";

@@ -4,7 +4,7 @@
  */
 import { formatCount, shortList } from "../../basics/text";
 import type { NodeObject } from "../../model/cluster";
-import { qualifiedName, type Resources, type WorkloadPod } from "../../model/workloads";
+import { qualifiedName, type Resources, type WorkloadPod } from "../../model/drains/workloads";
 import { requested } from "./placement";
 import type { Loss } from "./protection";
 import { areTaintsTolerated, matchesNodeAffinity } from "./volumes";

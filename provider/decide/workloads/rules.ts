@@ -1,7 +1,7 @@
 /** Applies `drain.rules`. `drain.podSelector` and `drain.deleteLocalData` become rules here, after the user's own. */
 import type { DrainInputs, DrainRule } from "../../model/inputs";
-import { matchesSelector, parseSelector } from "../../model/selector";
-import type { RecordedWorkload } from "../../model/workloads";
+import { matchesSelector, parseSelector } from "../../model/drains/selector";
+import type { RecordedWorkload } from "../../model/drains/workloads";
 
 export type RuleSettings = Pick<DrainInputs, "rules" | "podSelector" | "deleteLocalData" | "recreateClaims">;
 

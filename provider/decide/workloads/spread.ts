@@ -1,9 +1,9 @@
 /** Predicts the scheduler's PodTopologySpread filter for a pod that leaves its Node. */
 import { type NodeObject, CORDON_TAINT } from "../../model/cluster";
-import { findNodeByName } from "../../model/node-lookup";
-import { matchesSelector } from "../../model/selector";
-import { tolerates } from "../../model/system-pods";
-import type { SpreadConstraint, WorkloadPod } from "../../model/workloads";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import { matchesSelector } from "../../model/drains/selector";
+import { tolerates } from "../../model/checks/system-pods";
+import type { SpreadConstraint, WorkloadPod } from "../../model/drains/workloads";
 import { matchesNodeAffinity } from "./volumes";
 
 interface Topology {

@@ -2,8 +2,8 @@
 import { isDeepStrictEqual } from "node:util";
 import type { NodeObject } from "../../model/cluster";
 import { objectOrEmpty, type RawObject } from "../../model/raw-object";
-import { MOVED_FROM_ANNOTATION, PROVISIONED_BY_ANNOTATION, STATIC_PROVISIONER_PREFIX } from "../../model/volume-moves";
-import type { PersistentVolume } from "../../model/workloads";
+import { MOVED_FROM_ANNOTATION, PROVISIONED_BY_ANNOTATION, STATIC_PROVISIONER_PREFIX } from "../../model/drains/volume-moves";
+import type { PersistentVolume } from "../../model/drains/workloads";
 import { HOSTNAME_LABEL } from "./volumes";
 
 /** Annotations with which Kubernetes tracks the binding of a claim. */

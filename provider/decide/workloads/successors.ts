@@ -19,20 +19,20 @@ import {
     type Handover,
     type Successor,
     SUCCESSOR_ANNOTATION_PREFIX,
-} from "../../model/handover";
-import { type NodeHealth, toCheckOutcome } from "../../model/health";
+} from "../../model/drains/handover";
+import { type NodeHealth, toCheckOutcome } from "../../model/checks/health";
 import { nodeKindOf, type NodeKind } from "../../model/inputs";
-import { findKeyInComponent } from "../../model/intent";
-import type { DeclaredNode, RemovalContext } from "../../model/manifest";
+import { findKeyInComponent } from "../../model/program/intent";
+import type { DeclaredNode, RemovalContext } from "../../model/program/manifest";
 import { CORDON_ANNOTATION, OWNER_ANNOTATION } from "../host/names";
 import { taintId, parseTaint } from "../host/taints";
 import { findNodeAndMember } from "../dead-nodes/dead-nodes";
 import { selectDepartingNodes } from "../removal/departing-nodes";
 import { hasWorkingKubelet } from "../health/readiness";
 import { recordedControllers, type RecordedNode, recordedWorkers } from "../identity/recorded-nodes";
-import { findNodeByName } from "../../model/node-lookup";
-import { listUnfinishedUpdates } from "../../model/rollout-turn";
-import { isControllerNode } from "../../model/node-identity";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import { listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
+import { isControllerNode } from "../../model/membership/node-identity";
 import { haveCommonAddress } from "../../model/addresses";
 
 /**

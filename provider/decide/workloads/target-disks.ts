@@ -1,6 +1,6 @@
 /** Decides whether a host's disks can hold the volumes that move there. */
 import { formatCount, formatMiB } from "../../basics/text";
-import type { DirectoryFacts } from "../../model/volume-moves";
+import type { DirectoryFacts } from "../../model/drains/volume-moves";
 
 const VOLATILE_FILE_SYSTEMS = ["tmpfs", "ramfs"];
 const FORMATS = { bytes: formatMiB, inodes: (count: number): string => formatCount(Math.ceil(count), "inode") };

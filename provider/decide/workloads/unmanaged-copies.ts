@@ -1,8 +1,8 @@
 /** A Node that no stack manages, such as an autoscaler's, may be terminated at any time, together with its local volumes. */
 import { shortList } from "../../basics/text";
 import type { NodeObject } from "../../model/cluster";
-import { findNodeByName } from "../../model/node-lookup";
-import { type ObservedWorkload, qualifiedName, type WorkloadPod } from "../../model/workloads";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import { type ObservedWorkload, qualifiedName, type WorkloadPod } from "../../model/drains/workloads";
 import { isUnmanaged } from "../health/autoscaled";
 import type { Obstacle } from "./losses";
 import { readyPods } from "./recovery";

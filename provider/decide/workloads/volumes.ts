@@ -1,8 +1,8 @@
 /** Which persistent volumes depend on a Node. A volume counts until its data is provably elsewhere. */
 import type { NodeObject } from "../../model/cluster";
-import { matchesSelector, type SelectorRequirement } from "../../model/selector";
-import { type PersistentVolume, qualifiedName, type WorkloadPod } from "../../model/workloads";
-import { tolerates } from "../../model/system-pods";
+import { matchesSelector, type SelectorRequirement } from "../../model/drains/selector";
+import { type PersistentVolume, qualifiedName, type WorkloadPod } from "../../model/drains/workloads";
+import { tolerates } from "../../model/checks/system-pods";
 
 /** Topology keys that name a place with many Nodes, such as `topology.ebs.csi.aws.com/zone`. */
 const SHARED_TOPOLOGY_KEY = /(zone|region|location|datacenter|rack)$/i;

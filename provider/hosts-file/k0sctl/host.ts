@@ -2,7 +2,7 @@ import { posix } from "node:path";
 import { omitUndefined, undefinedIfEmpty } from "../../basics/omit-undefined";
 import { quote } from "../../inputs/shape";
 import type { RawObject } from "../../model/raw-object";
-import { flagNames } from "../../model/flags";
+import { flagNames } from "../../model/machine/flags";
 import { nodeKindOf } from "../../model/inputs";
 import type { HostEntry } from "../host-list";
 import { type ConnectionOptions, readConnection } from "./connection";

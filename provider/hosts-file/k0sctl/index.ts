@@ -4,7 +4,7 @@
 import { describeUnsupportedStorage } from "../../adapters/k0s/storage";
 import type { Path } from "../../adapters/local/yaml-text";
 import { objectOrEmpty } from "../../model/raw-object";
-import { describeUnsupportedVersion } from "../../model/k0s-version";
+import { describeUnsupportedVersion } from "../../model/versions/k0s-version";
 import type { Overrides } from "../complete-inputs";
 import type { Reporter } from "../diagnostics";
 import type { HostList, LocalFiles } from "../host-list";

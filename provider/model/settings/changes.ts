@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { ErrorDetails } from "../../basics/errors";
 import { omitUndefined } from "../../basics/omit-undefined";
 import { shellQuoteIfNeeded } from "../../basics/shell";
-import { containsCidr } from "../pod-network";
+import { containsCidr } from "../checks/pod-network";
 import { containsUnknown, isMissing, isObject } from "../raw-object";
 import {
     AGENT_PORT,

@@ -1,9 +1,9 @@
 /** Reduces a node's k0s.yaml, flags and environment to one value for each setting, however the setting is spelled. */
 import { isIPv6 } from "node:net";
 import { posix } from "node:path";
-import { formatPath, listFields } from "../config-fields";
-import { allFlagValues, flagNames, listDisabledComponents, DATA_DIR, KUBELET_EXTRA_ARGS } from "../flags";
-import { parseRawArgs } from "../raw-args";
+import { formatPath, listFields } from "./config-fields";
+import { allFlagValues, flagNames, listDisabledComponents, DATA_DIR, KUBELET_EXTRA_ARGS } from "../machine/flags";
+import { parseRawArgs } from "./raw-args";
 import { UNKNOWN, objectOrEmpty, stringify } from "../raw-object";
 import { DEFAULT_VALUES, POD_RANGE_ARGUMENT, SERVICE_RANGE_ARGUMENT } from "./table";
 

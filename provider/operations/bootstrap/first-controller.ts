@@ -17,7 +17,7 @@ import {
     refuseBootstrap,
 } from "../../decide/join/bootstrap";
 import { isRefusal, type Refusal, toRefusedError } from "../../decide/plans/refusal";
-import { NO_CLUSTER_YET, NO_TICKET, type BootstrapTicket, findTicketMarker } from "../../model/bootstrap";
+import { NO_CLUSTER_YET, NO_TICKET, type BootstrapTicket, findTicketMarker } from "../../model/membership/bootstrap";
 import type { NodeInputs } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
 import { bootstrapController } from "../../pipelines/bootstrap-controller";

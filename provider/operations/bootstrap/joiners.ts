@@ -16,7 +16,7 @@ import {
 } from "../../decide/join/future-joins";
 import { type Refusal, refuse } from "../../decide/plans/refusal";
 import type { NodeInputs } from "../../model/inputs";
-import { withJoinVersion } from "../../model/upgrade";
+import { withJoinVersion } from "../../model/versions/upgrade";
 import {
     describeClosedPaths,
     type PlannedNode,

@@ -16,7 +16,7 @@ import {
     isReachable,
 } from "../../decide/join/bootstrap";
 import { isRefusal, toRefusedError } from "../../decide/plans/refusal";
-import { NO_CLUSTER_YET, NO_TICKET, findTicketMarker } from "../../model/bootstrap";
+import { NO_CLUSTER_YET, NO_TICKET, findTicketMarker } from "../../model/membership/bootstrap";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { checkDropIns, dropInsOfInstall, listUnmanagedDropIns } from "../../stages/files/drop-ins";

@@ -5,7 +5,7 @@ import { ClusterNotFoundError, NoClusterError } from "../../cluster/no-helper";
 import { describeDeclaredCluster, inputsRequiringCluster } from "../../decide/join/bootstrap";
 import { expandControllers } from "../../inputs/controllers";
 import { withUnlimitedDials } from "../../inputs/machine-defaults";
-import type { BootstrapTicket } from "../../model/bootstrap";
+import type { BootstrapTicket } from "../../model/membership/bootstrap";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
 import type { KnownNode } from "../../model/outputs";
 import { resourceKeyOf } from "../../run/program";

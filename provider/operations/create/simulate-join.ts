@@ -20,7 +20,7 @@ import { isErasedByReset, type ResetNodeSettings, successorOnResetHost } from ".
 import { isOtherMachine } from "../../decide/identity/identity";
 import type { AddPlanWithHost } from "../../decide/tasks/add";
 import { NO_LOCK } from "../../lock/no-lock";
-import { NO_CLUSTER_YET } from "../../model/bootstrap";
+import { NO_CLUSTER_YET } from "../../model/membership/bootstrap";
 import type { HostFacts } from "../../model/host";
 import { dryRunHostChecks, dryRunJoin, type JoinContext } from "../../pipelines/join-checks";
 import type { Run } from "../../run/run";

@@ -14,7 +14,7 @@ import { isInterruptedClusterDestroy, isErased, planAfterClusterDestroy } from "
 import { isRefusal, toRefusedError } from "../../decide/plans/refusal";
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
-import { buildNodeUrn } from "../../model/owner";
+import { buildNodeUrn } from "../../model/program/owner";
 import { resetAfterClusterDestroy } from "../../pipelines/destroy-cluster";
 import { describeSkippedHooks } from "../../stages/hooks";
 import { newProgress } from "../../stages/operation";

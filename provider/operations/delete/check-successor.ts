@@ -26,7 +26,7 @@ import type { Facts } from "../../decide/tasks/facts";
 import { NO_LOCK } from "../../lock/no-lock";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
-import { optionsOf } from "../../model/defaults";
+import { optionsOf } from "../../model/options/defaults";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import { rehearseJoin } from "../../pipelines/join-checks";

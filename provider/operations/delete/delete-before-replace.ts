@@ -10,9 +10,9 @@
 import { toRefusedError } from "../../decide/plans/refusal";
 import { checkRunGuards } from "../../decide/removal/run-guards";
 import { expandControllers } from "../../inputs/controllers";
-import { poolOf } from "../../model/defaults";
+import { poolOf } from "../../model/options/defaults";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
-import { resolveMaxUnavailable } from "../../model/pool";
+import { resolveMaxUnavailable } from "../../model/rollout/pool";
 import type { ReplacementTurn } from "../../run/replacement-turns";
 import type { Run } from "../../run/run";
 import type { NodeOutputs } from "../../state/outputs";

@@ -1,5 +1,5 @@
-import type { NodeDeleteContext } from "../../model/handover";
-import { findKeyInComponent } from "../../model/intent";
+import type { NodeDeleteContext } from "../../model/drains/handover";
+import { findKeyInComponent } from "../../model/program/intent";
 import type { Run } from "../../run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 

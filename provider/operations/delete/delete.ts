@@ -26,7 +26,7 @@ import {
     isLastController,
 } from "../../decide/tasks/remove";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
-import { recoveryCommand } from "../../model/preview-mode";
+import { recoveryCommand } from "../../model/program/preview-mode";
 import { removeLastController } from "../../pipelines/destroy-cluster";
 import { withCredentials } from "../../run/permissions";
 import type { Component } from "../../run/program";
@@ -53,7 +53,7 @@ import { withReplacementQueue } from "./delete-before-replace";
 import { deleteContextOf } from "./delete-context";
 import { waitForResumedRemovals, waitUntilNotReady, handoverOf } from "./handover";
 import { redirectAndRetry } from "./redirect-workers";
-import type { Handover } from "../../model/handover";
+import type { Handover } from "../../model/drains/handover";
 
 const ENGINE_HANG_ADVICE =
     "With `--continue-on-error`, Pulumi does not exit after this failure: press Ctrl-C once no operation is running.";

@@ -7,7 +7,7 @@ import { isServing } from "../../decide/dead-nodes/dead-nodes";
 import { determineSuccessors } from "../../decide/workloads/successors";
 import type { Facts } from "../../decide/tasks/facts";
 import { haveCommonAddress } from "../../model/addresses";
-import type { Handover } from "../../model/handover";
+import type { Handover } from "../../model/drains/handover";
 import type { HostFacts } from "../../model/host";
 import type { RawObject } from "../../model/raw-object";
 import { waitForOtherOperations } from "../../run/in-flight";

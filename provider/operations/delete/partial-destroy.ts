@@ -2,10 +2,10 @@
 import { findPartialDestroy } from "../../decide/removal/partial-destroy";
 import { recordedControllers } from "../../decide/identity/recorded-nodes";
 import type { Facts } from "../../decide/tasks/facts";
-import type { LeavingWorker, NodeDeleteContext, PartialDestroy } from "../../model/handover";
+import type { LeavingWorker, NodeDeleteContext, PartialDestroy } from "../../model/drains/handover";
 import type { DrainInputs, NodeInputs } from "../../model/inputs";
 import type { RawObject } from "../../model/raw-object";
-import { containsCiphertext } from "../../model/stack-state";
+import { containsCiphertext } from "../../model/program/stack-state";
 import type { Run } from "../../run/run";
 import { inputsFromOutputs } from "../../state/outputs";
 import { readPulumiCommand } from "../reconcile/pulumi-command";

@@ -4,7 +4,7 @@ import { completeInputs } from "../../inputs/check";
 import { listedHostsOf } from "../../inputs/controllers";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import { containsUnknown, objectOrEmpty, type RawObject } from "../../model/raw-object";
-import { containsCiphertext } from "../../model/stack-state";
+import { containsCiphertext } from "../../model/program/stack-state";
 import type { Run } from "../../run/run";
 import { guessConnection } from "../../run/sibling-connection";
 

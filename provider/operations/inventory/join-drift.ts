@@ -3,7 +3,7 @@ import { refuseOverObstacle } from "../../decide/inventory/abandoned-joins";
 import type { StoredNode } from "../../decide/inventory/stored-nodes";
 import { describeUnstoredJoin, type Running, type UnstoredJoin } from "../../decide/inventory/unstored-joins";
 import { type Drift, otherDrift } from "../../model/drift";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import type { Run } from "../../run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";
 import type { Session } from "../reconcile/session";

@@ -1,7 +1,7 @@
 /** Gathers the lists of the inventory (decide/inventory). The state is read at most once per run. */
 import type { Declared } from "../../decide/inventory/inventory";
 import { listStoredNodes, type StoredNodes } from "../../decide/inventory/stored-nodes";
-import type { StackState, UnreadableState } from "../../model/stack-state";
+import type { StackState, UnreadableState } from "../../model/program/stack-state";
 import type { Run } from "../../run/run";
 import { readStackState } from "../reconcile/stored-outputs";
 

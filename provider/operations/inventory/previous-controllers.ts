@@ -8,7 +8,7 @@ import { selectPreviousControllers } from "../../decide/inventory/previous-contr
 import type { StoredNode } from "../../decide/inventory/stored-nodes";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { Connection, ControllerAddress, NodeInputs } from "../../model/inputs";
-import type { DeclaredNode } from "../../model/manifest";
+import type { DeclaredNode } from "../../model/program/manifest";
 import { asNonEmptyString } from "../../model/raw-object";
 import type { Run } from "../../run/run";
 import { declaredOf, readStoredNodes } from "./lists";

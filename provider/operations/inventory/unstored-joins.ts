@@ -13,7 +13,7 @@ import {
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../../lock/leases";
 import { listLockTraces } from "../../lock/read-locks";
 import { isAnyHolderRunning, selectRecentLocks } from "../../lock/running-update";
-import type { UnreadableState } from "../../model/stack-state";
+import type { UnreadableState } from "../../model/program/stack-state";
 import type { Run } from "../../run/run";
 import { readPulumiCommand } from "../reconcile/pulumi-command";
 import { declaredOf, readStoredNodes } from "./lists";

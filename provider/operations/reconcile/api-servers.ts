@@ -19,9 +19,9 @@ import type { Facts } from "../../decide/tasks/facts";
 import { formatHostPort } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
 import { nodeKindOf } from "../../model/inputs";
-import { minorsBehind } from "../../model/k0s-version";
-import { findNodeByName } from "../../model/node-lookup";
-import { DEFAULT_WORKER_PROFILE } from "../../model/worker-config";
+import { minorsBehind } from "../../model/versions/k0s-version";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import { DEFAULT_WORKER_PROFILE } from "../../model/settings/worker-config";
 import { PROBE_TIMEOUT } from "../../stages/checks/check-reachability";
 import type { Session } from "./session";
 

@@ -7,7 +7,7 @@ import { inCancelScope } from "../../basics/cancel-scope";
 import { toRefusedError } from "../../decide/plans/refusal";
 import { refuseAfterCancel } from "../../decide/removal/run-guards";
 import { nodeKindOf } from "../../model/inputs";
-import { nodeKey } from "../../model/owner";
+import { nodeKey } from "../../model/program/owner";
 import type { ManagedNode } from "./session";
 
 /**

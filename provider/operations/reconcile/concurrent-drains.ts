@@ -2,7 +2,7 @@ import { findConflictingDrains } from "../../decide/workloads/concurrent-drains"
 import { waitForOtherOperations } from "../../run/in-flight";
 import type { Operation } from "../../stages/operation";
 import { readDrainShares } from "../../stages/workloads/drain-shares";
-import { optionsOf } from "../../model/defaults";
+import { optionsOf } from "../../model/options/defaults";
 
 /**
  * `defaults: "v1"` lets several Nodes drain at once without being asked to, so it also keeps apart the drains of this

@@ -6,7 +6,7 @@ import type { SkippedPreparation } from "../../decide/join/early-copy";
 import { check } from "../../inputs/check";
 import { expandControllers } from "../../inputs/controllers";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
-import type { DeclaredDependent } from "../../model/intent";
+import type { DeclaredDependent } from "../../model/program/intent";
 import type { Run } from "../../run/run";
 
 /** Validates a dependent's inputs. Its own `cluster` input is not resolved yet, so the controller's is used instead. */

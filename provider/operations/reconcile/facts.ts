@@ -29,7 +29,7 @@ import { haveCommonAddress } from "../../model/addresses";
 import { type OpenEffect, isEffectOn } from "../../model/effects";
 import { type RawObject, stringify } from "../../model/raw-object";
 import type { ClusterFacts } from "../../model/cluster";
-import { nodeIps } from "../../model/flags";
+import { nodeIps } from "../../model/machine/flags";
 import type { HostFacts, OperationRecord } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
 import type { Action } from "../../run/in-flight";

@@ -15,7 +15,7 @@ import { omitUndefined } from "../../basics/omit-undefined";
 import { directoriesToStore, withHostPaths } from "../../decide/host/layout";
 import type { Occasion } from "../../decide/tables/settlement";
 import { recordsOf, settleEffects } from "../../effects";
-import { DEFAULT_POOL } from "../../model/defaults";
+import { DEFAULT_POOL } from "../../model/options/defaults";
 import { ALLOW_SETTINGS_ENV } from "../../model/settings/table";
 import { unavailablePoolNodes, unavailableLimitFor } from "../../decide/rollout/pool";
 import { hasPartialChanges, ownHostOf } from "../../decide/tasks/facts";

@@ -7,7 +7,7 @@ import { risksLeakingCredentials, type SkippedPreparation } from "../../decide/j
 import { type ExpectedNode, isExpectedNode } from "../../decide/identity/identity";
 import type { NodeObject } from "../../model/cluster";
 import { type NodeInputs, nodeKindOf } from "../../model/inputs";
-import { areInSameStack } from "../../model/owner";
+import { areInSameStack } from "../../model/program/owner";
 import type { HostContext } from "../../stages/operation";
 import type { NodeToProbe } from "./layout";
 import { hostContextOf, openTarget, PROBE_STAGE, probeTarget, shortTimeoutSeconds } from "./target";

@@ -11,7 +11,7 @@ import type { Facts } from "../../decide/tasks/facts";
 import { decideDeadRemoval } from "../../decide/tasks/remove";
 import { addressesOf } from "../../model/addresses";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
-import type { DepartingNode } from "../../model/intent";
+import type { DepartingNode } from "../../model/program/intent";
 import { unreachableHostsFromEnv } from "../../run/permissions";
 import type { Component } from "../../run/program";
 import type { Run } from "../../run/run";

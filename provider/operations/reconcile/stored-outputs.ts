@@ -1,8 +1,8 @@
 import { exportStack } from "../../adapters/local/stack-state";
 import { rowLog } from "../../basics/diagnostics";
-import { stackOfOwner, buildUrn } from "../../model/owner";
+import { stackOfOwner, buildUrn } from "../../model/program/owner";
 import type { RawObject } from "../../model/raw-object";
-import type { StackState, StoredResource, UnreadableState } from "../../model/stack-state";
+import type { StackState, StoredResource, UnreadableState } from "../../model/program/stack-state";
 import type { Run } from "../../run/run";
 
 const statesByRun = new WeakMap<Run, Promise<StackState | UnreadableState>>();

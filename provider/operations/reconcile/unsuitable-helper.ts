@@ -4,7 +4,7 @@ import { hasHelperBeenUpgraded } from "../../decide/upgrade/controller-versions"
 import { departingControllers } from "../../decide/removal/departing-nodes";
 import type { Facts } from "../../decide/tasks/facts";
 import { haveCommonAddress } from "../../model/addresses";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import { waitForOtherOperations } from "../../run/in-flight";
 import type { RetryRequest } from "./retry-policy";
 import type { Session } from "./session";

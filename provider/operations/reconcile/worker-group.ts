@@ -6,7 +6,7 @@ import { unmanagedWorkers } from "../../decide/health/other-nodes";
 import type { ClusterFacts } from "../../model/cluster";
 import { isSameServer } from "../../model/addresses";
 import type { RawObject } from "../../model/raw-object";
-import { parseJoinTokenStatus } from "../../model/worker-group";
+import { parseJoinTokenStatus } from "../../model/membership/worker-group";
 import type { Session } from "./session";
 import { readStoredOutputs, readStoredResources } from "./stored-outputs";
 

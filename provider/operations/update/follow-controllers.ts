@@ -7,7 +7,7 @@ import { RefusedError } from "../../basics/errors";
 import { compareDeclaredSettings } from "../../model/settings/changes";
 import { hasDrift } from "../../model/drift";
 import type { StoredInputs } from "../../model/inputs";
-import { recoveryCommand } from "../../model/preview-mode";
+import { recoveryCommand } from "../../model/program/preview-mode";
 import type { NodeOutputs, WorkerSettingsRevision } from "../../state/outputs";
 import { needsUpgrade } from "../../state/pending-upgrade";
 import { isBehind, nextRevision } from "../../state/worker-settings";

@@ -27,7 +27,7 @@ import { decideUpdate, nameAfterRebuild, type UpdatePlan } from "../../decide/ta
 import { summarizeDrift } from "../../model/drift";
 import type { NodeInputs } from "../../model/inputs";
 import type { ObservedOutputs, KnownNode } from "../../model/outputs";
-import { listUnfinishedUpdates } from "../../model/rollout-turn";
+import { listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
 import { rehearseJoin } from "../../pipelines/join-checks";
 import { mayRemoveDead } from "../../run/permissions";
 import { recordResourceOptions } from "../../stages/membership/record-resource";
@@ -44,7 +44,7 @@ import type { StoredNode } from "../reconcile/session";
 import type { ReconcileRound, Task } from "../reconcile/task";
 import { prepareUpgradeByJoin } from "../upgrade/start-upgrade";
 import { applyTurn, blockedTurnOf, type BlockedTurn, type QueuedTurn, rolloutQueueOf } from "./rollout-turn";
-import { optionsOf } from "../../model/defaults";
+import { optionsOf } from "../../model/options/defaults";
 
 /** Changes of these inputs need the cluster, but not the host. */
 const CLUSTER_ONLY_INPUTS = ["cluster", "lifecycle"];

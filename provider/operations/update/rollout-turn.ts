@@ -24,7 +24,7 @@ import { isHealthyBaseline } from "../../decide/health/system-pods";
 import type { RecordedNode } from "../../decide/identity/recorded-nodes";
 import type { Facts, Plan } from "../../decide/tasks/facts";
 import { departingNodes, type NodeUpdate } from "../../decide/tasks/update";
-import { DEFAULT_POOL, poolOf } from "../../model/defaults";
+import { DEFAULT_POOL, poolOf } from "../../model/options/defaults";
 import { driftOf, otherDrift, reportedSentence } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";

@@ -2,15 +2,15 @@ import { RefusedError } from "../../basics/errors";
 import { unreachableHostAdvice } from "../../decide/tasks/update";
 import { hasDrift } from "../../model/drift";
 import type { NodeInputs } from "../../model/inputs";
-import { requestsMaintenance } from "../../model/maintenance";
+import { requestsMaintenance } from "../../model/rollout/maintenance";
 import { mayRemoveDead } from "../../run/permissions";
 import type { Run } from "../../run/run";
 import type { NodeOutputs } from "../../state/outputs";
 import { findNewTargetVersion } from "../../state/pending-upgrade";
 import { inputChangesOf } from "./repair";
-import { optionsOf } from "../../model/defaults";
-import { buildNodeUrn } from "../../model/owner";
-import { matchesUrn } from "../../model/selection";
+import { optionsOf } from "../../model/options/defaults";
+import { buildNodeUrn } from "../../model/program/owner";
+import { matchesUrn } from "../../model/program/selection";
 import { readPulumiCommand } from "../reconcile/pulumi-command";
 
 /** Call if an unreachable node misses its upgrade or maintenance. With "v1", the run fails unless it changes another worker. */

@@ -4,7 +4,7 @@ import { expandControllers } from "../../inputs/controllers";
 import { haveCommonAddress } from "../../model/addresses";
 import type { StoredInputs, NodeInputs } from "../../model/inputs";
 import { otherClusterError } from "../../model/refusals";
-import { upgradeTarget } from "../../model/upgrade";
+import { upgradeTarget } from "../../model/versions/upgrade";
 import type { Run } from "../../run/run";
 import { markRetainedInputsSecret } from "../../state/deferred-update";
 import { permitsGhostRemoval } from "../../state/ghost-removal";

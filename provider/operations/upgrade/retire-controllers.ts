@@ -1,8 +1,8 @@
 import { RefusedError } from "../../basics/errors";
 import { haveCommonAddress } from "../../model/addresses";
 import type { NodeInputs } from "../../model/inputs";
-import { minorsBehind } from "../../model/k0s-version";
-import { upgradeTarget } from "../../model/upgrade";
+import { minorsBehind } from "../../model/versions/k0s-version";
+import { upgradeTarget } from "../../model/versions/upgrade";
 import type { Replacement } from "../../run/replacements";
 import type { Run } from "../../run/run";
 import { inputsFromOutputs, type NodeOutputs } from "../../state/outputs";

@@ -22,14 +22,14 @@ import { readCluster } from "../../cluster/cluster-view";
 import { LOCK_NAMESPACE, LOCK_SELECTOR, ConcurrentChangeWatcher } from "../../lock";
 import { NO_LOCK } from "../../lock/no-lock";
 import { formatCount } from "../../basics/text";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import type { Operation } from "../operation";
 import { stage, withWarning } from "../stage";
 import { exemptDeparting } from "../../decide/removal/departing-nodes";
 import { exemptForRepair } from "../../decide/dead-nodes/dead-nodes";
 import { givesUpCluster } from "../../decide/api-access/external-address";
 import { findNewlySilenced, groupSinceJoin } from "../../decide/health/other-nodes";
-import { SILENCED_ANNOTATION } from "../../model/worker-group";
+import { SILENCED_ANNOTATION } from "../../model/membership/worker-group";
 import { bestEffort } from "../../basics/best-effort";
 
 /**

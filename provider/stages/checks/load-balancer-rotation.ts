@@ -15,7 +15,7 @@ import { type Deadline, type PollResult, waitFor } from "../../basics/deadline";
 import { hasResponse, isInRotation, respondingMembers } from "../../decide/api-access/external-address";
 import { type AddressSample, haveCommonAddress } from "../../model/addresses";
 import type { Member } from "../../model/cluster";
-import { markAllPassed, HEALTH_CHECK, type NodeHealth, acceptDegradedAdvice } from "../../model/health";
+import { markAllPassed, HEALTH_CHECK, type NodeHealth, acceptDegradedAdvice } from "../../model/checks/health";
 import { balancerHookOf } from "../hooks";
 import { requiredHealthOf } from "../node/node-host";
 import type { HostOperation } from "../operation";

@@ -11,7 +11,7 @@ import { Deadline } from "../../basics/deadline";
 import { readClusterWideConfig } from "../../cluster/startup-config";
 import { envoyWarning } from "../../decide/host/architecture";
 import { konnectivityWarning, kubeProxyWarning } from "../../decide/api-access/load-balancing";
-import type { ControlPlaneAccess } from "../../model/network";
+import type { ControlPlaneAccess } from "../../model/checks/network";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
 import { PROBE_TIMEOUT, describeClosedPaths } from "./check-reachability";
 

@@ -33,7 +33,7 @@ import { departingControllers } from "../../decide/removal/departing-nodes";
 import { respondingMembers } from "../../decide/api-access/external-address";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { type AddressSample, haveCommonAddress, findMemberByAddress } from "../../model/addresses";
-import { usesDynamicConfig } from "../../model/flags";
+import { usesDynamicConfig } from "../../model/machine/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { RawObject } from "../../model/raw-object";
 import { isHealthWaived } from "../node/node-host";
@@ -47,7 +47,7 @@ import {
     describeWorkersLeftBehind,
     mayLeaveWorkersBehind,
 } from "../../decide/settings/address-change";
-import { optionsOf } from "../../model/defaults";
+import { optionsOf } from "../../model/options/defaults";
 import { forecastStalledRollout } from "../../decide/settings/absent-nodes";
 
 const ADDRESS_STAGE = "checking the new external address";

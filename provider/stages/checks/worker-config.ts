@@ -11,9 +11,9 @@ import {
 } from "../../decide/host/worker-config";
 import { withMkeDefaults } from "../../decide/mke/node-defaults";
 import { controllerAddresses, haveCommonAddress } from "../../model/addresses";
-import { flagNames } from "../../model/flags";
-import { minorsBehind } from "../../model/k0s-version";
-import { DEFAULT_WORKER_PROFILE, type WorkerConfig, workerConfigName } from "../../model/worker-config";
+import { flagNames } from "../../model/machine/flags";
+import { minorsBehind } from "../../model/versions/k0s-version";
+import { DEFAULT_WORKER_PROFILE, type WorkerConfig, workerConfigName } from "../../model/settings/worker-config";
 import { readMkeDefaults } from "../mke/node-defaults";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { hostRefusal } from "../refusal";

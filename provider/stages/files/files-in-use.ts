@@ -12,7 +12,7 @@ import { workerProfileOf } from "../../decide/host/worker-config";
 import { k0sUnitOf } from "../../decide/identity/scenario";
 import type { HostFacts, FileReference } from "../../model/host";
 import type { NodeInputs } from "../../model/inputs";
-import type { FileFindings } from "../../model/next-start";
+import type { FileFindings } from "../../model/machine/next-start";
 import { type HostOperation, type InstallContext, runsWorkloads } from "../operation";
 import type { PlannedContent } from "../service/file-content";
 import { readPlannedArguments, type ReconfigurePlan } from "../service/plan-reconfigure";

@@ -19,15 +19,15 @@ import { withSharedFile } from "../../adapters/local/shared-file";
 import type { Deadline } from "../../basics/deadline";
 import { LocalFileError } from "../../basics/errors";
 import { formatCount } from "../../basics/text";
-import { desiredSha256 } from "../../model/files";
+import { desiredSha256 } from "../../model/options/files";
 import {
     isImageBundle,
     partialUploadDirectory,
     prefetchedBundlePath,
     previousBundlePath,
-} from "../../model/image-bundles";
+} from "../../model/machine/image-bundles";
 import type { HostFile, NodeInputs } from "../../model/inputs";
-import { isOlder } from "../../model/k0s-version";
+import { isOlder } from "../../model/versions/k0s-version";
 import type { InstallContext } from "../operation";
 import { recordedFiles, recordManagedFiles, getCreatedItems } from "../record-operation";
 import { action, loggedStage, nothingToDo, onlyIf, stage, withWarning } from "../stage";

@@ -2,8 +2,8 @@ import type { Deadline } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
 import type { Host } from "../../adapters/host";
 import type { NodeInputs } from "../../model/inputs";
-import { parseProxySettings } from "../../model/proxy";
-import { RELEASES_URL, releaseUrls } from "../../model/release";
+import { parseProxySettings } from "../../model/options/proxy";
+import { RELEASES_URL, releaseUrls } from "../../model/versions/release";
 
 const DOWNLOAD_ADVICE =
     "Check that `k0s.version` is a k0s release and that the host can reach github.com, if necessary through `HTTPS_PROXY` " +

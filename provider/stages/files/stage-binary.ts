@@ -7,7 +7,7 @@ import { CommandError, RefusedError } from "../../basics/errors";
 import { copyFromHelper } from "../../cluster/copy-from-helper";
 import { refuseOtherArchitecture } from "../../decide/host/architecture";
 import type { NodeInputs } from "../../model/inputs";
-import { parseProxySettings } from "../../model/proxy";
+import { parseProxySettings } from "../../model/options/proxy";
 import type { HostOperation, HostContext } from "../operation";
 import { openRegistry, type RegistryContext } from "../mke/registry-access";
 import { loggedStage, nothingToDo, type Outcome } from "../stage";

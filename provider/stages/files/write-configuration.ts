@@ -3,7 +3,7 @@ import { extraSansFor } from "../../adapters/k0s/host-sans";
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
 import { resolveServerName } from "../../adapters/ssh/server-name";
 import type { Deadline } from "../../basics/deadline";
-import { PRESERVE_DIRECTORY } from "../../model/directory-entries";
+import { PRESERVE_DIRECTORY } from "../../model/machine/directory-entries";
 import { type InstallContext, type HostOperation, declarerOf } from "../operation";
 import { stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";

@@ -24,7 +24,7 @@ import {
 } from "../../decide/settings/cluster-checks";
 import { collectReasons, failingChecks, nonPassingChecks } from "../../decide/health/health";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
-import { ACCEPT_DEGRADED_ENV, type NodeHealth, filterHealth } from "../../model/health";
+import { ACCEPT_DEGRADED_ENV, type NodeHealth, filterHealth } from "../../model/checks/health";
 import { RECONFIGURE } from "../../model/host";
 import { parseAllRecords } from "../../lock/records";
 import { isHealthWaived } from "../node/node-host";

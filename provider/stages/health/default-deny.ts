@@ -8,7 +8,7 @@
  */
 import { bestEffort } from "../../basics/best-effort";
 import { OWNER_ANNOTATION } from "../../decide/host/names";
-import { HEALTH_CHECK } from "../../model/health";
+import { HEALTH_CHECK } from "../../model/checks/health";
 import type { NodeHealthContext, PodWaitOptions } from "../node/node-host";
 import { measureNetwork } from "./measure";
 import { isInService, MAX_SOURCE_HOSTS, findSourceHost } from "./traffic";

@@ -4,7 +4,7 @@ import type { ClusterConnection } from "../../cluster/controller";
 import { failingChecks, nodeConditions } from "../../decide/health/health";
 import { podHealth, type SystemPodFacts } from "../../decide/health/system-pods";
 import type { NodeObject } from "../../model/cluster";
-import { HEALTH_CHECK, type NodeHealth, PASSED } from "../../model/health";
+import { HEALTH_CHECK, type NodeHealth, PASSED } from "../../model/checks/health";
 import type { PodWaitOptions } from "../node/node-host";
 import { withProbePod } from "./probe-pod";
 import { checkTraffic, type NodeUnderTest } from "./traffic";

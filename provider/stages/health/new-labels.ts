@@ -9,7 +9,7 @@ import { shortList } from "../../basics/text";
 import { isStillStarting, LABEL_DELAY_MS, missingLabelKeys } from "../../decide/join/new-node";
 import { matchesVolumeAffinity } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
-import { matchesSelector } from "../../model/selector";
+import { matchesSelector } from "../../model/drains/selector";
 import type { Operation } from "../operation";
 import { nothingToDo, type Outcome, stage } from "../stage";
 import { takersOf } from "../workloads/leaving-nodes";

@@ -7,10 +7,10 @@ import { Deadline } from "../../basics/deadline";
 import type { ClusterConnection } from "../../cluster/controller";
 import { NODE_LEASE_NAMESPACE } from "../../cluster/heartbeats";
 import { type ClusterObservation, LEADER_LEASE, type Renewal } from "../../decide/settings/cluster-checks";
-import { readField } from "../../model/config-fields";
-import { type CheckOutcome, type NodeHealth, toCheckOutcome } from "../../model/health";
+import { readField } from "../../model/settings/config-fields";
+import { type CheckOutcome, type NodeHealth, toCheckOutcome } from "../../model/checks/health";
 import { stringify } from "../../model/raw-object";
-import type { ClusterDns } from "../../model/system-pods";
+import type { ClusterDns } from "../../model/checks/system-pods";
 import { PROBE_TIMEOUT } from "../checks/check-reachability";
 
 const LEADER_LEASES = [

@@ -6,8 +6,8 @@ import { findLostWorkers, withoutAbsentPods } from "../../decide/settings/absent
 import { type ClusterObservation, clusterHealthOf } from "../../decide/settings/cluster-checks";
 import { nodesThatCount, unmanagedWorkers } from "../../decide/health/other-nodes";
 import type { NodeObject } from "../../model/cluster";
-import { filterHealth } from "../../model/health";
-import { OWNER_ANNOTATION } from "../../model/node-identity";
+import { filterHealth } from "../../model/checks/health";
+import { OWNER_ANNOTATION } from "../../model/membership/node-identity";
 import { PROBE_TIMEOUT } from "../checks/check-reachability";
 import type { Operation } from "../operation";
 import { type ObservationScope, observeCluster } from "./observe-cluster";

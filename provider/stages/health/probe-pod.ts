@@ -9,9 +9,9 @@ import { bestEffort } from "../../basics/best-effort";
 import type { ClusterConnection } from "../../cluster/controller";
 import { describeFault } from "../../decide/health/system-pods";
 import type { NodeObject } from "../../model/cluster";
-import { markAllPassed, HEALTH_CHECK, type NodeHealth, toCheckOutcome } from "../../model/health";
-import { type PodFault, PROBE_POD_NAME } from "../../model/system-pods";
-import { DEFAULT_WORKER_PROFILE } from "../../model/worker-config";
+import { markAllPassed, HEALTH_CHECK, type NodeHealth, toCheckOutcome } from "../../model/checks/health";
+import { type PodFault, PROBE_POD_NAME } from "../../model/checks/system-pods";
+import { DEFAULT_WORKER_PROFILE } from "../../model/settings/worker-config";
 
 /** Milliseconds for which transient failures to create the pod are retried. */
 const CREATION_TIMEOUT = 30_000;

@@ -6,7 +6,7 @@ import { CommandError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { analyzeK0sLog } from "../../decide/host/k0s-log";
 import { describeFailingProcess, findFailingProcesses } from "../../decide/host/processes";
-import { acceptDegradedAdvice } from "../../model/health";
+import { acceptDegradedAdvice } from "../../model/checks/health";
 import type { SupervisedProcess } from "../../model/host";
 import { isHealthWaived } from "../node/node-host";
 import type { HostOperation, Operation } from "../operation";

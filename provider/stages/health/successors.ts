@@ -16,7 +16,7 @@ import { describeFault } from "../../decide/health/system-pods";
 import { findNodeOfResource, checkSchedulable, findNodesReplacedBy } from "../../decide/workloads/successors";
 import { haveCommonAddress } from "../../model/addresses";
 import type { NodeObject } from "../../model/cluster";
-import { type Successor, SUCCESSOR_ANNOTATION_PREFIX } from "../../model/handover";
+import { type Successor, SUCCESSOR_ANNOTATION_PREFIX } from "../../model/drains/handover";
 import {
     markAllPassed,
     HEALTH_CHECK,
@@ -24,11 +24,11 @@ import {
     type NodeHealth,
     PASSED,
     POD_CHECK_PREFIX,
-} from "../../model/health";
-import { findNodeByName } from "../../model/node-lookup";
-import { parseOwner } from "../../model/owner";
-import { redactToSingleLine } from "../../model/secrets";
-import type { SystemPod } from "../../model/system-pods";
+} from "../../model/checks/health";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import { parseOwner } from "../../model/program/owner";
+import { redactToSingleLine } from "../../model/options/secrets";
+import type { SystemPod } from "../../model/checks/system-pods";
 import type { Operation } from "../operation";
 import { nothingToDo, stage } from "../stage";
 import { overrideCommand } from "../workloads/overrides";

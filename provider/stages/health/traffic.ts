@@ -22,11 +22,11 @@ import {
     type NodeHealth,
     OUTBOUND_CHECK_PREFIX,
     toCheckOutcome,
-} from "../../model/health";
-import { findNodeByName } from "../../model/node-lookup";
-import { gatewayOf } from "../../model/pod-network";
-import { PROBE_POD_NAME } from "../../model/system-pods";
-import { listUnfinishedUpdates } from "../../model/rollout-turn";
+} from "../../model/checks/health";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import { gatewayOf } from "../../model/checks/pod-network";
+import { PROBE_POD_NAME } from "../../model/checks/system-pods";
+import { listUnfinishedUpdates } from "../../model/rollout/rollout-turn";
 import { PROBE_TIMEOUT } from "../checks/check-reachability";
 import type { Operation } from "../operation";
 

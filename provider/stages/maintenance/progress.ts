@@ -16,7 +16,7 @@ import {
     type RemainingMaintenance,
     MAINTENANCE_IDS_ANNOTATION,
     requestedMaintenanceHashes,
-} from "../../model/maintenance";
+} from "../../model/rollout/maintenance";
 import { type HostOperation, nodeInCluster } from "../operation";
 import { currentMarker, updateMarker } from "../record-operation";
 import { annotateNodeOrMember } from "../record-update";

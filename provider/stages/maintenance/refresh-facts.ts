@@ -3,7 +3,7 @@
  * `operation` in place.
  */
 import type { Deadline } from "../../basics/deadline";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import { throwIfNodeRenamed } from "../node/wait-for-node";
 import type { HostOperation } from "../operation";
 import { stageValue, stage, withWarning } from "../stage";

@@ -8,7 +8,7 @@ import { urlHost } from "../../model/addresses";
 import type { Deadline } from "../../basics/deadline";
 import { ConnectionError } from "../../basics/errors";
 import { formatMiB } from "../../basics/text";
-import type { HostedArchive, StoredArchive } from "../../model/backups";
+import type { HostedArchive, StoredArchive } from "../../model/recovery/backups";
 import type { BackupInputs, NodeInputs } from "../../model/inputs";
 import type { Operation } from "../operation";
 import { listReferencedPaths } from "../files/referenced-files";

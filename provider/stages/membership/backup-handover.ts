@@ -1,6 +1,6 @@
 import type { Deadline } from "../../basics/deadline";
 import { messageOf } from "../../basics/errors";
-import type { HostedArchive } from "../../model/backups";
+import type { HostedArchive } from "../../model/recovery/backups";
 import type { Operation } from "../operation";
 import { describeArchive } from "./backup-archive";
 

@@ -4,7 +4,7 @@ import { memberIdToHex } from "../../model/cluster";
 import { normalizeAddress } from "../../model/addresses";
 import { hostOf } from "../../cluster/cluster-view";
 import { type ListedEtcdMember, readMembers } from "../../cluster/members";
-import { redactSecrets } from "../../model/secrets";
+import { redactSecrets } from "../../model/options/secrets";
 import type { HostOperation } from "../operation";
 import { failIfCrashLooping } from "../service/crash-loop";
 import { stageValue, loggedStage } from "../stage";

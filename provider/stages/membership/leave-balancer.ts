@@ -8,7 +8,7 @@ import type { RecordedNode } from "../../decide/identity/recorded-nodes";
 import { findActiveEtcdMember, WITHDRAWN_ANNOTATION } from "../../decide/api-access/withdrawn-controllers";
 import type { AddressSample } from "../../model/addresses";
 import { tryParseMemberId } from "../../model/cluster";
-import type { WithdrawalReceipt } from "../../model/withdrawal";
+import type { WithdrawalReceipt } from "../../model/membership/withdrawal";
 import { sampleExternalAddress } from "../checks/external-address";
 import { hasHook, runLeaveBalancer } from "../hooks";
 import type { HostContext, Operation, Withdrawals, JointDelete } from "../operation";

@@ -1,6 +1,6 @@
 import { RESOURCE_ANNOTATION } from "../../decide/identity/recorded-nodes";
 import { type ClusterFacts, tryParseMemberId } from "../../model/cluster";
-import type { Lifecycle } from "../../model/intent";
+import type { Lifecycle } from "../../model/program/intent";
 import type { Operation } from "../operation";
 
 interface Context extends Pick<Operation, "cluster" | "inputs" | "token"> {

@@ -1,7 +1,7 @@
 import { LABELS_ANNOTATION } from "../../decide/host/names";
 import { type HostInputs, knownAddressesOf } from "../../decide/mke/mke-hosts";
 import { k0sUnitOf } from "../../decide/identity/scenario";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import type { HostOperation, Operation } from "../operation";
 
 /** What identifies and describes the node in MkeConfig's `spec.hosts`. */

@@ -9,7 +9,7 @@ import {
     usesMkeProfile,
 } from "../../decide/mke/node-defaults";
 import type { Role } from "../../model/inputs";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import { hasMke, type HostOperation, type Operation, runsWorkloads } from "../operation";
 
 type Context = Pick<Operation, "inputs" | "cluster" | "clusterFacts">;

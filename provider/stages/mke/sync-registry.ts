@@ -7,7 +7,7 @@ import {
 } from "../../adapters/k0s/containerd-config";
 import type { Deadline } from "../../basics/deadline";
 import { formatCount } from "../../basics/text";
-import { isContainerdDropIn } from "../../model/upgrade";
+import { isContainerdDropIn } from "../../model/versions/upgrade";
 import type { HostOperation } from "../operation";
 import {
     type FileOnBothHosts,

@@ -2,7 +2,7 @@
 import { BALANCER_EXCLUSION_ANNOTATION, BALANCER_EXCLUSION_LABEL } from "../../decide/host/names";
 import type { NodeObject } from "../../model/cluster";
 import type { Operation } from "../operation";
-import { optionsOf } from "../../model/defaults";
+import { optionsOf } from "../../model/options/defaults";
 
 /** Leaves another client's label alone. The annotation comes first, so that a killed run leaves no untracked label. */
 export async function excludeFromBalancers(

@@ -3,7 +3,7 @@ import { readBalancerAddress } from "../../adapters/k0s/balancer";
 import type { Deadline } from "../../basics/deadline";
 import { bestEffort } from "../../basics/best-effort";
 import { hasOnlyNewListeners } from "../../decide/health/kubelet-start";
-import type { Listener } from "../../model/kubelet-start";
+import type { Listener } from "../../model/checks/kubelet-start";
 import type { NodeHealthContext } from "./node-host";
 
 const HANDSHAKE_TIMEOUT = 2000;

@@ -3,7 +3,7 @@ import { type Deadline, waitFor, type PollResult } from "../../basics/deadline";
 import { hasHeartbeat } from "../../decide/dead-nodes/liveness";
 import { addressesOf, haveCommonAddress } from "../../model/addresses";
 import type { NodeObject } from "../../model/cluster";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import type { HostOperation, Operation } from "../operation";
 import { action, loggedStage } from "../stage";
 import { warnOfAttachedVolumes } from "./volumes";

@@ -6,7 +6,7 @@ import type { DisruptionBudget, Kube, PodObject } from "../../adapters/kube";
 import { selectsPod } from "../../decide/workloads/baseline";
 import { type BlockingBudget, findBlockingBudgets } from "../../decide/workloads/budgets";
 import type { DrainInputs } from "../../model/inputs";
-import type { OwnerObject, WorkloadPod } from "../../model/workloads";
+import type { OwnerObject, WorkloadPod } from "../../model/drains/workloads";
 import { needsEviction, podsToEvict } from "./drain-round";
 
 /** With `isThorough`, also reads the budgets' other pods and their owners, which can prove that a hold will last. */

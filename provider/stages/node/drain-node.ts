@@ -3,7 +3,7 @@ import { CORDON_ANNOTATION } from "../../decide/host/names";
 import { RefusedError } from "../../basics/errors";
 import type { HeldLock } from "../../lock";
 import type { NodeObject } from "../../model/cluster";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import { excludeFromBalancers } from "./balancer-exclusion";
 import type { KubeletWatch } from "./kubelet-watch";
 import { type Operation } from "../operation";

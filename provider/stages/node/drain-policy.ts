@@ -2,7 +2,7 @@ import { TimeoutError } from "../../basics/errors";
 import { losses } from "../../decide/workloads/losses";
 import { stops } from "../../decide/workloads/protection";
 import { claimsOf } from "../../decide/workloads/volumes";
-import { qualifiedName } from "../../model/workloads";
+import { qualifiedName } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 import { type Outcome, withWarning } from "../stage";
 import { plannedMovesOf } from "../workloads/record-workloads";

@@ -6,7 +6,7 @@ import { formatCount, shortList } from "../../basics/text";
 import { hasWorkingKubelet } from "../../decide/health/readiness";
 import { type RuleSettings, staysOnNode, treatmentOf } from "../../decide/workloads/rules";
 import type { DrainInputs } from "../../model/inputs";
-import { hasFinished } from "../../model/workloads";
+import { hasFinished } from "../../model/drains/workloads";
 import { type Outcome, withWarning } from "../stage";
 import { isGone } from "../../decide/workloads/pod-outlook";
 

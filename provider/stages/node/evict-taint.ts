@@ -7,7 +7,7 @@ import { EVICT_TAINT_ANNOTATION, TAINTS_ANNOTATION } from "../../decide/host/nam
 import { taintId, parseTaint, type TaintsChange } from "../../decide/host/taints";
 import { hasWorkingKubelet } from "../../decide/health/readiness";
 import type { NodeObject, NodeTaint } from "../../model/cluster";
-import { tolerates } from "../../model/system-pods";
+import { tolerates } from "../../model/checks/system-pods";
 import type { Operation } from "../operation";
 import { loggedStage, onlyIf, type Outcome, nothingToDo } from "../stage";
 import { withDrainPolicy } from "./drain-policy";

@@ -1,8 +1,8 @@
 import type { Deadline } from "../../basics/deadline";
 import { formatCount } from "../../basics/text";
 import { claimsOf } from "../../decide/workloads/volumes";
-import type { PlannedMove } from "../../model/volume-moves";
-import { hasFinished, qualifiedName } from "../../model/workloads";
+import type { PlannedMove } from "../../model/drains/volume-moves";
+import { hasFinished, qualifiedName } from "../../model/drains/workloads";
 import type { HostOperation } from "../operation";
 import { loggedStage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";

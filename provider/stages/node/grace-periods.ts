@@ -1,6 +1,6 @@
 import type { Deadline } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
-import { type GracePeriod, type ObjectName, qualifiedName } from "../../model/workloads";
+import { type GracePeriod, type ObjectName, qualifiedName } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 
 const MAX_GRACE_MS = 2 * 3_600_000;

@@ -17,14 +17,14 @@ import { joinRecordOf } from "../../decide/tasks/changes";
 import type { Deadline } from "../../basics/deadline";
 import { omitUndefined } from "../../basics/omit-undefined";
 import type { NodeSettings } from "../../model/host";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import { annotateReplacedNodes } from "../health/successors";
 import { type HostOperation, type Operation, runsWorkloads } from "../operation";
 import { writeHostMarker, captureAppliedSettings } from "../record-operation";
 import { blankLeftoverToken } from "../service/install-service";
 import { loggedStage, nothingToDo, type Outcome, stage, onlyIf } from "../stage";
 import { COMMAND_SECONDS } from "../timing";
-import { MACHINE_ANNOTATION } from "../../model/node-identity";
+import { MACHINE_ANNOTATION } from "../../model/membership/node-identity";
 import { reprobe } from "../reprobe";
 import { updateTaints } from "./evict-taint";
 

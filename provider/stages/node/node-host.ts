@@ -8,8 +8,8 @@ import { expectedHealth } from "../../decide/health/health";
 import { minimumChecks } from "../../decide/health/system-pods";
 import { haveCommonAddress } from "../../model/addresses";
 import type { ClusterFacts } from "../../model/cluster";
-import type { NodeHealth } from "../../model/health";
-import type { DaemonSet } from "../../model/system-pods";
+import type { NodeHealth } from "../../model/checks/health";
+import type { DaemonSet } from "../../model/checks/system-pods";
 import type { HostOperation, HostContext } from "../operation";
 
 /**

@@ -2,15 +2,15 @@
 import { apiAccessOf } from "../../adapters/k0s/api-address";
 import { shortList } from "../../basics/text";
 import { OWNER_ANNOTATION } from "../../decide/host/names";
-import { isNodeOfStack } from "../../model/node-identity";
+import { isNodeOfStack } from "../../model/membership/node-identity";
 import { EXTERNAL_ADDRESS, LOCAL_BALANCER_ENABLED } from "../../model/settings/table";
 import { PENDING_SETTINGS_ANNOTATION, cutsOffWorkers, listPendingSettings } from "../../decide/settings/workers";
 import { isWorker } from "../../decide/health/other-nodes";
 import type { NodeObject } from "../../model/cluster";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import type { HostOperation } from "../operation";
 import { stage } from "../stage";
-import { optionsOf } from "../../model/defaults";
+import { optionsOf } from "../../model/options/defaults";
 
 /** Annotates the managed Nodes, and warns of the nodes that this run does not restart. */
 export const markPendingSettings = stage(

@@ -10,7 +10,7 @@ import {
     staleRoutes,
 } from "../../decide/host/pod-network";
 import type { NodeObject } from "../../model/cluster";
-import { type PodNetwork, KUBE_ROUTER_CONFIG_PATH } from "../../model/pod-network";
+import { type PodNetwork, KUBE_ROUTER_CONFIG_PATH } from "../../model/checks/pod-network";
 import { nothingToDo, type Outcome, withWarning } from "../stage";
 import type { NodeHealthContext, PodWaitOptions } from "./node-host";
 import { reprobe } from "../reprobe";

@@ -5,7 +5,7 @@ import { awaitsNetwork, describeNotReady, hasWorkingKubelet } from "../../decide
 import { describeHostRename, hostRenameAdvice, findChangedNodeName } from "../../decide/identity/renamed-host";
 import { RefusedError } from "../../basics/errors";
 import type { NodeObject } from "../../model/cluster";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import { collectPodEvidence } from "../health/node-pods";
 import { type HostOperation, runsWorkloads } from "../operation";
 import { waitWithDiagnosis } from "../service/wait-with-diagnosis";

@@ -27,8 +27,8 @@ import {
     filterHealth,
     type NodeHealth,
     POD_CHECK_PREFIX,
-} from "../../model/health";
-import { redactToSingleLine } from "../../model/secrets";
+} from "../../model/checks/health";
+import { redactToSingleLine } from "../../model/options/secrets";
 import type { Topic } from "../../basics/topics";
 import { isDefaultDenyNetwork } from "../health/default-deny";
 import {

@@ -17,10 +17,10 @@ import { findHeldElectionLeases } from "../../decide/dead-nodes/controller-lease
 import { LOCK_NAMESPACE, LOCK_SELECTOR } from "../../lock/leases";
 import { haveCommonAddress } from "../../model/addresses";
 import { type EtcdMemberObject, memberIdToHex, type NodeObject } from "../../model/cluster";
-import { LOST_IN_RESTORE_ANNOTATION, MISSED_RESTORE_ANNOTATION } from "../../model/restore";
-import { TURN_ANNOTATIONS } from "../../model/rollout-turn";
-import { CLUSTER_UPGRADE_ANNOTATION } from "../../model/upgrade";
-import { DEFAULT_WORKER_PROFILE } from "../../model/worker-config";
+import { LOST_IN_RESTORE_ANNOTATION, MISSED_RESTORE_ANNOTATION } from "../../model/recovery/restore";
+import { TURN_ANNOTATIONS } from "../../model/rollout/rollout-turn";
+import { CLUSTER_UPGRADE_ANNOTATION } from "../../model/versions/upgrade";
+import { DEFAULT_WORKER_PROFILE } from "../../model/settings/worker-config";
 import { loggedStage, stage, withWarning } from "../stage";
 import { type RestoreContext, pollRestoredCluster } from "./restore-context";
 

@@ -1,6 +1,6 @@
 import type { Deadline } from "../../basics/deadline";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
-import { withLostHosts } from "../../model/lost-hosts";
+import { withLostHosts } from "../../model/recovery/lost-hosts";
 import type { HostContext } from "../operation";
 import { nothingToDo, stage } from "../stage";
 import { COMMAND_SECONDS } from "../timing";

@@ -1,6 +1,6 @@
 import type { Deadline } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
-import { redactSecrets } from "../../model/secrets";
+import { redactSecrets } from "../../model/options/secrets";
 import type { InstallContext, Operation } from "../operation";
 
 type StartupContext = InstallContext & Partial<Pick<Operation, "clusterFacts">>;

@@ -7,7 +7,7 @@ import { posix } from "node:path";
 import { ENVIRONMENT_PATH, renderEnvLoader, envLoaderPath } from "../../adapters/k0s/environment";
 import type { Deadline } from "../../basics/deadline";
 import { RefusedError } from "../../basics/errors";
-import { renderEnvironmentFile } from "../../model/environment";
+import { renderEnvironmentFile } from "../../model/options/environment";
 import type { NodeInputs } from "../../model/inputs";
 import type { InstallContext, HostContext } from "../operation";
 import { recordCreatedItems } from "../record-operation";

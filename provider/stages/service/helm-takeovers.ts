@@ -10,9 +10,9 @@ import {
     planTakeover,
 } from "../../decide/settings/takeovers";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
-import { usesDynamicConfig } from "../../model/flags";
-import { type ChartObject, type ReleaseId, listConfiguredReleases, listsChart } from "../../model/helm";
-import { qualifiedName } from "../../model/workloads";
+import { usesDynamicConfig } from "../../model/machine/flags";
+import { type ChartObject, type ReleaseId, listConfiguredReleases, listsChart } from "../../model/settings/helm";
+import { qualifiedName } from "../../model/drains/workloads";
 import type { HostOperation } from "../operation";
 import { onlyIf, stage } from "../stage";
 import { commandDeadline } from "../timing";

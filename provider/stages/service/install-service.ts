@@ -1,4 +1,4 @@
-import { TOKEN_LIFETIME_SECONDS } from "../../model/worker-group";
+import { TOKEN_LIFETIME_SECONDS } from "../../model/membership/worker-group";
 import { redactUserValues } from "../../adapters/k0s/redact-values";
 import { buildInstallFlags } from "../../adapters/k0s/install-flags";
 import { JOIN_GUARD_PATH, renderJoinGuard } from "../../adapters/k0s/join-guard";
@@ -8,8 +8,8 @@ import { etcdArchitectureFlags } from "../../decide/host/etcd-architecture";
 import { inheritedSharedFlags } from "../../decide/host/shared-flags";
 import { type Deadline, waitFor } from "../../basics/deadline";
 import { CommandError, messageOf } from "../../basics/errors";
-import { flagNames } from "../../model/flags";
-import { VERSION_REQUIRING_JOIN_TOKEN } from "../../model/k0s-version";
+import { flagNames } from "../../model/machine/flags";
+import { VERSION_REQUIRING_JOIN_TOKEN } from "../../model/versions/k0s-version";
 import { pinCheckedNodeName } from "../checks/new-host";
 import type { HostOperation, InstallContext, HostContext } from "../operation";
 import { loggedStage, stage } from "../stage";

@@ -1,6 +1,6 @@
 import { bestEffort } from "../../basics/best-effort";
 import { findStartProblems, preventsStart, versionsOfResumedJoin } from "../../decide/host/next-start";
-import { START_FAULTS, type StartProblem } from "../../model/next-start";
+import { START_FAULTS, type StartProblem } from "../../model/machine/next-start";
 import type { HostContext, HostOperation, InstallContext } from "../operation";
 import { hostRefusal } from "../refusal";
 import { reprobe } from "../reprobe";

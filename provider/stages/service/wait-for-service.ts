@@ -1,6 +1,6 @@
 import { findMemberByAddress } from "../../model/addresses";
 import { countVoters, describeMemberHealth } from "../../decide/plans/plan-common";
-import { majority } from "../../model/majority";
+import { majority } from "../../model/membership/majority";
 import type { Deadline, WaitOptions } from "../../basics/deadline";
 import { readCluster } from "../../cluster/cluster-view";
 import { recordStateBeforeKubelet } from "../node/wait-for-kubelet";

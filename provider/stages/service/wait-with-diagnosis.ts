@@ -4,7 +4,7 @@ import { bestEffort } from "../../basics/best-effort";
 import { analyzeK0sLog } from "../../decide/host/k0s-log";
 import { type StartupDiagnosis, diagnoseStartup, type PodEvidence } from "../../decide/host/startup-diagnosis";
 import type { NodeInputs } from "../../model/inputs";
-import { redactToSingleLine } from "../../model/secrets";
+import { redactToSingleLine } from "../../model/options/secrets";
 import type { InstallContext } from "../operation";
 
 type DiagnosisTarget = Pick<InstallContext, "target" | "kind" | "nodeName" | "inputs">;

@@ -5,7 +5,7 @@ import { bestEffort } from "../../basics/best-effort";
 import { readStartupConfig } from "../../cluster/startup-config";
 import { type ControllerEtcd, etcdUpgradeProblems } from "../../decide/upgrade/etcd-upgrade";
 import { describeMember } from "../../decide/health/cluster-health";
-import type { EtcdUpgradeStep } from "../../model/etcd-upgrade";
+import type { EtcdUpgradeStep } from "../../model/versions/etcd-upgrade";
 import type { HostOperation } from "../operation";
 import { stage, withWarning } from "../stage";
 import { CHECK_SECONDS } from "../timing";

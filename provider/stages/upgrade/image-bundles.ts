@@ -5,7 +5,7 @@ import { formatCount } from "../../basics/text";
 import { runsContainerd } from "../../decide/host/drop-ins";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import { MARKER_ONLY_LOCK } from "../../lock/no-lock";
-import { imageBundlesOf } from "../../model/image-bundles";
+import { imageBundlesOf } from "../../model/machine/image-bundles";
 import { type InstallContext, type HostContext, newProgress, type Operation, runsWorkloads } from "../operation";
 import { loggedStage, nothingToDo } from "../stage";
 

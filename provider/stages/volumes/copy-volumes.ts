@@ -2,8 +2,8 @@
 import type { CopyPass } from "../../adapters/host/volume-copier";
 import type { Deadline } from "../../basics/deadline";
 import { formatMiB } from "../../basics/text";
-import type { PlannedMove } from "../../model/volume-moves";
-import { qualifiedName } from "../../model/workloads";
+import type { PlannedMove } from "../../model/drains/volume-moves";
+import { qualifiedName } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 import { loggedStage } from "../stage";
 import { persevere, reachVolumes, VOLUME_SECONDS } from "./hosts";

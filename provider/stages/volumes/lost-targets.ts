@@ -3,7 +3,7 @@ import { type MkeError, RefusedError, TimeoutError } from "../../basics/errors";
 import { losses } from "../../decide/workloads/losses";
 import type { Loss } from "../../decide/workloads/protection";
 import { volumesMovedFrom } from "../../decide/workloads/volumes";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import type { Operation } from "../operation";
 import { adviceFor } from "../workloads/loss-advice";
 import { describeLosses } from "../workloads/refuse-losses";

@@ -3,8 +3,8 @@ import type { Kube } from "../../adapters/kube";
 import { shortHash } from "../../basics/hash";
 import { shortList } from "../../basics/text";
 import { LOCK_NAMESPACE } from "../../lock";
-import type { MoveRecord, PlannedMove } from "../../model/volume-moves";
-import { qualifiedName } from "../../model/workloads";
+import type { MoveRecord, PlannedMove } from "../../model/drains/volume-moves";
+import { qualifiedName } from "../../model/drains/workloads";
 import { readLeaseRecords, writeLeaseRecord } from "../workloads/lease-records";
 
 const MOVE_RECORD_ANNOTATION = "pulumi-mke/move";

@@ -22,9 +22,9 @@ import {
 } from "../../decide/workloads/target-disks";
 import { claimsOf } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
-import { findNodeByName } from "../../model/node-lookup";
-import type { DirectoryFacts, MovingVolume, PlannedMove, VolumeDirectory } from "../../model/volume-moves";
-import { hasFinished, parseQualifiedName, type PersistentVolume, type WorkloadPod } from "../../model/workloads";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import type { DirectoryFacts, MovingVolume, PlannedMove, VolumeDirectory } from "../../model/drains/volume-moves";
+import { hasFinished, parseQualifiedName, type PersistentVolume, type WorkloadPod } from "../../model/drains/workloads";
 import { remainingOf, takersAmong } from "../workloads/leaving-nodes";
 import type { Subject } from "../workloads/refuse-losses";
 import { toReplicaClaim } from "../workloads/volume-evidence";

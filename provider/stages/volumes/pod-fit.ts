@@ -1,6 +1,6 @@
 import { findMisfit, type Surroundings } from "../../decide/workloads/placement";
 import type { NodeObject } from "../../model/cluster";
-import type { WorkloadPod } from "../../model/workloads";
+import type { WorkloadPod } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 
 /** Why `users` could not move from the operation's Node to `node`. `pods` are those of their namespace. */

@@ -4,8 +4,8 @@
  */
 import { RefusedError } from "../../basics/errors";
 import { describeRival, findRivals, isSpareOffer } from "../../decide/workloads/move-targets";
-import type { MoveSide } from "../../model/volume-moves";
-import type { PersistentVolume } from "../../model/workloads";
+import type { MoveSide } from "../../model/drains/volume-moves";
+import type { PersistentVolume } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 import type { Move } from "./move-records";
 

@@ -7,7 +7,7 @@ import { bestEffort } from "../../basics/best-effort";
 import { Deadline } from "../../basics/deadline";
 import { shortList } from "../../basics/text";
 import { haveSameAffinity } from "../../decide/workloads/storage-manifests";
-import type { MoveRecord, MoveSide } from "../../model/volume-moves";
+import type { MoveRecord, MoveSide } from "../../model/drains/volume-moves";
 import { type Operation } from "../operation";
 import { loggedStage, withWarning } from "../stage";
 import { reachVolumes, VOLUME_SECONDS } from "./hosts";

@@ -4,8 +4,8 @@
  */
 import { Deadline, waitFor } from "../../basics/deadline";
 import { isIntact } from "../../decide/workloads/storage-manifests";
-import type { MoveRecord, MoveSide, PlannedMove } from "../../model/volume-moves";
-import { hasFinished, type WorkloadPod } from "../../model/workloads";
+import type { MoveRecord, MoveSide, PlannedMove } from "../../model/drains/volume-moves";
+import { hasFinished, type WorkloadPod } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 import { withdrawOffers } from "./rival-volumes";
 

@@ -2,7 +2,7 @@
 import type { Deadline } from "../../basics/deadline";
 import { applyMinReadyTime, findShortfall } from "../../decide/workloads/recovery";
 import { belongsTo } from "../../decide/workloads/replicas";
-import type { DrainRecord, ReplicaClaim } from "../../model/workloads";
+import type { DrainRecord, ReplicaClaim } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 import { stage } from "../stage";
 import { policyOf } from "./overrides";

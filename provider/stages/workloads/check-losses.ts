@@ -23,7 +23,7 @@ import { treatmentOf } from "../../decide/workloads/rules";
 import { mayBeDeletedWithNode, survivesReinstall, type MovedVolume } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import type { DrainInputs } from "../../model/inputs";
-import { type DrainRecord, qualifiedName } from "../../model/workloads";
+import { type DrainRecord, qualifiedName } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 import { findUnreachable } from "../volumes/hosts";
 import { type MovePlan, planMoves } from "../volumes/plan-moves";

@@ -5,7 +5,7 @@
 import type { Kube } from "../../adapters/kube";
 import { shortHash } from "../../basics/hash";
 import { LOCK_NAMESPACE } from "../../lock";
-import type { DrainRecord } from "../../model/workloads";
+import type { DrainRecord } from "../../model/drains/workloads";
 import { readLeaseRecords, writeLeaseRecord } from "./lease-records";
 
 /** The key of both the label that selects the Leases and the annotation that holds the record. */

@@ -15,8 +15,8 @@ import { isStillAwaited, staysOnNode, treatmentOf, type RuleSettings } from "../
 import { claimsOf, isLocalTo } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
 import type { DrainInputs } from "../../model/inputs";
-import { findNodeByName } from "../../model/node-lookup";
-import { tolerates } from "../../model/system-pods";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import { tolerates } from "../../model/checks/system-pods";
 import {
     type DrainRecord,
     type ObservedWorkload,
@@ -24,7 +24,7 @@ import {
     type WorkloadPod,
     hasFinished,
     parseQualifiedName,
-} from "../../model/workloads";
+} from "../../model/drains/workloads";
 import { readSystemFacts } from "../health/measure";
 import { podsToEvict, type PodFilter } from "../node/drain-round";
 import type { Operation } from "../operation";

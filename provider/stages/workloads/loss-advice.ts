@@ -4,7 +4,7 @@ import { isVolumeLoss, type VolumeEvidence } from "../../decide/workloads/losses
 import type { Loss, LossKind } from "../../decide/workloads/protection";
 import { formatRule, hasVolumeRule, treatmentOf } from "../../decide/workloads/rules";
 import { LOCK_NAMESPACE } from "../../lock";
-import { parseQualifiedName } from "../../model/workloads";
+import { parseQualifiedName } from "../../model/drains/workloads";
 import { UNRECOVERED_SELECTOR } from "./drain-records";
 import { overrideCommand, type PolicyContext, timeoutAdvice } from "./overrides";
 

@@ -1,7 +1,7 @@
 /** A destroy removes its workers one after another. A volume that would stop a later one must stop the first. */
 import { losses } from "../../decide/workloads/losses";
-import type { DrainMemory } from "../../model/drain-memory";
-import { findNodeByName } from "../../model/node-lookup";
+import type { DrainMemory } from "../../model/drains/drain-memory";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import { readVolumes } from "./check-losses";
 import { erasurePolicyOf } from "./overrides";
 import { findLackOfNode } from "./plan-deletions";

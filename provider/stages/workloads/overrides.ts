@@ -1,6 +1,6 @@
 /** The protection that applies to an operation, and the advice on how to get past it. */
 import { type Policy, protectsWorkloads } from "../../decide/workloads/protection";
-import { acceptDegradedCommand } from "../../model/health";
+import { acceptDegradedCommand } from "../../model/checks/health";
 import { isHealthWaived } from "../node/node-host";
 import type { Operation } from "../operation";
 

@@ -12,7 +12,7 @@ import {
     type PersistentVolume,
     qualifiedName,
     workloadName,
-} from "../../model/workloads";
+} from "../../model/drains/workloads";
 import { remainingOf } from "./leaving-nodes";
 import type { Subject } from "./refuse-losses";
 import { toReplicaClaim } from "./volume-evidence";

@@ -7,7 +7,7 @@ import type { Kube } from "../../adapters/kube";
 import { bestEffort } from "../../basics/best-effort";
 import { isExpired, isReplacementUnfinished } from "../../decide/workloads/baseline";
 import { isObject, objectOrEmpty } from "../../model/raw-object";
-import { type PreJoinRecord, workloadName } from "../../model/workloads";
+import { type PreJoinRecord, workloadName } from "../../model/drains/workloads";
 import { type Operation, runsWorkloads } from "../operation";
 import { readDrainRecords } from "./drain-records";
 import { leavingNamesOf } from "./leaving-nodes";

@@ -9,7 +9,7 @@ import {
     type WorkloadOwner,
     workloadName,
     type WorkloadPod,
-} from "../../model/workloads";
+} from "../../model/drains/workloads";
 
 /** Limits concurrent API requests, so that they do not delay the renewal of pulumi-mke's lock Leases. */
 const CONCURRENCY = 8;

@@ -5,7 +5,7 @@ import { shortList } from "../../basics/text";
 import { isCertain, isVolumeLoss } from "../../decide/workloads/losses";
 import { awaitedPodsOf, type Loss, type Policy, stops } from "../../decide/workloads/protection";
 import type { NodeInputs } from "../../model/inputs";
-import { redactToSingleLine } from "../../model/secrets";
+import { redactToSingleLine } from "../../model/options/secrets";
 import type { HostOperation, Operation } from "../operation";
 import { type Action, action, stage, stageValue } from "../stage";
 import { adviceFor } from "./loss-advice";

@@ -7,9 +7,9 @@ import { findShortage, type NodeRoom, type RoomEvidence } from "../../decide/wor
 import { treatmentOf } from "../../decide/workloads/rules";
 import { expectsNewNode } from "../../decide/workloads/successors";
 import { claimsOf } from "../../decide/workloads/volumes";
-import { findNodeByName } from "../../model/node-lookup";
-import { invitesWorkers } from "../../model/worker-group";
-import { isBuiltIn, type ObservedWorkload, type WorkloadPod } from "../../model/workloads";
+import { findNodeByName } from "../../model/membership/node-lookup";
+import { invitesWorkers } from "../../model/membership/worker-group";
+import { isBuiltIn, type ObservedWorkload, type WorkloadPod } from "../../model/drains/workloads";
 import { listEvictablePods, readAwaitedWorkloads } from "./evidence";
 import type { Subject } from "./refuse-losses";
 

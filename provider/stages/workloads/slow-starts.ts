@@ -2,7 +2,7 @@
 import { type Deadline, type PollResult, waitFor, type WaitOptions } from "../../basics/deadline";
 import { unmanagedWorkers } from "../../decide/health/other-nodes";
 import { replacementTimeLeft, startTimeLeft } from "../../decide/workloads/pod-outlook";
-import type { WorkloadPod } from "../../model/workloads";
+import type { WorkloadPod } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 import { recoveryAdvice } from "./overrides";
 

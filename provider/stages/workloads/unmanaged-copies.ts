@@ -1,5 +1,5 @@
 import { describeUnmanagedCopies } from "../../decide/workloads/unmanaged-copies";
-import type { DrainRecord } from "../../model/workloads";
+import type { DrainRecord } from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 import { WorkloadReader } from "./reader";
 

@@ -1,6 +1,6 @@
 import type { Kube } from "../../adapters/kube";
 import type { DrainInputs } from "../../model/inputs";
-import { parseSelector } from "../../model/selector";
+import { parseSelector } from "../../model/drains/selector";
 
 /** Warnings for a dry run. A rule with a typing error would leave its application to a later rule. */
 export async function describeUnmatchedRules(kube: Kube, { rules = [] }: DrainInputs): Promise<string[]> {

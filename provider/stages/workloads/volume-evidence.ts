@@ -20,7 +20,7 @@ import {
     volumesMovedFrom,
 } from "../../decide/workloads/volumes";
 import type { NodeObject } from "../../model/cluster";
-import { findNodeByName } from "../../model/node-lookup";
+import { findNodeByName } from "../../model/membership/node-lookup";
 import {
     parseQualifiedName,
     type PersistentVolume,
@@ -28,7 +28,7 @@ import {
     type WorkloadPod,
     type ReplicaClaim,
     hasFinished,
-} from "../../model/workloads";
+} from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 import { readDrainRecords } from "./drain-records";
 import { WorkloadReader } from "./reader";

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { after, afterEach, before, describe, it } from "mocha";
 import type { Host } from "../../../provider/adapters/host";
 import { createHostPool } from "../../../provider/adapters/ssh/pool";
-import { parseProxySettings } from "../../../provider/model/proxy";
+import { parseProxySettings } from "../../../provider/model/options/proxy";
 import { skipWithout } from "../../world/support/prerequisites";
 import { SSHD_PREREQUISITES, TestSshd } from "../../world/support/sshd";
 import { ANY_MACHINE, HOST, soon } from "./over-sshd";

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { it } from "mocha";
 import { resetScriptVariables } from "../../../provider/adapters/host/script-variables";
 import { parseHostProbe } from "../../../provider/adapters/host/probe";
-import { environmentHash } from "../../../provider/model/environment";
+import { environmentHash } from "../../../provider/model/options/environment";
 import { marker } from "../../decide/build";
 import { describeWithBothToolsets, runInNamespace } from "../../world/support/namespace";
 

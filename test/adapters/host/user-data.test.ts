@@ -7,7 +7,7 @@ import { text } from "node:stream/consumers";
 import { after, before, beforeEach, describe, it } from "mocha";
 import { renderUserData } from "../../../provider/adapters/host/user-data";
 import { shellQuote } from "../../../provider/basics/shell";
-import type { WorkerTemplate } from "../../../provider/model/join-token";
+import type { WorkerTemplate } from "../../../provider/model/options/join-token";
 import { sha256Hex } from "../../world/sim/model/checksum";
 import { ISOLATE_MOUNTS } from "../../world/support/mount-isolation";
 import { requireNamespaces } from "../../world/support/namespace";

@@ -7,7 +7,7 @@ import {
     findLackOfSpace,
     findWrongDisk,
 } from "../../../provider/decide/workloads/target-disks";
-import type { DirectoryFacts } from "../../../provider/model/volume-moves";
+import type { DirectoryFacts } from "../../../provider/model/drains/volume-moves";
 import { requireNamespaces, runInNamespace } from "../../world/support/namespace";
 import { soon } from "./over-sshd";
 

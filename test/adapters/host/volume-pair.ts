@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import type { CopyAction, CopyPass } from "../../../provider/adapters/host/volume-copier";
-import type { VolumeDirectory } from "../../../provider/model/volume-moves";
+import type { VolumeDirectory } from "../../../provider/model/drains/volume-moves";
 import { type OverSshd, soon } from "./over-sshd";
 
 export const MIB = 1024 * 1024;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { parseEncryptionKeys, parseEncryptionKeyName } from "../../../provider/adapters/k0s/encryption";
-import { type EncryptionKeys, findKeyConflicts } from "../../../provider/model/encryption";
+import { type EncryptionKeys, findKeyConflicts } from "../../../provider/model/settings/encryption";
 
 const aescbc = (name: string, secret = name): object => ({ aescbc: { keys: [{ name, secret }] } });
 const keysOf = (resource: string, ...providers: object[]): EncryptionKeys =>

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "mocha";
 import { ENVIRONMENT_PATH, renderEnvLoader, envLoaderPath } from "../../../provider/adapters/k0s/environment";
-import { environmentHash, renderEnvironmentFile } from "../../../provider/model/environment";
+import { environmentHash, renderEnvironmentFile } from "../../../provider/model/options/environment";
 
 describe("a service's environment file", () => {
     it("gives a shell the exact values, whatever they contain", () => {

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { it } from "mocha";
 import { forecastBlockingBudgets } from "../../../provider/stages/node/drain-forecast";
 import { describeReal } from "./real-server";
-import { parseSelector } from "../../../provider/model/selector";
+import { parseSelector } from "../../../provider/model/drains/selector";
 import {
     deleteDrainRecord,
     readDrainRecords,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { findEngineArguments, parseWindowsProcess } from "../../../provider/adapters/local/engine-arguments";
-import { parsePulumiCommand } from "../../../provider/model/pulumi-command";
+import { parsePulumiCommand } from "../../../provider/model/program/pulumi-command";
 
 const ADDRESS = "127.0.0.1:40001";
 const WRAPPERS = [`volta run node provider.js ${ADDRESS}`, `/bin/sh /opt/pulumi/resource-nodejs ${ADDRESS}`];

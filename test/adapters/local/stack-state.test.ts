@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { describeExportFailure } from "../../../provider/adapters/local/stack-state";
-import { parseStackExport } from "../../../provider/model/stack-state";
+import { parseStackExport } from "../../../provider/model/program/stack-state";
 
 describe("reading a stack's state", () => {
     it("finds pending deletes and pending creates, and no other pending operation", () => {

@@ -10,7 +10,7 @@ import {
     mergeCoverage,
 } from "../../../provider/decide/api-access/external-address";
 import type { AddressSample } from "../../../provider/model/addresses";
-import type { DeclaredNode } from "../../../provider/model/manifest";
+import type { DeclaredNode } from "../../../provider/model/program/manifest";
 import { cluster, node } from "../build";
 
 const [OWN, LEAVING, STAYING] = [1n, 2n, 3n];

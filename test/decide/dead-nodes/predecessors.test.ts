@@ -8,7 +8,7 @@ import {
 import { livenessOf } from "../../../provider/decide/dead-nodes/dead-nodes";
 import { RESOURCE_ANNOTATION } from "../../../provider/decide/identity/recorded-nodes";
 import type { ClusterFacts } from "../../../provider/model/cluster";
-import { type ListedHost, removeUnreachableCommand } from "../../../provider/model/intent";
+import { type ListedHost, removeUnreachableCommand } from "../../../provider/model/program/intent";
 
 const PREFIX = "org/project/prod/mke:index:ControlPlane::cp-";
 const DEAD = "10.0.0.3";

@@ -4,7 +4,7 @@ import { configForJoiner, withoutAddedSans } from "../../../provider/adapters/k0
 import { parseK0sYaml } from "../../../provider/adapters/k0s/yaml";
 import { findDifferingFields } from "../../../provider/decide/declared/config";
 import { findDifferingFlags } from "../../../provider/decide/declared/flags";
-import { listFields } from "../../../provider/model/config-fields";
+import { listFields } from "../../../provider/model/settings/config-fields";
 import { objectOrEmpty } from "../../../provider/model/raw-object";
 import { readConfigFixtures } from "../../scenes/configurations/configured-cluster";
 import { helmChart, withCharts } from "../../world/support/k0s-config";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { withoutAbsentPods } from "../../../provider/decide/settings/absent-nodes";
 import { nodesThatCount } from "../../../provider/decide/health/other-nodes";
-import type { SystemPod } from "../../../provider/model/system-pods";
-import type { WorkerGroup } from "../../../provider/model/worker-group";
+import type { SystemPod } from "../../../provider/model/checks/system-pods";
+import type { WorkerGroup } from "../../../provider/model/membership/worker-group";
 import { cluster, node, NOW } from "../build";
 
 const PURPOSES = ["join", "removal", "update", "cut-off"] as const;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { unrenewedWarning } from "../../../provider/decide/health/certificates";
 import { certificateAndEtcdWarnings } from "../../../provider/decide/health/warnings";
-import type { CertificateFacts, ControllerCertificates } from "../../../provider/model/certificates";
+import type { CertificateFacts, ControllerCertificates } from "../../../provider/model/machine/certificates";
 
 describe("warnings about a node", () => {
     const now = Date.parse("2030-03-01T00:00:00Z");

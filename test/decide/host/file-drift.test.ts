@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { findDriftedFiles } from "../../../provider/decide/host/file-drift";
-import { desiredSha256 } from "../../../provider/model/files";
+import { desiredSha256 } from "../../../provider/model/options/files";
 import type { FileOnHost } from "../../../provider/model/host";
 import type { HostFile } from "../../../provider/model/inputs";
 import { marker } from "../build";

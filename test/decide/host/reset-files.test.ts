@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { classifyFiles } from "../../../provider/decide/host/reset-files";
-import { lastFlagValue } from "../../../provider/model/flags";
+import { lastFlagValue } from "../../../provider/model/machine/flags";
 
 const NONE = { args: [], references: [], created: [], isLastController: false };
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import { unchangeableFlags, mergeUnitArgs, type UnitSettings } from "../../../provider/decide/host/unit-flags";
-import { areFlagsEquivalent } from "../../../provider/model/flags";
+import { areFlagsEquivalent } from "../../../provider/model/machine/flags";
 
 function settings(installFlags: readonly string[], taints: readonly string[] = []): UnitSettings {
     return { installFlags, taints };

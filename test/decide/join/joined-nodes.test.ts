@@ -4,7 +4,7 @@ import { OWNER_ANNOTATION } from "../../../provider/decide/host/names";
 import { findUnjoinedNodes } from "../../../provider/decide/join/joined-nodes";
 import { RESOURCE_ANNOTATION } from "../../../provider/decide/identity/recorded-nodes";
 import { memberIdToHex } from "../../../provider/model/cluster";
-import type { DeclaredNode } from "../../../provider/model/manifest";
+import type { DeclaredNode } from "../../../provider/model/program/manifest";
 import { address, cluster, CLUSTER_ID, etcdMember, member, memberId, node } from "../build";
 
 const owner = (name: string) => `org/project/dev/${name}`;

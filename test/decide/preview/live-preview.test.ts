@@ -9,7 +9,7 @@ import {
 import type { Refusal } from "../../../provider/decide/plans/refusal";
 import { clusterProblems } from "../../../provider/decide/health/cluster-health";
 import { memberIdToHex } from "../../../provider/model/cluster";
-import type { DepartingNode } from "../../../provider/model/intent";
+import type { DepartingNode } from "../../../provider/model/program/intent";
 import { address, cluster, member, memberId } from "../build";
 
 describe("the severity of a refusal in a live preview", () => {

@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { OWNER_ANNOTATION } from "../../../provider/decide/host/names";
 import { exemptDeparting } from "../../../provider/decide/removal/departing-nodes";
 import type { NodeKind } from "../../../provider/model/inputs";
-import type { DeclaredNode, RemovalContext } from "../../../provider/model/manifest";
+import type { DeclaredNode, RemovalContext } from "../../../provider/model/program/manifest";
 import { address, cluster, etcdMember, member, memberId, node } from "../build";
 
 const owner = (name: string, stack = "prod"): string => `organization/project/${stack}/${name}`;

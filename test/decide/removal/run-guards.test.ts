@@ -3,8 +3,8 @@ import { describe, it } from "mocha";
 import { checkRunGuards, type RemovalFacts } from "../../../provider/decide/removal/run-guards";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import type { HostFacts } from "../../../provider/model/host";
-import type { DeclaredNode } from "../../../provider/model/manifest";
-import type { NodeDeleteContext } from "../../../provider/model/handover";
+import type { DeclaredNode } from "../../../provider/model/program/manifest";
+import type { NodeDeleteContext } from "../../../provider/model/drains/handover";
 
 const NODE = {
     owner: "o/p/s/old",

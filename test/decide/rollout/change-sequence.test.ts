@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { type PendingWork, blockingWorkOf, planChangeSequence } from "../../../provider/decide/rollout/change-sequence";
 import { isHealthyBaseline } from "../../../provider/decide/health/system-pods";
 import { computeChanges } from "../../../provider/decide/tasks/changes";
-import { markAllPassed, HEALTH_CHECK } from "../../../provider/model/health";
+import { markAllPassed, HEALTH_CHECK } from "../../../provider/model/checks/health";
 import type { NodeInputs } from "../../../provider/model/inputs";
 import { workerHost } from "../build";
 import { completeInputs } from "../../../provider/inputs/check";

@@ -6,12 +6,12 @@ import { address, BINARY, cluster, controllerHost, controlNode, marker, member, 
 import type { RawObject } from "../../../provider/model/raw-object";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import { versionProblems } from "../../../provider/decide/health/cluster-health";
-import { compareVersions } from "../../../provider/model/k0s-version";
+import { compareVersions } from "../../../provider/model/versions/k0s-version";
 import {
     parseUpgradeRecord,
     CLUSTER_UPGRADE_ANNOTATION,
     NODE_UPGRADING_ANNOTATION,
-} from "../../../provider/model/upgrade";
+} from "../../../provider/model/versions/upgrade";
 import { requireConvertedDropIns } from "../../../provider/preview/upgrade-drop-ins";
 import { check, completeInputs } from "../../../provider/inputs/check";
 import { readNodeOutputs } from "../../../provider/state/outputs";

@@ -6,7 +6,7 @@ import { hasHelperBeenUpgraded } from "../../../provider/decide/upgrade/controll
 import { completeInputs } from "../../../provider/inputs/check";
 import type { ClusterFacts } from "../../../provider/model/cluster";
 import type { NodeInputs, NodeKind } from "../../../provider/model/inputs";
-import { withJoinVersion } from "../../../provider/model/upgrade";
+import { withJoinVersion } from "../../../provider/model/versions/upgrade";
 import { cluster, controlNode } from "../build";
 
 /** Joins as a voter. The two after it join as learners. */

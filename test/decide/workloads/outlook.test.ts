@@ -6,7 +6,7 @@ import { parseWorkloadPod } from "../../../provider/adapters/kube/workloads";
 import { findBlockingBudgets } from "../../../provider/decide/workloads/budgets";
 import { discountCrashLoops, isGone, startTimeLeft, staysDown } from "../../../provider/decide/workloads/pod-outlook";
 import { type NodeRoom, roomLoss } from "../../../provider/decide/workloads/room";
-import type { DisruptionBudget, OwnerObject, WorkloadPod } from "../../../provider/model/workloads";
+import type { DisruptionBudget, OwnerObject, WorkloadPod } from "../../../provider/model/drains/workloads";
 
 const NOW = Date.parse("2026-01-01T12:00:00Z");
 const OWNER = { apiVersion: "apps/v1", kind: "ReplicaSet", namespace: "shop", name: "api" };

@@ -5,7 +5,7 @@ import { findMisfit, withoutReplaced } from "../../../provider/decide/workloads/
 import { isIntact, toMovedVolume } from "../../../provider/decide/workloads/storage-manifests";
 import type { NodeObject } from "../../../provider/model/cluster";
 import { objectOrEmpty } from "../../../provider/model/raw-object";
-import type { WorkloadPod } from "../../../provider/model/workloads";
+import type { WorkloadPod } from "../../../provider/model/drains/workloads";
 import { node } from "../build";
 
 const ZONE = "topology.kubernetes.io/zone";

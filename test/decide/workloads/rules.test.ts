@@ -9,7 +9,7 @@ import { LOSS_KINDS, stops } from "../../../provider/decide/workloads/protection
 import { treatmentOf, formatRule } from "../../../provider/decide/workloads/rules";
 import { toMovedVolume } from "../../../provider/decide/workloads/storage-manifests";
 import { drainRules } from "../../../provider/inputs/drain-rules";
-import type { WorkloadPod } from "../../../provider/model/workloads";
+import type { WorkloadPod } from "../../../provider/model/drains/workloads";
 import { node } from "../build";
 
 function pod(spec: object, metadata = {}): WorkloadPod {

@@ -6,7 +6,7 @@ import { type LossKind, mayProceed, stops } from "../../../provider/decide/workl
 import { applyMinReadyTime, findShortfall } from "../../../provider/decide/workloads/recovery";
 import { lastServingPod } from "../../../provider/decide/workloads/replicas";
 import { strandedVolumes } from "../../../provider/decide/workloads/volumes";
-import type { WorkloadPod } from "../../../provider/model/workloads";
+import type { WorkloadPod } from "../../../provider/model/drains/workloads";
 import { node } from "../build";
 
 const owner = { apiVersion: "apps/v1", kind: "StatefulSet", namespace: "shop", name: "db" };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { parse } from "yaml";
 import { apiAccessOf } from "../../../provider/adapters/k0s/api-address";
-import { releaseUrls } from "../../../provider/model/release";
+import { releaseUrls } from "../../../provider/model/versions/release";
 import { K0S_VERSION } from "../../world/sim";
 import { fakeK0sBinary } from "../../world/sim/model/k0s-binary";
 import { publishRelease } from "../../world/sim/release";

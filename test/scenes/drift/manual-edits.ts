@@ -1,7 +1,7 @@
 /** Manual edits of what a program declares. Each returns a function that undoes it. */
 import assert from "node:assert/strict";
 import { stringify } from "yaml";
-import { withField } from "../../../provider/model/config-fields";
+import { withField } from "../../../provider/model/settings/config-fields";
 import type { Scene } from "../../world/engine/scene";
 import { K0S_YAML } from "../../world/engine/settings";
 import type { SimHost } from "../../world/sim";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readField } from "../../../provider/model/config-fields";
+import { readField } from "../../../provider/model/settings/config-fields";
 import { serviceActionOf } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";

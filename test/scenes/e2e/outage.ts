@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { CustomResourceOptions } from "@pulumi/pulumi";
 import type { Deployment, PulumiFn } from "@pulumi/pulumi/automation";
 import { MkeControllerNode, MkeControlPlane, type MkeControlPlaneArgs, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
-import { REMOVE_UNREACHABLE_ENV } from "../../../provider/model/intent";
+import { REMOVE_UNREACHABLE_ENV } from "../../../provider/model/program/intent";
 import { RESOURCES } from "../../world/sim";
 import { failFast } from "../../world/sim/fail-fast";
 import type { EndToEndScene, SceneOptions } from "./scene";

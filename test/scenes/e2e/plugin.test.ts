@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import * as pulumi from "@pulumi/pulumi";
 import { it } from "mocha";
 import { NODE_FIELDS } from "../../../provider/inputs/schema";
-import { buildNodeUrn } from "../../../provider/model/owner";
+import { buildNodeUrn } from "../../../provider/model/program/owner";
 import { assertStopsAtCtrlC, WORKERS } from "./ctrl-c";
 import { BALANCED, installed, outputOf, refusalOf, sharedInputs } from "./edits";
 import { Cloud, Machine } from "./machines";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { JoinTokenState } from "../../../provider/model/join-token";
+import type { JoinTokenState } from "../../../provider/model/options/join-token";
 import { isScript } from "../../world/engine/events";
 import { resetK0s } from "../../world/engine/manual-changes";
 import { BALANCER_ADDRESS, type Scene } from "../../world/engine/scene";

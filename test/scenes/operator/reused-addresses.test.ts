@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MACHINE_ANNOTATION } from "../../../provider/model/node-identity";
+import { MACHINE_ANNOTATION } from "../../../provider/model/membership/node-identity";
 import type { Scene } from "../../world/engine/scene";
 import { RESOURCES } from "../../world/sim";
 import { describeScenes } from "./scenes";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { stringify } from "yaml";
-import { withField } from "../../../provider/model/config-fields";
+import { withField } from "../../../provider/model/settings/config-fields";
 import { atNth, serviceActionOf } from "../../world/engine/events";
 import { BALANCER_ADDRESS, type Scene } from "../../world/engine/scene";
 import {

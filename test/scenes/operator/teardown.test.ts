@@ -1,7 +1,7 @@
 /** Destroys that leave the cluster running. ways-to-leave.test.ts has the other ways in which a volume's node can go. */
 import assert from "node:assert/strict";
 import { MkeWorkerPool } from "pulumi-mke";
-import { buildNodeUrn } from "../../../provider/model/owner";
+import { buildNodeUrn } from "../../../provider/model/program/owner";
 import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
 import { describeScenes, type SceneCase } from "./scenes";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { MaintenanceArgs } from "pulumi-mke";
 import { CONTROL_PLANE_LEASE, LOCK_NAMESPACE } from "../../../provider/lock";
 import { driftOf } from "../../../provider/model/drift";
-import { MAINTENANCE_ANNOTATION } from "../../../provider/model/maintenance";
+import { MAINTENANCE_ANNOTATION } from "../../../provider/model/rollout/maintenance";
 import { RESOURCES, type SimEvent } from "../../world/sim";
 import { hostEntry, SimMke } from "../../world/sim/mke";
 import type { KubeObject } from "../../world/sim/model/store";

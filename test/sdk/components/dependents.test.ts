@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import * as pulumi from "@pulumi/pulumi";
 import { describe, it } from "mocha";
 import { MkeControlPlane, MkeWorkerNode, MkeWorkerPool } from "pulumi-mke";
-import type { ComponentIntent } from "../../../provider/model/intent";
+import type { ComponentIntent } from "../../../provider/model/program/intent";
 import { register } from "../../world/engine/sdk-program";
 import { isMarkedSecret, resolveOutput, startMocks } from "../../world/support/mocks";
 

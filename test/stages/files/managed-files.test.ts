@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { HostMarker } from "../../../provider/model/host";
-import { desiredSha256 } from "../../../provider/model/files";
+import { desiredSha256 } from "../../../provider/model/options/files";
 import type { HostFile } from "../../../provider/model/inputs";
 import { checkFiles, removeObsoleteFiles, writeManagedFiles } from "../../../provider/stages/files/managed-files";
 import { blankHost, marker } from "../../decide/build";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
-import { HEALTH_CHECK } from "../../../provider/model/health";
+import { HEALTH_CHECK } from "../../../provider/model/checks/health";
 import { checkTraffic } from "../../../provider/stages/health/traffic";
 import { cluster, node } from "../../decide/build";
 import { buildOperation } from "../../world/support/fake-operation";

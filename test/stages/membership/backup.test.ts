@@ -6,7 +6,7 @@ import { Readable } from "node:stream";
 import { describe, it } from "mocha";
 import { textLog } from "../../../provider/basics/log";
 import type { Host } from "../../../provider/adapters/host";
-import type { RunBackups } from "../../../provider/model/backups";
+import type { RunBackups } from "../../../provider/model/recovery/backups";
 import type { BackupInputs } from "../../../provider/model/inputs";
 import { backUpAfter, backUpBefore } from "../../../provider/stages/membership/backup";
 import type { Operation } from "../../../provider/stages/operation";

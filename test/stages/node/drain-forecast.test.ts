@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "mocha";
 import type { BudgetStatus, DisruptionBudget, PodObject } from "../../../provider/adapters/kube";
-import type { SelectorRequirement } from "../../../provider/model/selector";
+import type { SelectorRequirement } from "../../../provider/model/drains/selector";
 import { findBlockingBudgets } from "../../../provider/decide/workloads/budgets";
 import { isLocalTo } from "../../../provider/decide/workloads/volumes";
 

@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import type { PodObject } from "../../../provider/adapters/kube";
 import { TimeoutError } from "../../../provider/basics/errors";
 import type { DrainInputs } from "../../../provider/model/inputs";
-import { matchesSelector, parseSelector } from "../../../provider/model/selector";
+import { matchesSelector, parseSelector } from "../../../provider/model/drains/selector";
 import { drainForUpdate } from "../../../provider/pipelines/drain";
 import { applyEvictTaint } from "../../../provider/stages/node/evict-taint";
 import { callsStartingWith } from "../../world/support/fake-calls";

@@ -5,7 +5,7 @@ import { createServer, type Server } from "node:tls";
 import { after, before, describe, it } from "mocha";
 import { BALANCER_KUBECONFIG } from "../../../provider/adapters/k0s/balancer";
 import { ConnectionError } from "../../../provider/basics/errors";
-import { BALANCER_POD_NAME, PROBE_POD_NAME, type SystemPod } from "../../../provider/model/system-pods";
+import { BALANCER_POD_NAME, PROBE_POD_NAME, type SystemPod } from "../../../provider/model/checks/system-pods";
 import { waitForK0sAfterRestart } from "../../../provider/pipelines/restart";
 import { waitForNode } from "../../../provider/stages/node/wait-for-node";
 import { blankHost, cluster, node, NOW, workerHost } from "../../decide/build";

@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import { parseDaemonSet, parseSystemPod } from "../../../provider/adapters/kube/system";
 import { ConnectionError } from "../../../provider/basics/errors";
 import type { NodeObject } from "../../../provider/model/cluster";
-import type { DaemonSet, SystemPod } from "../../../provider/model/system-pods";
+import type { DaemonSet, SystemPod } from "../../../provider/model/checks/system-pods";
 import { takeBaseline, buildBaselineAnnotation } from "../../../provider/stages/health/baseline";
 import { waitForNode } from "../../../provider/stages/node/wait-for-node";
 import { cluster, node, NOW } from "../../decide/build";

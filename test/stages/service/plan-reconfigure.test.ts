@@ -3,7 +3,7 @@ import { describe, it } from "mocha";
 import type { Host } from "../../../provider/adapters/host";
 import { Deadline } from "../../../provider/basics/deadline";
 import { CommandError } from "../../../provider/basics/errors";
-import { environmentHash } from "../../../provider/model/environment";
+import { environmentHash } from "../../../provider/model/options/environment";
 import type { HostFacts, NodeSettings } from "../../../provider/model/host";
 import { writeEnvironment } from "../../../provider/stages/service/environment";
 import {

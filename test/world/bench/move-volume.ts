@@ -7,7 +7,7 @@ import type { HostVolumes } from "../../../provider/adapters/host/host-volumes";
 import type { CopyAction, CopyPass } from "../../../provider/adapters/host/volume-copier";
 import { closeAll, openHost } from "../../../provider/adapters/ssh/pool";
 import { Deadline } from "../../../provider/basics/deadline";
-import type { VolumeDirectory } from "../../../provider/model/volume-moves";
+import type { VolumeDirectory } from "../../../provider/model/drains/volume-moves";
 import { describeMissing } from "../support/prerequisites";
 import { TestSshd } from "../support/sshd";
 import { type Figure, maximum, median, notMeasured, ratio } from "./figures";

@@ -4,8 +4,8 @@
  * copies, checks, backups and polling delays therefore never count towards the floor.
  */
 import assert from "node:assert/strict";
-import { previousBundlePath } from "../../../provider/model/image-bundles";
-import { PROBE_POD_NAME } from "../../../provider/model/system-pods";
+import { previousBundlePath } from "../../../provider/model/machine/image-bundles";
+import { PROBE_POD_NAME } from "../../../provider/model/checks/system-pods";
 import { markdownTable } from "./figures";
 import type { HostRecording, UpgradeRecording, WatchedObject, WatchEvent } from "./upgrade-recording";
 

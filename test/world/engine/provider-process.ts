@@ -2,7 +2,7 @@
 import crypto from "node:crypto";
 import { join } from "node:path";
 import type { NodeKind } from "../../../provider/model/inputs";
-import { parseStackExport, type StackState, type UnreadableState } from "../../../provider/model/stack-state";
+import { parseStackExport, type StackState, type UnreadableState } from "../../../provider/model/program/stack-state";
 import type { NodeProvider } from "../../../provider/node-provider";
 import type { restore } from "../../../provider/restore";
 import type { Run } from "../../../provider/run/run";

@@ -1,7 +1,7 @@
 /** Stands in for `pulumi stack export`, which the provider runs to read resources that the engine has not shown it. */
 import { nodeKindOf } from "../../../provider/model/inputs";
-import { parseLifecycle } from "../../../provider/model/intent";
-import { buildNodeUrn } from "../../../provider/model/owner";
+import { parseLifecycle } from "../../../provider/model/program/intent";
+import { buildNodeUrn } from "../../../provider/model/program/owner";
 import type { RawObject } from "../../../provider/model/raw-object";
 
 const ENCRYPTED = { ciphertext: "v1:unreadable" };

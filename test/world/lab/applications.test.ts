@@ -1,7 +1,7 @@
 /** Tests that replacing and rebooting workers keeps applications available and protects local volumes. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { ACCEPT_DEGRADED_ENV } from "../../../provider/model/health";
+import { ACCEPT_DEGRADED_ENV } from "../../../provider/model/checks/health";
 import { assertCluster } from "./checks";
 import { Clients } from "./client";
 import { ClientLogs } from "./client-logs";

@@ -1,8 +1,8 @@
 /** A chart in `k0sConfig` takes over a release of `helm install`. Needs a statically linked `helm` on PATH. */
 import assert from "node:assert/strict";
 import { it } from "mocha";
-import { withField } from "../../../provider/model/config-fields";
-import { CHARTS_PATH } from "../../../provider/model/helm";
+import { withField } from "../../../provider/model/settings/config-fields";
+import { CHARTS_PATH } from "../../../provider/model/settings/helm";
 import { findBinary } from "../support/server-process";
 import { eventually } from "./checks";
 import {

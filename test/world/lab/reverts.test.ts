@@ -1,7 +1,7 @@
 /** Kills three kinds of edit halfway and reverts each. One `pulumi up` without a refresh must restore service. */
 import assert from "node:assert/strict";
 import { after, before, it } from "mocha";
-import { withField } from "../../../provider/model/config-fields";
+import { withField } from "../../../provider/model/settings/config-fields";
 import { balancerHooks } from "../../scenes/examples/example";
 import { assertCluster, eventually } from "./checks";
 import {

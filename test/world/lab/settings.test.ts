@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { after, it } from "mocha";
 import { parse, stringify } from "yaml";
-import { readField, withField } from "../../../provider/model/config-fields";
+import { readField, withField } from "../../../provider/model/settings/config-fields";
 import type { RawObject } from "../../../provider/model/raw-object";
 import { type Balancer, startBalancer } from "./balancer";
 import { assertCluster, eventually, waitForOutput } from "./checks";

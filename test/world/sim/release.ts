@@ -1,5 +1,5 @@
 /** Publishes fake k0s releases for simulated hosts to download. */
-import { releaseUrls } from "../../../provider/model/release";
+import { releaseUrls } from "../../../provider/model/versions/release";
 import { sha256Hex } from "./model/checksum";
 import { fakeK0sBinary } from "./model/k0s-binary";
 import type { Simulation } from "./simulation";

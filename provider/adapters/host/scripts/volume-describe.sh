@@ -1,6 +1,6 @@
 #!/bin/sh
 # in:  DIRECTORY, ID, MEASURE (empty to print only `type`)
-# out: lines of `<key> <value>`; see `DirectoryFacts` in model/volume-moves.ts.
+# out: lines of `<key> <value>`; see `DirectoryFacts` in model/drains/volume-moves.ts.
 
 existing=$DIRECTORY
 while [ ! -e "$existing" ]; do existing=$(dirname "$existing"); done

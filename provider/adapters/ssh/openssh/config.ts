@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { hostname, userInfo } from "node:os";
 import type { Deadline } from "../../../basics/deadline";
 import type { Connection, OpenSshSettings } from "../../../model/inputs";
-import { SHELL_SAFE_NAME } from "../../../model/ssh-settings";
+import { SHELL_SAFE_NAME } from "../../../model/options/ssh-settings";
 import { configError, runTool, summarizeStderr } from "./tool";
 
 /** The effective configuration of one host, as `ssh -G` prints it. */

@@ -1,6 +1,6 @@
 /** The etcd version that each k0s release embeds (from k0s's `embedded-bins/Makefile.variables`). */
 import { objectOrEmpty } from "../../../../provider/model/raw-object";
-import { isOlder } from "../../../../provider/model/k0s-version";
+import { isOlder } from "../../../../provider/model/versions/k0s-version";
 import type { NodeConfig } from "./node-config";
 
 /** Each entry applies from its k0s release onwards. Releases that no version rule distinguishes are omitted. */

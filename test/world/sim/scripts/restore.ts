@@ -3,7 +3,7 @@ import { posix } from "node:path";
 import { parse } from "yaml";
 import { type TarEntry, packTarGz } from "../../../../provider/adapters/backup/tar";
 import { parseEncryptionKeys, findEncryptionConfigPath } from "../../../../provider/adapters/k0s/encryption";
-import { IDENTITY_PROVIDER, keysForResource } from "../../../../provider/model/encryption";
+import { IDENTITY_PROVIDER, keysForResource } from "../../../../provider/model/settings/encryption";
 import { etcdSnapshot } from "../../support/etcd-snapshot";
 import { archiveEntries } from "../../support/unpack";
 import { SimCluster } from "../k0s/cluster";

@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
-import { withField } from "../../../../provider/model/config-fields";
+import { withField } from "../../../../provider/model/settings/config-fields";
 import { Scene } from "../../engine/scene";
 import { hostsOf, namesIn, type SceneProgram } from "../../engine/scene-program";
 import {

@@ -1,0 +1,53 @@
+import { normalizeAddress } from "../addresses";
+
+/**
+ * Hosts that have not responded to SSH in this Pulumi run, so that the run waits for each only once. This is only used
+ * to shorten waits, never as evidence that a host is dead.
+ */
+export class UnresponsiveHosts {
+    private readonly unresponsiveSince = new Map<string, number>();
+    private readonly responsiveHosts = new Set<string>();
+    private readonly lostHosts = new Set<string>();
+    private readonly listeners = new Set<() => void>();
+
+    /** `attemptStartedAt` is the value of `performance.now()` when the failed connection attempt began. */
+    markUnresponsive(host: string, attemptStartedAt: number): void {
+        if (!this.has(host)) this.unresponsiveSince.set(normalizeAddress(host), attemptStartedAt);
+    }
+
+    markResponsive(host: string): void {
+        this.unresponsiveSince.delete(normalizeAddress(host));
+        this.responsiveHosts.add(normalizeAddress(host));
+    }
+
+    /** Records hosts that were declared permanently lost in a `pulumi-mke restore`. */
+    declareLost(hosts: readonly string[]): void {
+        for (const host of hosts) this.lostHosts.add(normalizeAddress(host));
+        for (const listener of [...this.listeners]) listener();
+    }
+
+    /** True if a restore has declared the host gone, and no machine has responded at its address in this run. */
+    isLost(host: string): boolean {
+        return this.lostHosts.has(normalizeAddress(host)) && !this.responsiveHosts.has(normalizeAddress(host));
+    }
+
+    /** Resolves once the host counts as lost, unless the signal is aborted first. */
+    whenLost(host: string, signal: AbortSignal): Promise<void> {
+        return new Promise((resolve) => {
+            const listener = (): void => (this.isLost(host) ? resolve() : undefined);
+            this.listeners.add(listener);
+            signal.addEventListener("abort", () => this.listeners.delete(listener));
+            listener();
+        });
+    }
+
+    has(host: string): boolean {
+        return this.unresponsiveSince.has(normalizeAddress(host));
+    }
+
+    /** Milliseconds since the first unanswered attempt to reach the host; 0 if it is not listed as unresponsive. */
+    unresponsiveForMs(host: string): number {
+        const now = performance.now();
+        return now - (this.unresponsiveSince.get(normalizeAddress(host)) ?? now);
+    }
+}

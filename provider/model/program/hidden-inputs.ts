@@ -1,0 +1,19 @@
+/** The inputs that `check` adds for later runs. Pulumi stores them but does not display them, and they cause no update. */
+import { CASCADE_LIMIT_INPUT } from "./cascade";
+import { MANIFEST_INPUT } from "./manifest";
+import type { RawObject } from "../raw-object";
+
+/**
+ * The ownership token that a create gives its node if it joins the host. Pulumi stores it before the create begins, so
+ * a node that has the token of a pending create was joined by that create, and never stored.
+ */
+export const TOKEN_INPUT = "__token";
+
+/** The owners of the stored nodes that the program had dropped. It links them to the manifest beside it. */
+export const DEPARTING_INPUT = "__departing";
+
+export const HIDDEN_INPUTS: readonly string[] = [MANIFEST_INPUT, CASCADE_LIMIT_INPUT, TOKEN_INPUT, DEPARTING_INPUT];
+
+export function withoutHiddenInputs(inputs: RawObject): RawObject {
+    return Object.fromEntries(Object.entries(inputs).filter(([name]) => !HIDDEN_INPUTS.includes(name)));
+}

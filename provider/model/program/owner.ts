@@ -1,0 +1,59 @@
+import type { NodeKind } from "../inputs";
+
+/**
+ * An "owner" identifies the Pulumi resource that manages a node, and is recorded on the host and the Node as
+ * `organisation/project/stack/name`. Parent types precede the name, as in a URN: `acme/infra/prod/acme:index:Pool::w1`.
+ */
+export interface OwnerParts {
+    /** `organisation/project/stack`. */
+    readonly stack: string;
+    /** Types of the parents, the outermost first, with `$` between them; "" for none. */
+    readonly parents: string;
+    readonly name: string;
+}
+
+export function formatOwner({ stack, parents, name }: OwnerParts): string {
+    return `${stack}/${parents === "" ? "" : `${parents}::`}${name}`;
+}
+
+/** `organisation/project/stack`. */
+export function stackOfOwner(owner: string): string {
+    return /^[^/]*\/[^/]*\/[^/]*/.exec(owner)?.[0] ?? owner;
+}
+
+export function areInSameStack(owner: string, otherOwner: string): boolean {
+    return stackOfOwner(owner) === stackOfOwner(otherOwner);
+}
+
+export function parseOwner(owner: string): OwnerParts {
+    const stack = stackOfOwner(owner);
+    const resourcePath = owner.slice(stack.length + 1);
+    const separatorIndex = resourcePath.indexOf("::");
+    if (separatorIndex < 0) return { stack, parents: "", name: resourcePath };
+    return { stack, parents: resourcePath.slice(0, separatorIndex), name: resourcePath.slice(separatorIndex + 2) };
+}
+
+export function nodeResourceType(kind: NodeKind): string {
+    return `pulumi-nodejs:dynamic/mke:${kind === "worker" ? "WorkerNode" : "ControllerNode"}`;
+}
+
+/** The Pulumi URN of the node resource with this owner. */
+export function buildNodeUrn(owner: string, kind: NodeKind): string {
+    return buildResourceUrn(owner, nodeResourceType(kind));
+}
+
+export function buildResourceUrn(owner: string, type: string): string {
+    const { stack, parents, name } = parseOwner(owner);
+    return buildUrn(stack, `${parents === "" ? "" : `${parents}$`}${type}`, name);
+}
+
+/** Builds a URN. `type` must include the parents' types, as in `parentType$childType`. */
+export function buildUrn(stack: string, type: string, name: string): string {
+    const [, project = "", stackName = ""] = stack.split("/");
+    return `urn:pulumi:${stackName}::${project}::${type}::${name}`;
+}
+
+/** Identifies a resource within a run. A worker and a controller may have the same name. */
+export function nodeKey(kind: NodeKind, owner: unknown): string {
+    return `${kind} ${String(owner)}`;
+}

@@ -1,0 +1,49 @@
+import type { Readable } from "node:stream";
+import type { Deadline } from "../../basics/deadline";
+import type { BackupInputs } from "../inputs";
+
+/** The backups of one cluster that the current Pulumi run has taken. */
+export interface RunBackups {
+    /**
+     * The first archive that this run stored on a controller. It is never pruned during the run, and each controller
+     * removal copies it to a remaining controller.
+     */
+    firstArchive?: HostedArchive | undefined;
+    /** The latest backup, if it was taken after an etcd membership change. The next change may reuse it. */
+    reusableBackup?: ReusableBackup | undefined;
+    /** Waits for the image imports that k0s works on during an upgrade's backup. They must pass before a restart. */
+    pendingImports?: (() => Promise<void>)[];
+}
+
+export interface StoredArchive {
+    readonly path: string;
+    readonly size: number;
+    readonly sha256: string;
+    /** Absent if the archive is on the machine that runs Pulumi. */
+    readonly host?: ArchiveHost;
+}
+
+export interface HostedArchive extends StoredArchive {
+    readonly host: ArchiveHost;
+}
+
+/** The part of the host adapter that reads an archive back. */
+export interface ArchiveHost {
+    readonly address: string;
+    exists(path: string, deadline: Deadline): Promise<boolean>;
+    openFile(path: string, deadline: Deadline): Promise<{ readonly content: Readable }>;
+}
+
+/** The circumstances in which a backup starts. */
+export interface BackupContext {
+    readonly settings: BackupInputs;
+    readonly memberIds: readonly bigint[];
+    /** Milliseconds since 1970. */
+    readonly startedAt: number;
+}
+
+export interface ReusableBackup extends BackupContext {
+    readonly archive: StoredArchive;
+    /** The backup was taken right after the first controller joined, so this run created the cluster. */
+    readonly isOfNewCluster: boolean;
+}
