@@ -8,7 +8,7 @@ interface Place {
 export type Trial = Place | { readonly cannot: string; readonly instead: Place | undefined };
 
 const ci = (words: string): Place => ({ file: ".ci/run", words });
-const e2e = (name: string, words: string): Place => ({ file: `test/scenes/e2e/${name}.test.ts`, words });
+const e2e = (name: string, words: string): Place => ({ file: `test/scenes/${name}.e2e.test.ts`, words });
 const example = (name: string, words: string): Place => ({ file: `test/scenes/examples/${name}.test.ts`, words });
 const cannot = (reason: string, instead?: Place): Trial => ({ cannot: reason, instead });
 
@@ -17,7 +17,7 @@ const MACHINE = "it is typed on a machine of the reader's own";
 const REGISTRY =
     "the packages of a project come from the npm registry; the test has those of this repository take their place";
 const COPIED = "it is typed in a copy of the example";
-const QUICK_START = e2e("printed-programs", 'blocksOf("examples/README.md"');
+const QUICK_START = e2e("examples/printed-programs", 'blocksOf("examples/README.md"');
 const INSTALLED: Place = { file: "test/scenes/package/package.test.ts", words: "commandsOf(page)" };
 const FROM_EMPTY_FOLDER = cannot("it needs lab machines", {
     file: "test/world/lab/readme.test.ts",
@@ -27,18 +27,18 @@ const README_IN_LAB = cannot("it needs lab machines", {
     file: "test/world/lab/readme.test.ts",
     words: 'blocksOf("README.md"',
 });
-const DRIFT = e2e("guides", 'commandsOf("drift-in-ci.md")');
+const DRIFT = e2e("examples/guides", 'commandsOf("drift-in-ci.md")');
 const SCHEDULED: Place = { file: "test/docs/scheduled-backups.test.ts", words: "commandsOf(PAGE)" };
 const OTHERS_AT_WORK = "test/scenes/interrupted/others-at-work.test.ts";
-const ADOPTING = e2e("adopting-guide", "await engine.up(programOf(scene))");
+const ADOPTING = e2e("examples/adopting-guide", "await engine.up(programOf(scene))");
 const MKE_GUIDE = example("mke-guide", "commandsOf(GUIDE)");
 const MKE_EXPORT = [
     "mkectl config get | sed -n '/^apiVersion:/,$p' > mke4.yaml",
     cannot("it needs real MKE; a stand-in prints the simulated MkeConfig", MKE_GUIDE),
 ] as const;
-const ROTATING = e2e("life", "sim.rotateKey();");
-const FROM_ENVIRONMENT = e2e("keys", "withEnvironment({ PULUMI_MKE_PRIVATE_KEY: sim.privateKey }");
-const FROM_AGENT = e2e("keys", "withEnvironment({ SSH_AUTH_SOCK: agent.socket }");
+const ROTATING = e2e("lifecycle/life", "sim.rotateKey();");
+const FROM_ENVIRONMENT = e2e("security/keys", "withEnvironment({ PULUMI_MKE_PRIVATE_KEY: sim.privateKey }");
+const FROM_AGENT = e2e("security/keys", "withEnvironment({ SSH_AUTH_SOCK: agent.socket }");
 
 /** Every command of README, CONTRIBUTING and the guides, in their order. */
 export const COMMANDS: Readonly<Record<string, readonly (readonly [command: string, trial: Trial])[]>> = {
@@ -80,9 +80,9 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi up", cannot(MACHINES, ADOPTING)],
         [
             "pulumi up",
-            cannot(MACHINES, e2e("adopting-guide", "(await engine.up(programOf(scene))).changes, { same: 6 }")),
+            cannot(MACHINES, e2e("examples/adopting-guide", "(await engine.up(programOf(scene))).changes, { same: 6 }")),
         ],
-        ["pulumi refresh", cannot(MACHINES, e2e("adopting-guide", "await engine.refresh(), { same: 6 }"))],
+        ["pulumi refresh", cannot(MACHINES, e2e("examples/adopting-guide", "await engine.refresh(), { same: 6 }"))],
         ["printf 'name: my-cluster\\nruntime: nodejs\\n' > Pulumi.yaml", FROM_EMPTY_FOLDER],
         [`echo '{ "private": true, "main": "index.ts" }' > package.json`, FROM_EMPTY_FOLDER],
         ['npm pack "git+$REPO"', INSTALLED],
@@ -101,27 +101,27 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
     "docs/guides/components.md": [
         [
             "pulumi preview",
-            cannot(MACHINES, e2e("components", "await engine.preview(moved), { create: 2, same: 1, update: 3 }")),
+            cannot(MACHINES, e2e("lifecycle/components", "await engine.preview(moved), { create: 2, same: 1, update: 3 }")),
         ],
-        ["pulumi up", cannot(MACHINES, e2e("components", "await engine.up(moved)"))],
+        ["pulumi up", cannot(MACHINES, e2e("lifecycle/components", "await engine.up(moved)"))],
     ],
     "docs/guides/dead-machines.md": [
         [
             "PULUMI_MKE_REMOVE_UNREACHABLE=10.0.1.12,10.0.2.7 pulumi up",
-            cannot(MACHINES, e2e("dead-machines", "await asAdvised(")),
+            cannot(MACHINES, e2e("dead-nodes/dead-machines", "await asAdvised(")),
         ],
     ],
     "docs/guides/destroying.md": [
         ["npm ci", ci("npm ci")],
         [
             "pulumi destroy --target 'urn:pulumi:prod::infra::pulumi-nodejs:dynamic/mke:WorkerNode::w1'",
-            e2e("guides", 'commandsOf("destroying.md")'),
+            e2e("examples/guides", 'commandsOf("destroying.md")'),
         ],
-        ["pulumi up", cannot(MACHINES, e2e("life", 'onLastController: "reset"'))],
-        ["pulumi destroy", cannot(MACHINES, e2e("life", "engine.destroy()"))],
+        ["pulumi up", cannot(MACHINES, e2e("lifecycle/life", 'onLastController: "reset"'))],
+        ["pulumi destroy", cannot(MACHINES, e2e("lifecycle/life", "engine.destroy()"))],
     ],
     "docs/guides/live-preview.md": [
-        ["PULUMI_MKE_PREVIEW=live pulumi preview", e2e("live-preview", 'PULUMI_MKE_PREVIEW: "live"')],
+        ["PULUMI_MKE_PREVIEW=live pulumi preview", e2e("preview/live-preview", 'PULUMI_MKE_PREVIEW: "live"')],
     ],
     "docs/guides/drift-in-ci.md": [
         ["npm ci", ci("npm ci")],
@@ -152,14 +152,14 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
     "docs/guides/recovering-a-failed-join.md": [
         [
             `pulumi stack export | jq '.deployment.resources[] | select(.outputs.status == "joining") | {urn, initErrors}'`,
-            e2e("guides", 'commandsOf("recovering-a-failed-join.md")'),
+            e2e("examples/guides", 'commandsOf("recovering-a-failed-join.md")'),
         ],
         ["ssh root@10.0.1.12 journalctl -u k0scontroller -n 100 --no-pager", cannot(MACHINE)],
-        ["pulumi cancel --yes", e2e("killed", "await engine.cancel()")],
-        ["pulumi up", cannot(MACHINES, e2e("killed", "await engine.up("))],
+        ["pulumi cancel --yes", e2e("interrupted/killed", "await engine.cancel()")],
+        ["pulumi up", cannot(MACHINES, e2e("interrupted/killed", "await engine.up("))],
         [
             "pulumi refresh --yes --clear-pending-creates",
-            cannot(MACHINES, e2e("killed", "engine.refresh({ clearPendingCreates: true })")),
+            cannot(MACHINES, e2e("interrupted/killed", "engine.refresh({ clearPendingCreates: true })")),
         ],
     ],
     "docs/guides/other-languages.md": Object.entries({
@@ -173,13 +173,13 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         cannot("it needs Pulumi's host for Python", { file: "test/scenes/package/python.test.ts", words }),
     ]),
     "docs/guides/replacing-ec2-controllers.md": [
-        ["pulumi config set ami ami-0new", cannot(MACHINES, e2e("fixed-addresses", '"mke:ami": image'))],
-        ["pulumi preview", cannot(MACHINES, e2e("life", "a preview in which nothing is known yet"))],
-        ["pulumi up", cannot(MACHINES, e2e("replacement", "cloud: cloud.url, image"))],
-        ["pulumi up --refresh", cannot(MACHINES, e2e("dead-machines", "{ refresh: true }"))],
-        ["pulumi up --replace URN", cannot(MACHINES, e2e("components", "{ replace: [instance] }"))],
-        ["pulumi config set ami ami-0new", cannot(MACHINES, e2e("fixed-addresses", '"mke:ami": image'))],
-        ["pulumi up", cannot(MACHINES, e2e("fixed-addresses", 'up(scene, GUIDE, "new"), { same: 1, replace: 6 }'))],
+        ["pulumi config set ami ami-0new", cannot(MACHINES, e2e("replacement/fixed-addresses", '"mke:ami": image'))],
+        ["pulumi preview", cannot(MACHINES, e2e("lifecycle/life", "a preview in which nothing is known yet"))],
+        ["pulumi up", cannot(MACHINES, e2e("replacement/replacement", "cloud: cloud.url, image"))],
+        ["pulumi up --refresh", cannot(MACHINES, e2e("dead-nodes/dead-machines", "{ refresh: true }"))],
+        ["pulumi up --replace URN", cannot(MACHINES, e2e("lifecycle/components", "{ replace: [instance] }"))],
+        ["pulumi config set ami ami-0new", cannot(MACHINES, e2e("replacement/fixed-addresses", '"mke:ami": image'))],
+        ["pulumi up", cannot(MACHINES, e2e("replacement/fixed-addresses", 'up(scene, GUIDE, "new"), { same: 1, replace: 6 }'))],
     ],
     "docs/guides/rotating-keys.md": [
         [
@@ -248,7 +248,7 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi config set mke:user root", QUICK_START],
         ["pulumi config set --secret mke:privateKey < ~/.ssh/id_ed25519", QUICK_START],
         ["pulumi config set --path 'mke:workers[0]' 10.77.0.21", QUICK_START],
-        ["pulumi up", cannot(MACHINES, e2e("printed-programs", "examples/quickstart/index.ts"))],
+        ["pulumi up", cannot(MACHINES, e2e("examples/printed-programs", "examples/quickstart/index.ts"))],
     ],
     "examples/ec2/README.md": [["pulumi up", cannot(MACHINES, example("clouds", "await engine.up(program)"))]],
     "examples/esc-keys/README.md": [

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Scene } from "../../world/engine/scene";
 import { storedDrift } from "../../world/engine/settings";
 import { installK0sBinary } from "../../world/sim/model/k0s-binary";
-import { advisedOverride, describeScenes } from "../operator/scenes";
+import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
 import { addUnmanagedController } from "./manual-edits";
 
 const THREE = { cp: "c1 c2 c3", pools: { pool: "w1" }, all: { defaults: "v1" } } as const;

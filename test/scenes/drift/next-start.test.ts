@@ -7,7 +7,7 @@ import type { SharedInputs } from "../../world/engine/scene-program";
 import { withSpec } from "../../world/engine/settings";
 import { K0S_VERSION } from "../../world/sim/cluster-setup";
 import { fakeK0sBinary, K0S_PATH, versionOfBinary } from "../../world/sim/model/k0s-binary";
-import { describeScenes, type SceneCase } from "../operator/scenes";
+import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 import { CONFIG_PATH, NEWER, replaceFile, unitOf } from "./boot-rows";
 
 const START = { cp: "c1 c2 c3", pools: { pool: "w1" } };

@@ -6,7 +6,7 @@ import { reportedSentence } from "../../../provider/model/drift";
 import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
 import { root } from "../../world/support/root";
-import { describeScenes, type SceneCase } from "../operator/scenes";
+import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 import type { DriftRow, Origin, Role } from "./row";
 import { DRIFT_TABLE } from "./table";
 

@@ -9,7 +9,7 @@ import { defineResource } from "../../world/sim/apps/custom-resources";
 import { Manifests } from "../../world/sim/k0s/manifests";
 import { readConfig } from "../../world/sim/k0s/node-config";
 import { helmChart, patchCoreDns, withCharts } from "../../world/support/k0s-config";
-import { describeScenes } from "../operator/scenes";
+import { describeScenes } from "../../world/engine/describe-scenes";
 import { editConfig, editFile, editUnit } from "./manual-edits";
 
 const THREE = { cp: "c1 c2 c3", role: "controller", pools: { pool: "w1" } } as const;

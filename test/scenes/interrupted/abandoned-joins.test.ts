@@ -6,7 +6,7 @@ import { leftovers } from "../../world/engine/leftovers";
 import { markerText } from "../../world/engine/queries";
 import type { Scene, SceneStart } from "../../world/engine/scene";
 import { namesIn, registerProgram, type SceneProgram, workersOf } from "../../world/engine/scene-program";
-import { describeScenes } from "../operator/scenes";
+import { describeScenes } from "../../world/engine/describe-scenes";
 
 const PLAIN: SceneStart = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1 w2" }, role: "controller+worker" };
 const COMPONENTS: SceneStart = { ...PLAIN, plain: false, plane: { defaults: "v1" } };

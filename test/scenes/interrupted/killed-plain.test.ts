@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type Setup, withSetup } from "../../world/soak/setup";
 import { SWEPT_EDITS, type SweptEdit } from "../../world/soak/sweep/edits";
 import { type Interruption, interruptAndRecover } from "../../world/soak/sweep/sweep";
-import { describeScenes, type SceneCase } from "../operator/scenes";
+import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 
 function sweptCase(title: string, edit: SweptEdit, variant: Interruption & Setup & { order: number }): SceneCase {
     return {

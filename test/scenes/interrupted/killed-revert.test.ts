@@ -4,7 +4,7 @@ import { MOVE_STEPS } from "../../world/engine/move-steps";
 import type { Scene } from "../../world/engine/scene";
 import { SWEPT_EDITS, type SweptEdit } from "../../world/soak/sweep/edits";
 import { interruptAndRecover } from "../../world/soak/sweep/sweep";
-import { describeScenes } from "../operator/scenes";
+import { describeScenes } from "../../world/engine/describe-scenes";
 
 const { controllers, move, join, shrink } = SWEPT_EDITS;
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type Matcher, serviceActionOf } from "../../world/engine/events";
 import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
-import { advisedOverride, describeScenes } from "../operator/scenes";
+import { advisedOverride, describeScenes } from "../../world/engine/describe-scenes";
 
 const WORKER = { cp: "c1", pools: { pool: "w1" }, plane: { defaults: "v1" } } as const;
 const CONTROLLERS = { cp: "c1 c2", plane: { defaults: "v1", backup: { skip: true } } } as const;

@@ -9,6 +9,6 @@ describe("the README of the simulated engine", () => {
     it("shows the code of example.test.ts, apart from its indentation", () => {
         const read = (path: string): string => readFileSync(join(root, path), "utf8").replace(/^ +/gm, "");
         const [, shown] = /```ts\n(.*?)```/s.exec(read("test/world/engine/README.md")) ?? [];
-        assert.equal(shown, read("test/scenes/operator/example.test.ts"));
+        assert.equal(shown, read("test/scenes/examples/example.test.ts"));
     });
 });

@@ -14,12 +14,13 @@ import { root } from "./root";
  * transport. All other files use the "wire" transport: real SSH, TLS and gRPC, and real provider processes.
  */
 const IN_MEMORY = [
-    /^scenes\/e2e\/(adopti|advice|aliases|combined-|components|controllers-in-state|dead-machines|declared-cluster|drift)/,
-    /^scenes\/e2e\/(failed-create|fixed-addresses|in-place|listed-hosts|many-nodes|options|outside|pool)/,
-    /^scenes\/e2e\/(printed-programs|readme|rebuild|reinstall|removal|resource-options)/,
+    /^scenes\/e2e\/(aliases|controllers-in-state)/,
+    /\/(adoption|adopting-guide|advice|combined-\w+|components|dead-machines|declared-cluster|drift)\.e2e\./,
+    /\/(failed-create|fixed-addresses|in-place|listed-hosts|many-nodes|options|outside|pool)\.e2e\./,
+    /\/(printed-programs|readme|rebuild|reinstall|removal|resource-options)\.e2e\./,
     /^scenes\/examples\/clouds/,
-    /^scenes\/(matrix\/|states\/|interrupted\/(killed|another-between|others-at-work|power-cut))/,
-    /^scenes\/(configurations\/|interrupted\/(full-disk|rebuild|reinstall)|system-pods|pod-network)/,
+    /^scenes\/(matrix\/|states\/|interrupted\/(killed(?!.*\.e2e\.)|another-between|others-at-work|power-cut))/,
+    /^scenes\/(configurations\/|interrupted\/(full-disk|rebuild|reinstall)|health\/)/,
     /^operations\/(upgrade-|version-checks|reverted-update|restart-triggers|living-node|layout)/,
     /^(scenes\/lifecycle\/(drain|mke|dead-predecessor)|preview\/live-existing|docs\/sequences)/,
 ];

@@ -1,0 +1,36 @@
+import assert from "node:assert/strict";
+import { after, describe, it } from "mocha";
+import { ForkedCases, serveCases } from "./forked-cases";
+import { Scene, type SceneStart } from "./scene";
+import { withSimulation } from "./setup";
+
+export interface SceneCase {
+    readonly title: string;
+    readonly start: SceneStart;
+    readonly play: (scene: Scene) => Promise<void>;
+}
+
+/** Call once per test file, with its `__filename`. The file runs again in a child process, which plays the scenes on virtual time. */
+export function describeScenes(subject: string, file: string, scenes: readonly SceneCase[]): void {
+    if (require.main?.filename === file) {
+        return serveCases((index) => {
+            const { start, play } = scenes[index] ?? assert.fail(`there is no scene ${index}`);
+            return withSimulation({ seed: index + 1 }, async (sim, stack) =>
+                play(await Scene.adopt(sim, stack, start)),
+            );
+        });
+    }
+    describe(subject, function () {
+        this.timeout("5m");
+        const cases = new ForkedCases(file);
+        after(() => cases.close());
+
+        for (const [index, { title }] of scenes.entries()) it(title, () => cases.run(index));
+    });
+}
+
+/** The options for the `pulumi up` that an error advises. */
+export function advisedOverride(error: string): { readonly env: Record<string, string> } {
+    const [, name = "", value = ""] = /`(PULUMI_MKE_\w+)='?([^' ]+)'? pulumi up`/.exec(error) ?? assert.fail(error);
+    return { env: { [name]: value } };
+}
