@@ -1,7 +1,12 @@
 import { summarizeDropIn } from "../adapters/k0s/containerd-config";
 import { isLegacyDropIn } from "../decide/host/drop-ins";
 import { objectOrEmpty, type RawObject, stringify } from "../model/raw-object";
-import { CONVERT_DROP_IN_ADVICE, isContainerdDropIn, legacyDropInMessage, movesToContainerd2 } from "../model/versions/upgrade";
+import {
+    CONVERT_DROP_IN_ADVICE,
+    isContainerdDropIn,
+    legacyDropInMessage,
+    movesToContainerd2,
+} from "../model/versions/upgrade";
 import type { NodeOutputs } from "../state/outputs";
 import { findNewTargetVersion, upgradeRefusedError } from "../state/pending-upgrade";
 

@@ -19,7 +19,13 @@ import { type RawObject, objectOrEmpty, containsUnknown, isObject, isMissing } f
 import type { BootstrapTicket } from "../model/membership/bootstrap";
 import { nodeKindOf, type NodeInputs, type NodeKind } from "../model/inputs";
 import { type Lifecycle, type ListedHost, type NodeIntent, parseIntent, parseLifecycle } from "../model/program/intent";
-import { type DeclaredGroup, type DeclaredNode, ownersOf, parseClusterLinks, parseManifest } from "../model/program/manifest";
+import {
+    type DeclaredGroup,
+    type DeclaredNode,
+    ownersOf,
+    parseClusterLinks,
+    parseManifest,
+} from "../model/program/manifest";
 import { nodeKey } from "../model/program/owner";
 import { DeclaredNodeIndex } from "../model/program/declared-node-index";
 import type { NodeOutputs } from "../state/outputs";

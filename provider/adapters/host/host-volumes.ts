@@ -1,7 +1,12 @@
 /** The directories of persistent volumes on one host. */
 import type { Deadline } from "../../basics/deadline";
 import { CommandError } from "../../basics/errors";
-import { DIRECTORY_CONTENTS, type DirectoryFacts, type Usage, type VolumeDirectory } from "../../model/drains/volume-moves";
+import {
+    DIRECTORY_CONTENTS,
+    type DirectoryFacts,
+    type Usage,
+    type VolumeDirectory,
+} from "../../model/drains/volume-moves";
 import { parseEvictionThresholds } from "./eviction-thresholds";
 import { variablesOf, VolumeCopier } from "./volume-copier";
 

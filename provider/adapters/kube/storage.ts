@@ -1,5 +1,9 @@
 import type { RawObject } from "../../model/raw-object";
-import { MOVED_FROM_ANNOTATION, PROVISIONED_BY_ANNOTATION, STATIC_PROVISIONER_PREFIX } from "../../model/drains/volume-moves";
+import {
+    MOVED_FROM_ANNOTATION,
+    PROVISIONED_BY_ANNOTATION,
+    STATIC_PROVISIONER_PREFIX,
+} from "../../model/drains/volume-moves";
 import { Collection } from "./collection";
 import { CONFLICT, NOT_FOUND } from "./errors";
 import { parseManager } from "./managers";

@@ -1,6 +1,13 @@
 /** Compares the fields of `k0sConfig` with a controller's k0s.yaml and the ClusterConfig object, however they are spelled. */
 import { parseGoDuration } from "../../basics/go-duration";
-import { type Field, type FieldPath, formatPath, isListEntry, readField, withField } from "../../model/settings/config-fields";
+import {
+    type Field,
+    type FieldPath,
+    formatPath,
+    isListEntry,
+    readField,
+    withField,
+} from "../../model/settings/config-fields";
 import type { ActualValues } from "../../model/settings/declared-values";
 import { usesDynamicConfig } from "../../model/machine/flags";
 import { listConfiguredReleases, listsChart } from "../../model/settings/helm";

@@ -9,7 +9,13 @@
  * `PROBE_POD_NAME` marks pulumi-mke's own short-lived network test pods, which are not reported as failing here.
  */
 import type { NodeObject, NodeTaint } from "../../model/cluster";
-import { HEALTH_CHECK, type CheckOutcome, type NodeHealth, toCheckOutcome, POD_CHECK_PREFIX } from "../../model/checks/health";
+import {
+    HEALTH_CHECK,
+    type CheckOutcome,
+    type NodeHealth,
+    toCheckOutcome,
+    POD_CHECK_PREFIX,
+} from "../../model/checks/health";
 import { matchesSelector } from "../../model/drains/selector";
 import {
     BALANCER_POD_NAME,

@@ -6,7 +6,14 @@
  * A "profile" is a k0s worker profile: a named kubelet configuration that a node selects with `--profile`. MKE calls
  * its controllers "managers".
  */
-import { lastFlagValue, flagNames, splitFlag, allFlagValues, DATA_DIR, KUBELET_EXTRA_ARGS } from "../../model/machine/flags";
+import {
+    lastFlagValue,
+    flagNames,
+    splitFlag,
+    allFlagValues,
+    DATA_DIR,
+    KUBELET_EXTRA_ARGS,
+} from "../../model/machine/flags";
 import type { HostFacts } from "../../model/host";
 import type { NodeInputs, Role } from "../../model/inputs";
 import type { MkeConfigObject } from "../../model/mke";

@@ -25,7 +25,13 @@ import {
     refuseUnverifiableReboot,
 } from "./plan-maintenance";
 import type { Rollback } from "../upgrade/plan-rollback";
-import { installedVersion, isHealthyAndIdle, PLANNING_UPGRADE, planUpgrade, type Upgrade } from "../upgrade/plan-upgrade";
+import {
+    installedVersion,
+    isHealthyAndIdle,
+    PLANNING_UPGRADE,
+    planUpgrade,
+    type Upgrade,
+} from "../upgrade/plan-upgrade";
 import type { Refusal } from "../plans/refusal";
 import { isNodeWorking, type Repair } from "../repair/repair-plan";
 import { causesDisruption, interruptsHealthyNode, type ChangeSequence, planChangeSequence } from "./change-sequence";

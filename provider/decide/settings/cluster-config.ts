@@ -1,6 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { type ConfigEdit, applyEdit, readReplacedValues } from "../../model/settings/config-edit";
-import { type Field, type FieldPath, formatPath, listFields, readField, withField } from "../../model/settings/config-fields";
+import {
+    type Field,
+    type FieldPath,
+    formatPath,
+    listFields,
+    readField,
+    withField,
+} from "../../model/settings/config-fields";
 import type { RawObject } from "../../model/raw-object";
 import { isClusterWideField } from "../../model/settings/table";
 

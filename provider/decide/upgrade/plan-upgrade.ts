@@ -1,7 +1,11 @@
 import type { HostFacts } from "../../model/host";
 import { nodeKindOf } from "../../model/inputs";
 import { isBeforeMinor, isOlder, parseVersion } from "../../model/versions/k0s-version";
-import { FIRST_K0S_REPORTING_VERSION, findUpgradePathProblem, type UpgradePathInputs } from "../../model/versions/upgrade";
+import {
+    FIRST_K0S_REPORTING_VERSION,
+    findUpgradePathProblem,
+    type UpgradePathInputs,
+} from "../../model/versions/upgrade";
 import { describeMember } from "../health/cluster-health";
 import { controllerVersions, versionOfMember } from "./controller-versions";
 import { ownershipMarkerOf } from "../identity/identity";

@@ -1,7 +1,12 @@
 /** What the user is told about a volume's move, before and after it. */
 import { formatMiB, shortList } from "../../basics/text";
 import type { FinishedMove } from "../../model/drains/volume-moves";
-import { type PersistentVolume, qualifiedName, type VolumeManager, type WorkloadPod } from "../../model/drains/workloads";
+import {
+    type PersistentVolume,
+    qualifiedName,
+    type VolumeManager,
+    type WorkloadPod,
+} from "../../model/drains/workloads";
 
 const IF_NOT_UPDATED: Readonly<Record<VolumeManager, string>> = {
     Pulumi: "and refresh that stack, or a later `pulumi up` may replace the volume",

@@ -2,7 +2,11 @@
 import { isDeepStrictEqual } from "node:util";
 import type { NodeObject } from "../../model/cluster";
 import { objectOrEmpty, type RawObject } from "../../model/raw-object";
-import { MOVED_FROM_ANNOTATION, PROVISIONED_BY_ANNOTATION, STATIC_PROVISIONER_PREFIX } from "../../model/drains/volume-moves";
+import {
+    MOVED_FROM_ANNOTATION,
+    PROVISIONED_BY_ANNOTATION,
+    STATIC_PROVISIONER_PREFIX,
+} from "../../model/drains/volume-moves";
 import type { PersistentVolume } from "../../model/drains/workloads";
 import { HOSTNAME_LABEL } from "./volumes";
 

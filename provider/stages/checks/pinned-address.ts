@@ -1,6 +1,10 @@
 import { bestEffort } from "../../basics/best-effort";
 import type { ClusterConnection } from "../../cluster/controller";
-import { daemonSetsWithAddress, pinnedAddressWarning, settingsWithAddress } from "../../decide/api-access/pinned-address";
+import {
+    daemonSetsWithAddress,
+    pinnedAddressWarning,
+    settingsWithAddress,
+} from "../../decide/api-access/pinned-address";
 import type { Operation } from "../operation";
 
 /**

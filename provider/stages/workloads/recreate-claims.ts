@@ -11,7 +11,13 @@ import { shortList } from "../../basics/text";
 import { applyMinReadyTime, byOrdinal, describePod } from "../../decide/workloads/recovery";
 import { belongsTo, peerStatus } from "../../decide/workloads/replicas";
 import { treatmentOf } from "../../decide/workloads/rules";
-import { type Claim, type ClaimToRecreate, qualifiedName, workloadName, type WorkloadPod } from "../../model/drains/workloads";
+import {
+    type Claim,
+    type ClaimToRecreate,
+    qualifiedName,
+    workloadName,
+    type WorkloadPod,
+} from "../../model/drains/workloads";
 import type { DrainConditions } from "../node/drain-node";
 import type { Operation } from "../operation";
 import { loggedStage, type Outcome, withWarning } from "../stage";

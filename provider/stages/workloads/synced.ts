@@ -3,7 +3,12 @@ import { Deadline } from "../../basics/deadline";
 import { readyPods } from "../../decide/workloads/recovery";
 import { treatmentOf } from "../../decide/workloads/rules";
 import { redactCommandOutput, redactToSingleLine } from "../../model/options/secrets";
-import { type DrainRecord, type ObservedWorkload, qualifiedName, type RecordedWorkload } from "../../model/drains/workloads";
+import {
+    type DrainRecord,
+    type ObservedWorkload,
+    qualifiedName,
+    type RecordedWorkload,
+} from "../../model/drains/workloads";
 import type { Operation } from "../operation";
 import { loggedStage } from "../stage";
 import { policyOf } from "./overrides";

@@ -100,7 +100,10 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     },
     {
         title: "the quorum size is off by one",
-        patches: [replace("model/membership/majority", "Math.floor(voters / 2) + 1", "Math.floor(voters / 2)"), IGNORE_HEALTH],
+        patches: [
+            replace("model/membership/majority", "Math.floor(voters / 2) + 1", "Math.floor(voters / 2)"),
+            IGNORE_HEALTH,
+        ],
         focus: { ...NO_WORKERS, change: "remove", faults: DOWN },
     },
     {
