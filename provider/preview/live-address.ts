@@ -14,7 +14,7 @@ export async function checkUnknownAddress(
     { run, report }: LivePreviewContext,
     inputs: NodeInputs,
     old: NodeOutputs,
-): Promise<boolean> {
+): Promise<void> {
     const { failed, warnings } = await dryRunUnknownAddress(
         run,
         withPreviewTimeouts(run.removalInputs(old)),
@@ -23,5 +23,4 @@ export async function checkUnknownAddress(
     );
     for (const warning of warnings) report.warn(warning);
     for (const { refusal } of failed) report.addRefusal(ADDRESS_SUBJECT, old.host, refusal, { earlierSteps: [] });
-    return true;
 }

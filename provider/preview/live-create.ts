@@ -39,6 +39,7 @@ import { withClusterFacts } from "./live-cluster";
 import { withPreviewTimeouts } from "./live-inputs";
 import { recordUpgradeStart, warnOfUpgradeAfterAdoption } from "./live-order";
 import type { LivePreviewContext } from "./live-report";
+import type { BootstrapVerdict } from "./live-steps";
 import { failOnChangedHostKey, isAboutOtherNodes, reportJoinObstacles } from "./live-obstacles";
 
 export const JOIN_SUBJECT = "the join";
@@ -77,11 +78,10 @@ export async function checkCreate(
 }
 
 /** For a machine that does not exist yet, checks only whether the cluster is healthy enough for a join. */
-export function checkClusterForJoin(check: LivePreviewContext, inputs: NodeInputs): Promise<boolean> {
+export function checkClusterForJoin(check: LivePreviewContext, inputs: NodeInputs): Promise<void> {
     return withClusterFacts(check.run, withPreviewTimeouts(inputs), (current) => {
         const cluster = clusterBeforeJoin(check, current, inputs);
         reportJoinObstacles(check, { cluster, inputs, nodeName: check.report.name, host: undefined, records: [] });
-        return false;
     });
 }
 
@@ -264,13 +264,13 @@ export function describeAdd({ steps, undo, resumedOperation }: AddPlanWithHost, 
 }
 
 /**
- * Checks the first node of a control plane that has `bootstrap` set. Returns false if the node would not bootstrap a
- * cluster, and so needs an existing one.
+ * Checks the first node of a control plane that has `bootstrap` set. Unless the node needs an existing cluster, reports
+ * the bootstrap, its refusal, or why it could not be checked.
  */
 export async function checkBootstrap(
     { run, earlierSteps, report }: LivePreviewContext,
     declaredInputs: NodeInputs,
-): Promise<boolean> {
+): Promise<BootstrapVerdict> {
     const inputs = withPreviewTimeouts(declaredInputs);
     const { host } = inputs;
     const hostSurvey = await surveyForCluster(openTarget({ inputs, state: {} }), inputs);
@@ -282,7 +282,7 @@ export async function checkBootstrap(
         ticket === undefined ||
         containsUnknown(ticket) ||
         (isReachable(hostSurvey.first) && findTicketMarker(hostSurvey.first)?.token === ticket.id);
-    if (plan.kind === "exists" || !ticketAllowsBootstrap) return false;
+    if (plan.kind === "exists" || !ticketAllowsBootstrap) return "needs-cluster";
     const unreachableHosts = [hostSurvey.first, ...hostSurvey.others]
         .filter((probedHost) => !isReachable(probedHost))
         .map(({ address }) => address);
@@ -292,7 +292,7 @@ export async function checkBootstrap(
     } else if (unreachableHosts.length > 0)
         report.logNotChecked(BOOTSTRAP_SUBJECT, `unreachable, or not created yet: ${shortList(unreachableHosts)}`);
     else report.addRefusal(BOOTSTRAP_SUBJECT, host, plan, { earlierSteps: [] });
-    return true;
+    return "may-bootstrap";
 }
 
 /**

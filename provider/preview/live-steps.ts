@@ -31,13 +31,19 @@ interface UpgradeStart {
     readonly cluster: ClusterFacts;
 }
 
+/**
+ * Whether the first new node of a control plane that sets `bootstrap` creates a cluster. "needs-cluster" means that it
+ * certainly does not, and so must join an existing one.
+ */
+export type BootstrapVerdict = "may-bootstrap" | "needs-cluster";
+
 /** The steps that the preview has checked so far, in Pulumi's order, and the results that later checks reuse. */
 export class EarlierSteps {
     private readonly steps: PredictedStep[] = [];
     /** The controllers of each cluster whose control plane changes, by cluster ID. */
     readonly controllersByCluster = new Map<string, readonly ControllerAddress[]>();
-    /** For each control plane component resource that sets `bootstrap`: whether it may create a cluster in this run. */
-    readonly mayBootstrapByComponent = new Map<string | undefined, boolean>();
+    /** By control plane component. A control plane has no entry until a node that could bootstrap it is previewed. */
+    readonly bootstrapVerdicts = new Map<string | undefined, BootstrapVerdict>();
     /**
      * The `cluster.controllers` lists in which no host responded. The workers of a pool share one list, so this saves
      * each of them from waiting for the same timeout.
@@ -64,7 +70,7 @@ export class EarlierSteps {
     }
 
     mayBootstrap(): boolean {
-        return [...this.mayBootstrapByComponent.values()].includes(true);
+        return [...this.bootstrapVerdicts.values()].includes("may-bootstrap");
     }
 
     /**

@@ -44,6 +44,31 @@ import { ADDRESS_SUBJECT, checkUnknownAddress } from "./live-address";
 
 type Change<Action> = Extract<PlannedChange, { readonly action: Action }>;
 
+/** How the dry run of a change ended. Later checks can allow for the change only if it is "predicted". */
+type Outcome =
+    /** The dry run has recorded the change's effect on the cluster in `earlierSteps`. */
+    | "predicted"
+    /** The dry run has finished without a prediction, for example because the change is a repair or is refused. */
+    | "unpredicted"
+    /** The node may create the cluster, so there is no join to predict. */
+    | "may-bootstrap"
+    | NotChecked;
+
+/** The dry run could not start ("skipped"), or threw an error ("failed"). The report gives the reason. */
+type NotChecked = "skipped" | "failed";
+
+/** A node that Pulumi plans to create. */
+interface NewNode {
+    /** The inputs as Pulumi passed them. They may contain unknown values. */
+    readonly previewInputs: RawObject;
+    /** The inputs with the unknown values filled in. */
+    readonly inputs: NodeInputs;
+    /** The `cluster` input names no known controller, so `inputs` has the replaced node's cluster, a guess or none. */
+    readonly isClusterInputUnknown: boolean;
+    /** The stored state of the node that this node replaces. */
+    readonly old: NodeOutputs | undefined;
+}
+
 const earlierStepsByRun = new WeakMap<Run, EarlierSteps>();
 
 /**
@@ -88,54 +113,81 @@ async function previewCreate(
     previewInputs: RawObject,
     old?: NodeOutputs,
 ): Promise<void> {
-    const { run, earlierSteps } = context;
-    const component = run.program.lifecycleOf(parseResourceId(previewInputs)).component;
-    // Only the first new node of a control plane component can bootstrap (create) the cluster. The map entry is:
-    // - absent until such a candidate is previewed;
-    // - true from then on, even if the candidate's dry run is skipped or fails;
-    // - false once `checkBootstrap` has found that the candidate needs an existing cluster.
-    const { mayBootstrapByComponent } = earlierSteps;
     const isReplacement = old !== undefined;
-    const hasEarlierCandidate = mayBootstrapByComponent.has(component);
-    const isBootstrapCandidate = !isReplacement && !hasEarlierCandidate && mayBootstrap(run, previewInputs);
-    if (isBootstrapCandidate) mayBootstrapByComponent.set(component, true);
+    // This must precede `resolveNewNode`, which guesses no cluster once a bootstrap is possible.
+    const isBootstrapCandidate = !isReplacement && claimBootstrap(context, previewInputs);
+    const node = resolveNewNode(context, kind, previewInputs, old);
+    const { inputs } = node;
 
-    // If the `cluster` input names no known controller, use the replaced node's cluster, or else a guess.
+    checkWorkerVersion(context, inputs);
+    if (isReplacement && context.unknownInputs.includes(EXTERNAL_ADDRESS))
+        await tryCheck(context, { subject: ADDRESS_SUBJECT, requiredInputs: {}, inputs }, () =>
+            checkUnknownAddress(context, inputs, old),
+        );
+    const outcome = await tryCheck(context, { subject: JOIN_SUBJECT, requiredInputs: previewInputs, inputs }, () =>
+        isBootstrapCandidate ? checkBootstrapOrJoin(context, node) : checkJoin(context, node),
+    );
+    // For a replacement, `checkRemoval` checks the cluster's health.
+    if (!isReplacement && !node.isClusterInputUnknown && awaitsNewMachine(context, inputs))
+        await checkClusterWithoutHost(context, node);
+    if (outcome !== "predicted") recordUnpredictedCreate(context, kind, previewInputs, old);
+}
+
+/**
+ * Only the first new node of a control plane can bootstrap (create) the cluster. Returns true if this is that node. The
+ * preview then assumes a bootstrap until a dry run disproves it, and so also if that dry run is skipped or fails.
+ */
+function claimBootstrap({ run, earlierSteps }: LivePreviewContext, previewInputs: RawObject): boolean {
+    const controlPlane = controlPlaneOf(run, previewInputs);
+    if (earlierSteps.bootstrapVerdicts.has(controlPlane) || !mayBootstrap(run, previewInputs)) return false;
+    earlierSteps.bootstrapVerdicts.set(controlPlane, "may-bootstrap");
+    return true;
+}
+
+function controlPlaneOf({ program }: Run, previewInputs: RawObject): string | undefined {
+    return program.lifecycleOf(parseResourceId(previewInputs)).component;
+}
+
+/** Fills in the unknown inputs from the replaced node. Without one, an unknown `cluster` is guessed. */
+function resolveNewNode(
+    context: LivePreviewContext,
+    kind: NodeKind,
+    previewInputs: RawObject,
+    old: NodeOutputs | undefined,
+): NewNode {
     const isClusterInputUnknown = knownControllers(previewInputs).length === 0;
     let fallbackInputs: RawObject = {};
     if (old) fallbackInputs = { ...inputsFromOutputs(old) };
     else if (isClusterInputUnknown) fallbackInputs = guessClusterInput(context);
     const inputs = resolvePreviewInputs(kind, previewInputs, fallbackInputs);
-    checkWorkerVersion(context, inputs);
-    if (old && context.unknownInputs.includes(EXTERNAL_ADDRESS))
-        await tryCheck(context, { subject: ADDRESS_SUBJECT, requiredInputs: {}, inputs }, () =>
-            checkUnknownAddress(context, inputs, old),
-        );
-    const isPredicted = await tryCheck(
-        context,
-        { subject: JOIN_SUBJECT, requiredInputs: previewInputs, inputs },
-        async () => {
-            if (isBootstrapCandidate) {
-                const wouldBootstrap = await checkBootstrap(context, inputs);
-                // There is no join to predict.
-                if (wouldBootstrap) return false;
-                mayBootstrapByComponent.set(component, false);
-            }
-            // The host still runs a node, but an earlier step will remove that node and reset the host.
-            if (earlierSteps.findNodeRemovedFrom(inputs.host) !== undefined)
-                return checkCreateAfterReset(context, inputs, old);
-            return checkCreate(context, inputs, isClusterInputUnknown);
-        },
+    return { previewInputs, inputs, isClusterInputUnknown, old };
+}
+
+async function checkBootstrapOrJoin(context: LivePreviewContext, node: NewNode): Promise<Outcome> {
+    const verdict = await checkBootstrap(context, node.inputs);
+    context.earlierSteps.bootstrapVerdicts.set(controlPlaneOf(context.run, node.previewInputs), verdict);
+    return verdict === "needs-cluster" ? checkJoin(context, node) : verdict;
+}
+
+async function checkJoin(
+    context: LivePreviewContext,
+    { inputs, isClusterInputUnknown, old }: NewNode,
+): Promise<Outcome> {
+    // The host may still run a node that an earlier step removes. That step also resets the host.
+    const willBeReset = context.earlierSteps.findNodeRemovedFrom(inputs.host) !== undefined;
+    const isPredicted = willBeReset
+        ? await checkCreateAfterReset(context, inputs, old)
+        : await checkCreate(context, inputs, isClusterInputUnknown);
+    return isPredicted ? "predicted" : "unpredicted";
+}
+
+/** Checks that the cluster is healthy enough for the join of a machine that does not exist yet. */
+async function checkClusterWithoutHost(context: LivePreviewContext, node: NewNode): Promise<void> {
+    const { preflight, waitFor } = node.previewInputs;
+    const inputs = { ...node.inputs, host: "" };
+    await tryCheck(context, { subject: "the cluster's health", requiredInputs: { waitFor, preflight }, inputs }, () =>
+        checkClusterForJoin(context, inputs),
     );
-    // `checkRemoval` does this for a replacement.
-    if (!isReplacement && !isClusterInputUnknown && awaitsNewMachine(context, inputs)) {
-        const { preflight, waitFor } = previewInputs;
-        const hostless = { ...inputs, host: "" };
-        const request = { subject: "the cluster's health", requiredInputs: { waitFor, preflight }, inputs: hostless };
-        await tryCheck(context, request, () => checkClusterForJoin(context, hostless));
-    }
-    // A dry run that predicts the effect also records it.
-    if (!isPredicted) recordUnpredictedCreate(context, kind, previewInputs, old);
 }
 
 /** "v1" assumes that an unknown `host` or `triggers` stands for a new machine, which has no node to adopt. */
@@ -177,12 +229,13 @@ async function previewUpdate(
     const inputs = resolvePreviewInputs(kind, previewInputs, { ...inputsFromOutputs(old) });
     rememberCluster(context, old);
     checkWorkerVersion(context, inputs);
-    const isPredicted = await tryCheck(
+    const outcome: Outcome = await tryCheck(
         context,
         { subject: UPDATE_SUBJECT, requiredInputs: previewInputs, inputs },
-        () => checkUpdate(context, inputs, old),
+        async () => ((await checkUpdate(context, inputs, old)) ? "predicted" : "unpredicted"),
     );
-    if (!isPredicted) context.earlierSteps.add({ clusterId: old.clusterId, unpredictedResource: context.report.name });
+    if (outcome !== "predicted")
+        context.earlierSteps.add({ clusterId: old.clusterId, unpredictedResource: context.report.name });
 }
 
 /** Checks the create of the new node and the removal of the old node, in the order in which Pulumi runs them. */
@@ -241,10 +294,7 @@ async function previewDelete(context: LivePreviewContext, change: Change<"delete
     await tryCheck(
         context,
         { subject, requiredInputs: { connection: remainingNodeInputs["connection"] }, inputs: resolvedInputs },
-        async () => {
-            await checkDelete(context, change, resolvedInputs);
-            return true;
-        },
+        () => checkDelete(context, change, resolvedInputs),
     );
 }
 
@@ -277,15 +327,12 @@ interface CheckRequest {
     readonly inputs: NodeInputs;
 }
 
-/**
- * Runs the dry run `action`, and returns its result: true if the change's effect on the cluster was predicted. If the
- * dry run must be skipped or throws, reports the reason and returns false.
- */
-async function tryCheck(
+/** Runs the dry run `action`, and returns its result. If the dry run must be skipped or throws, reports the reason. */
+async function tryCheck<Result>(
     { earlierSteps, report }: LivePreviewContext,
     { subject, requiredInputs, inputs }: CheckRequest,
-    action: () => Promise<boolean>,
-): Promise<boolean> {
+    action: () => Promise<Result>,
+): Promise<Result | NotChecked> {
     const hostListKey = inputs.cluster.controllers.map(({ host }) => host).join();
     const skipReason =
         skipIfInputsUnknown(requiredInputs)?.skipped ??
@@ -293,12 +340,13 @@ async function tryCheck(
     try {
         if (skipReason === undefined) return await action();
         report.logNotChecked(subject, skipReason);
+        return "skipped";
     } catch (error) {
         const isClusterDown = error instanceof ConnectionError && error.details.stage === FIND_HELPER_STAGE;
         // Remember that no listed controller is usable, so that other nodes do not wait for the same timeout. Only a
         // worker's failure proves this, because a controller does not try its own address.
         if (isClusterDown && inputs.role === "worker") earlierSteps.unreachableHostLists.add(hostListKey);
         report.addError(subject, inputs, error);
+        return "failed";
     }
-    return false;
 }
