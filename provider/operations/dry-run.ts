@@ -16,6 +16,7 @@ import { Deadline } from "../basics/deadline";
 import { omitUndefined } from "../basics/omit-undefined";
 import { type Findings, NO_FINDINGS } from "../decide/preview/findings";
 import { hasUpgradeOrMaintenance } from "../decide/rollout/plan-node-update";
+import type { InitialCheckFacts } from "../decide/plans/initial-checks";
 import type { RemovePlan } from "../decide/plans/plan-types";
 import { type ReplacementContext, withoutNodes } from "../decide/dead-nodes/predecessors";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
@@ -42,6 +43,7 @@ import { removeController } from "../pipelines/remove-controller";
 import { removeWorker } from "../pipelines/remove-worker";
 import { undoJoin, dryRunUndo } from "../pipelines/undo-join";
 import { updateNode } from "../pipelines/update-node";
+import type { Action } from "../run/in-flight";
 import type { Run } from "../run/run";
 import type { Operation } from "../stages/operation";
 import type { NodeOutputs } from "../state/outputs";
@@ -141,7 +143,10 @@ async function withCheckResults({ runChecks, ...result }: ConnectedDryRun, sessi
     return { ...checkedResult, existingNodePlans: { ...existingNodePlans, update, remove } };
 }
 
-/** Plans all three operations, and passes the result to `use` while the connections are still open. */
+/**
+ * Plans all three operations, and passes the result to `use` while the connections are still open. The result is based
+ * on the predicted facts: the host as it is now, in the cluster as the run's earlier operations will leave it.
+ */
 export function withDryRun<T>(
     run: Run,
     inputs: NodeInputs,
@@ -159,36 +164,47 @@ export function withDryRun<T>(
                 edit: inputChanges,
                 replacement: getReplacementContext?.(facts),
             });
-        // The first planning pass waits for transient conditions to clear. A host without state is probed as it would
-        // be for a join ("add"), and that of a delete as it would be for its removal.
-        const action = predictHandover && "remove";
-        const firstPass = await planUntilStable(
-            session,
-            () => gatherSharedFacts(session, state ? action : "add"),
-            planAll,
-        );
-        // Remember the machine ID in memory, so that the run detects another resource that uses the same machine.
-        recordJoiningMachine(run, firstPass.facts, firstPass.plan.create);
-        const currentCluster = await withResolvedServers(
-            session,
-            firstPass.facts.cluster,
-            Deadline.afterSeconds(RESOLVE_SECONDS),
-        );
-        const cluster = predictCluster?.({ ...firstPass.facts, cluster: currentCluster }) ?? currentCluster;
-        const facts = buildFacts(session, { ...firstPass.facts, cluster });
-        const { mke } = session.cluster.kube;
-        const [autopilotPlans, mkeConfig] = await Promise.all([mke.plans(), cluster.mke ? mke.config() : undefined]);
-        const nodePlans = cluster.mke ? await mke.nodePlans() : [];
-        // The second pass plans against the predicted cluster, and adds the checks that precede every operation.
-        const result = applyInitialChecks(planAll(facts), {
-            ...facts,
-            autopilotPlans,
-            nodePlans,
-            mkeConfig,
-            departures: facts.run.departures,
-        });
-        return use(toConnectedDryRun(session, facts, result, predictHandover), session);
+        // A host without state is probed as for a join, and the host of a delete as for its removal.
+        const probeAs = state === undefined ? "add" : predictHandover && "remove";
+        const observedFacts = await gatherStableFacts(session, probeAs, planAll);
+        const predictedFacts = await predictFacts(session, observedFacts, predictCluster);
+        const initialCheckFacts = await gatherInitialCheckFacts(session, predictedFacts);
+        const forecast = applyInitialChecks(planAll(predictedFacts), initialCheckFacts);
+        return use(toConnectedDryRun(session, predictedFacts, forecast, predictHandover), session);
     });
+}
+
+/** Reads the host and the cluster as they are now. Plans only to recognise a transient state, and wait for its end. */
+async function gatherStableFacts(
+    session: Session,
+    probeAs: Action | undefined,
+    planAll: (facts: Facts) => Forecast,
+): Promise<Facts> {
+    const { facts, plan } = await planUntilStable(session, () => gatherSharedFacts(session, probeAs), planAll);
+    // Remember the machine ID in memory, so that the run detects another resource that uses the same machine.
+    recordJoiningMachine(session.run, facts, plan.create);
+    return facts;
+}
+
+/** The facts that the real operation will find, after the earlier operations of the run have changed the cluster. */
+async function predictFacts(
+    session: Session,
+    observedFacts: Facts,
+    predictCluster: DryRunOptions<unknown>["predictCluster"],
+): Promise<Facts> {
+    // The shared view of the cluster lacks the IP addresses behind the API server URLs that workers use.
+    const cluster = await withResolvedServers(session, observedFacts.cluster, Deadline.afterSeconds(RESOLVE_SECONDS));
+    const predictedCluster = predictCluster?.({ ...observedFacts, cluster }) ?? cluster;
+    return buildFacts(session, { ...observedFacts, cluster: predictedCluster });
+}
+
+/** Reads what only the checks before every operation need: whether autopilot or MKE is upgrading the cluster. */
+async function gatherInitialCheckFacts(session: Session, facts: Facts): Promise<InitialCheckFacts> {
+    const { mke } = session.cluster.kube;
+    const isMke = facts.cluster.mke;
+    const [autopilotPlans, mkeConfig] = await Promise.all([mke.plans(), isMke ? mke.config() : undefined]);
+    const nodePlans = isMke ? await mke.nodePlans() : [];
+    return { ...facts, autopilotPlans, nodePlans, mkeConfig, departures: facts.run.departures };
 }
 
 function toConnectedDryRun(
@@ -198,19 +214,21 @@ function toConnectedDryRun(
     predictHandover: DryRunOptions<unknown>["predictHandover"],
 ): ConnectedDryRun {
     // Checks and pipelines expect a `ReconcileRound`: the session, facts and lock of one pass of the reconcile loop.
-    const round = { session, facts: forecast.existingNodePlans?.facts ?? facts, held: NO_LOCK };
-    // `round` has the facts as the node's owner sees them. A create has no node yet, so it gets the plain facts.
-    const createRound = { ...round, facts };
+    const createRound = { session, facts, held: NO_LOCK };
+    // An update and a delete act as the node's owner. Without a Pulumi state, as in `inspect`, the forecast has taken
+    // the owner's identity from the host. Otherwise the two rounds have the same facts.
+    const ownerRound = { ...createRound, facts: forecast.existingNodePlans?.facts ?? facts };
+    const runChecks: ConnectedDryRun["runChecks"] = (plan, unknownInputs) => {
+        if (plan.kind !== "remove")
+            return runPlanChecks(plan === forecast.create ? createRound : ownerRound, plan, unknownInputs);
+        const handover = predictHandover?.(ownerRound.facts, plan);
+        return dryRunRemoval(...buildRemovalArgs({ ...ownerRound, plan }, { handover }));
+    };
     return {
         ...forecast,
         facts,
-        listStepTitles: (plan) => pipeline(stepsForPlan).titles(operationOf(round), round, plan),
-        runChecks: (plan, unknownInputs) =>
-            plan.kind === "remove"
-                ? dryRunRemoval(
-                      ...buildRemovalArgs({ ...round, plan }, { handover: predictHandover?.(round.facts, plan) }),
-                  )
-                : runPlanChecks(plan === forecast.create ? createRound : round, plan, unknownInputs),
+        listStepTitles: (plan) => pipeline(stepsForPlan).titles(operationOf(ownerRound), ownerRound, plan),
+        runChecks,
     };
 }
 
