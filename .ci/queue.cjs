@@ -3,7 +3,9 @@
 /**
  * Runs the jobs on standard input side by side, longest first, and ends with `N passed, N failed[, N skipped]`.
  * Each line is `[extra] KIND COMMAND`. The order comes from the file `durations`, which has the format of the table at the end.
- * Extra jobs come last, shortest first. They are skipped once the number of seconds in the optional argument has passed.
+ *
+ * Usage: queue.cjs [SECONDS [COMMIT]]. The extra jobs form a ring, and the commit's hash selects where it starts. The first
+ * few always run. The others come last, and each is skipped unless it is expected to end within SECONDS.
  */
 const { spawn } = require("node:child_process");
 const { once } = require("node:events");
@@ -18,6 +20,9 @@ const IDLE_SHARE = 0.12;
 const UNKNOWN_SECONDS = 60;
 const TIME_LIMIT = "60m";
 const EXTRA_UNTIL_MS = Number(process.argv[2] ?? Infinity) * 1000;
+const COMMIT = process.argv[3] || "0";
+/** The extra jobs that always run take about this long together, so that even a slow machine gives each its turn. */
+const TURN_SECONDS = 400;
 
 /** How each kind of job is counted. */
 const KINDS = {
@@ -46,8 +51,20 @@ function readJobs() {
             if (!Object.hasOwn(KINDS, kind)) throw new Error(`not a job: ${line}`);
             return { kind, command, isExtra: extra !== undefined, expected: durations.get(command) ?? UNKNOWN_SECONDS };
         });
-    jobs.sort((one, other) => other.expected - one.expected);
-    return [...jobs.filter(({ isExtra }) => !isExtra), ...jobs.filter(({ isExtra }) => isExtra).reverse()];
+    const extras = rotate(jobs.filter(({ isExtra }) => isExtra));
+    const isInTurn = (_, index) => sum(extras.slice(0, index).map(({ expected }) => expected)) < TURN_SECONDS;
+    const inTurn = extras.filter(isInTurn).map((job) => ({ ...job, isExtra: false }));
+    const required = [...jobs.filter(({ isExtra }) => !isExtra), ...inTurn];
+    return [...required.sort((one, other) => other.expected - one.expected), ...extras.slice(inTurn.length)];
+}
+
+function rotate(jobs) {
+    const start = Number.parseInt(COMMIT.slice(0, 8), 16) % jobs.length;
+    return [...jobs.slice(start), ...jobs.slice(0, start)];
+}
+
+function hasTimeFor({ isExtra, expected }) {
+    return !isExtra || performance.now() + expected * 1000 <= EXTRA_UNTIL_MS;
 }
 
 function announce(text) {
@@ -94,9 +111,10 @@ async function runAll(waiting) {
     const started = [];
     let running = 0;
     const startUpTo = (limit) => {
-        while (running < limit && waiting.length > 0) {
-            if (waiting[0].isExtra && performance.now() > EXTRA_UNTIL_MS) return;
-            const job = waiting.shift();
+        while (running < limit) {
+            const next = waiting.findIndex(hasTimeFor);
+            if (next < 0) return;
+            const [job] = waiting.splice(next, 1);
             running += 1;
             announce(`started (${running} running, ${waiting.length} waiting): ${job.command}`);
             started.push(

@@ -57,16 +57,19 @@ async function preview(state: Deployment, scene: StateScenario, form: Form): Pro
     return changed;
 }
 
-describe("a recorded state is refreshed, brought to ready and destroyed @long", function () {
+describe("a recorded state is refreshed, brought to ready and destroyed", function () {
     this.timeout(TIME_LIMIT);
     const cases = new ForkedCases(join(__dirname, "runner.js"));
     after(() => cases.close());
 
+    // On a release commit, the newest states are its own, and the previous release is the one before.
+    const recent = releases().slice(-2);
     for (const [index, { release, name, isOutermost }] of allRecorded().entries()) {
         const scene: StateScenario = SCENES[name];
         const isUnfinished = troubledIn(scene).length > 0 || pendingDeletesOf(scene).length > 0;
+        if (recent.includes(release)) it(`${release}, ${name}`, () => cases.run(index));
         // The engine's tests below do the same for the others.
-        if (!isOutermost || isUnfinished) it(`${release}, ${name}`, () => cases.run(index));
+        else if (!isOutermost || isUnfinished) it(`${release}, ${name} @long`, () => cases.run(index));
     }
 });
 

@@ -92,8 +92,33 @@ describe(".ci/run", () => {
     });
 
     it("skips only extra jobs when its time is up, and names them", () => {
-        const { output } = run("node .ci/queue.cjs -1", "extra one echo long\none echo short");
-        assert.match(output, /Skipped for lack of time.*\n {2}echo long\n[^]*\n1 passed, 0 failed, 1 skipped$/);
+        const { output } = run("node .ci/queue.cjs -1", "extra one echo long\nextra one echo new\none echo short");
+        assert.match(output, /Skipped for lack of time.*\n {2}echo new\n[^]*\n2 passed, 0 failed, 1 skipped$/);
+    });
+
+    it("passes over an extra job that would end too late", () => {
+        const jobs = ["long", "long", "short"].map((name) => `extra one echo ${name}`);
+        const { output } = run("node .ci/queue.cjs 600", jobs.join("\n"));
+        assert.match(output, /Skipped for lack of time.*\n {2}echo long\n[^]*\n2 passed, 0 failed, 1 skipped$/);
+    });
+
+    it("gives every extra job a turn over several commits, even if no time is left", () => {
+        const names = ["a", "b", "c"];
+        writeFileSync(join(folder, ".ci/durations"), names.map((name) => `900 s  echo ${name}\n`).join(""));
+        const jobs = names.map((name) => `extra one echo ${name}`).join("\n");
+        const startedAt = (commit: string) =>
+            [...run(`node .ci/queue.cjs -1 ${commit}`, jobs).output.matchAll(/started .*: echo (\w+)/g)].map(
+                ([, name]) => name,
+            );
+        assert.deepEqual(["0000000c", "0000000d", "0000000e"].map(startedAt), [["a"], ["b"], ["c"]]);
+    });
+
+    it("takes the turn from the checkout's commit", () => {
+        const skippedAt = (commit: string) => {
+            stubCommand("git", `echo ${commit}`);
+            return /Skipped for lack of time.*\n(.*)/.exec(run("SECONDS=3600 bash .ci/run").output)?.[1];
+        };
+        assert.notEqual(skippedAt("00000001"), skippedAt("00000005"));
     });
 
     it("runs the extra jobs after a slow start only with --all", () => {
