@@ -1,6 +1,6 @@
 /** Calls functions in a child process, so that their CPU time and memory are measured apart from the benchmark's. */
 import { fork } from "node:child_process";
-import { join } from "node:path";
+import { join, resolve as resolvePath } from "node:path";
 
 /** The modules in this folder that run as child processes, and the methods that each passes to `serve`. */
 export interface ChildMethods {
@@ -29,13 +29,18 @@ export type Call<M extends Methods> = <Name extends keyof M & string>(
     ...args: Parameters<M[Name]>
 ) => Promise<Awaited<ReturnType<M[Name]>>>;
 
-/** Starts a module as a child process, which exits when `action` has finished or this process exits. */
+/**
+ * Starts a module as a child process, which exits when `action` has finished or this process exits. With `checkout`,
+ * the module is that of another built checkout.
+ */
 export function withProcess<Module extends keyof ChildMethods, T>(
     module: Module,
     action: (call: Call<ChildMethods[Module]>) => Promise<T>,
+    checkout?: string,
 ): Promise<T> {
+    const folder = checkout === undefined ? __dirname : resolvePath(checkout, "dist/test/world/bench");
     // The child does not inherit `--enable-source-maps`, because Pulumi starts a provider without that flag.
-    const child = fork(join(__dirname, `${module}.js`), {
+    const child = fork(join(folder, `${module}.js`), {
         execArgv: [],
         stdio: ["ignore", "ignore", "inherit", "ipc"],
     });

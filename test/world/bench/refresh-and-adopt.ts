@@ -14,6 +14,7 @@ import type { SimulatedWorker, SshHost } from "./simulation-process";
 const TIME_GOAL = { maxRatio: 1.3, baselineName: "bare ssh2", unit: "s" };
 const MEMORY_GOAL = { maxRatio: 3, baselineName: "bare ssh2", unit: "MiB" };
 const STALL_GOAL = { maxRatio: 3, baselineName: "bare ssh2", unit: "ms" };
+const RELEASE_GOAL = { maxRatio: 1.05, baselineName: "the other checkout", unit: "s" };
 const ADOPTION_GOAL = { maxRatio: 10, baselineName: "bare ssh2", unit: "s CPU" };
 /** The most commands on controllers and listings of the Nodes in one refresh, at any cluster size. */
 const MAX_COMMANDS = 10;
@@ -57,6 +58,25 @@ export function benchRefresh(workerCount: number, roundCount: number): Promise<F
             ratio(`${title}: peak memory`, minimum(reads, "memoryMiB"), minimum(probes, "memoryMiB"), MEMORY_GOAL),
             ratio(`${title}: event loop blocked`, minimum(reads, "stallMs"), minimum(probes, "stallMs"), STALL_GOAL),
         ];
+    });
+}
+
+/** Refreshes the same simulated workers with this provider and with that of another built checkout, alternately. */
+export function benchRefreshAgainst(checkout: string, workerCount: number, roundCount: number): Promise<Figure[]> {
+    return withProcesses(async ({ callSimulation, callProvider }) => {
+        const { controllers, workers } = await callSimulation("start", workerCount);
+        await callSimulation("markAsOwned", workers);
+        const nodes = workers.map((worker) => storedNode(worker, controllers));
+        const secondsOf = async (call: Processes["callProvider"]): Promise<number> => {
+            const { seconds } = await call("read", nodes);
+            await call("disconnect");
+            return seconds;
+        };
+        const compare = (callOther: Processes["callProvider"]) =>
+            repeat(roundCount, async () => ({ other: await secondsOf(callOther), own: await secondsOf(callProvider) }));
+        const rounds = await withProcess("provider-process", compare, checkout);
+        const title = `refresh ${workerCount} workers, against another checkout`;
+        return [ratio(title, minimum(rounds, "own"), minimum(rounds, "other"), RELEASE_GOAL)];
     });
 }
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { LOG_VARIABLE } from "../../../provider/basics/log";
 import { waitForStableNodes } from "../lab/checks";
-import type { Release } from "../lab/default-cluster";
+import { type Release, V1 } from "../lab/default-cluster";
 import { binaryIn, clusterProgram, type Layout } from "../lab/from-blank";
 import { listEtcdMembers } from "../lab/inspect";
 import { c1, c2, c3, c4, c5, c6, type Machine, runOn, w1 } from "../lab/machines";
@@ -53,7 +53,7 @@ export async function benchReplacement(runs: number): Promise<Figure[]> {
 }
 
 function pulumiSteps(engine: Engine, release: Release): ReplacementSteps {
-    const up = (layout: Layout) => upAndPrintStages(engine, clusterProgram(layout, release.k0s), release);
+    const up = (layout: Layout) => upAndPrintStages(engine, clusterProgram(layout, release.k0s, V1), release);
     return { bootstrap: () => up(OLD_LAYOUT), replace: () => up(NEW_LAYOUT) };
 }
 

@@ -1,6 +1,6 @@
 /**
  * The entry point of `npm run bench [-- PART... --workers 300,1000 --rounds N --runs N --hosts N --upgrades K0S,...
- * --report]`. It compares the provider with baselines from the same run, and fails if a goal is missed.
+ * --release DIR --report]`. It compares the provider with baselines from the same run, and fails if a goal is missed.
  * docs/development/benchmarks.md describes the parts.
  */
 import { parseArgs } from "node:util";
@@ -15,7 +15,7 @@ import { benchOverlap } from "./overlap";
 import { benchPoolPreview } from "./pool-preview";
 import { benchCheckAndDiff, benchLoadTime } from "./preview";
 import { benchRealHosts } from "./real-hosts";
-import { benchAdoption, benchRefresh } from "./refresh-and-adopt";
+import { benchAdoption, benchRefresh, benchRefreshAgainst } from "./refresh-and-adopt";
 import { benchReplacement } from "./replacement";
 import { benchRollouts } from "./rollout";
 
@@ -28,12 +28,19 @@ interface Options {
     readonly runs: number;
     /** The paths of the k0s binaries from `--upgrades`. */
     readonly upgrades: readonly string[] | undefined;
+    /** The built checkout from `--release`, which replaces bare ssh2 as the baseline of `refresh`. */
+    readonly release: string | undefined;
 }
 
 const PARTS: Readonly<Record<string, (options: Options) => Promise<Figure[]>>> = {
     preview: async () => [...benchCheckAndDiff(), await benchLoadTime()],
     pool: (options) => atEachSize(options, [500], (size) => benchPoolPreview(size, options.runs)),
-    refresh: (options) => atEachSize(options, [300, 1000, 3000], (size) => benchRefresh(size, options.rounds)),
+    refresh: (options) =>
+        atEachSize(options, [300, 1000, 3000], (size) =>
+            options.release === undefined
+                ? benchRefresh(size, options.rounds)
+                : benchRefreshAgainst(options.release, size, options.rounds),
+        ),
     adopt: (options) => atEachSize(options, [300], benchAdoption),
     rollout: (options) => benchRollouts(sizesOf(options, [30, 300])),
     copy: benchCopyBinary,
@@ -76,6 +83,7 @@ async function main(): Promise<void> {
             rounds: { type: "string", default: "4" },
             runs: { type: "string", default: "3" },
             upgrades: { type: "string" },
+            release: { type: "string" },
             report: { type: "boolean", default: false },
         },
     });
@@ -88,6 +96,7 @@ async function main(): Promise<void> {
         rounds: parseCount("rounds", values.rounds, 1),
         runs: parseCount("runs", values.runs, 1),
         upgrades: values.upgrades?.split(","),
+        release: values.release,
     };
     const figures: Figure[] = [];
     for (const [name, measure] of Object.entries(PARTS)) {
