@@ -9,13 +9,15 @@ export function parseNextStart(record: ProbeRecord): NextStartFacts | undefined 
     const faults = record.all("start-fault").map((line) => parseFault(record, line));
     const version = record.optional("start-version");
     const command = record.base64("running-command-b64")?.toString();
-    if (faults.length === 0 && version === undefined && command === undefined) return undefined;
+    const isConfigNewer = record.optional("start-config-newer") === "yes";
+    if (faults.length === 0 && version === undefined && command === undefined && !isConfigNewer) return undefined;
     const pid = record.optional("start-pid") === undefined ? undefined : record.number("start-pid");
     const runningArgs = command === undefined ? undefined : parseRedactedCommand(command);
     return {
         faults,
         ...omitUndefined({ pid, version, runningArgs }),
         ...(command?.includes(REDACTED) === true && { hasHiddenArgs: true }),
+        ...(isConfigNewer && { isConfigNewer }),
     };
 }
 

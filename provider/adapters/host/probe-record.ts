@@ -36,6 +36,7 @@ const KEY_CARDINALITY: Readonly<Record<string, Cardinality>> = {
     process: "many",
     "binary-path": "maybe",
     "binary-version": "maybe",
+    "start-config-newer": "maybe",
     "start-fault": "many",
     "start-pid": "maybe",
     "start-version": "maybe",

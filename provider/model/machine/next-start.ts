@@ -26,6 +26,8 @@ export interface NextStartFacts {
     readonly runningArgs?: readonly string[];
     /** `runningArgs` lacks a secret value. */
     readonly hasHiddenArgs?: true;
+    /** k0s.yaml was written after k0s started. */
+    readonly isConfigNewer?: true;
 }
 
 /** A reason why the node would not come back from a reboot as it is. */

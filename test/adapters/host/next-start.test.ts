@@ -72,6 +72,7 @@ function assertFound(setup: string, changes: readonly Change[]): void {
         return [
             command,
             ...findStartProblems(facts).map(({ kind }) => kind),
+            ...(facts.nextStart?.isConfigNewer ? ["config-newer"] : []),
             ...subcommands.map((name) => `ran ${name}`),
         ];
     });
@@ -127,8 +128,13 @@ describeWithBothToolsets("the probe of the next start", () => {
             [`cp /srv/old ${K0S}`, "ran version"],
             ["sed -i s/36.3/36.4/ version", "other-version", "ran version"],
             [`chmod 644 ${K0S}`, "other-version"],
-            [`mv /srv/old ${K0S}; echo '# a comment' >>${CONFIG}`, "ran validate"],
-            [`echo 'spec: [' >${CONFIG}; touch -d 2020-01-01 ${CONFIG}`, "config-invalid", "ran validate"],
+            [`mv /srv/old ${K0S}; echo '# a comment' >>${CONFIG}`, "config-newer", "ran validate"],
+            [
+                `echo 'spec: [' >${CONFIG}; touch -d 2020-01-01 ${CONFIG}`,
+                "config-invalid",
+                "config-newer",
+                "ran validate",
+            ],
             [`rm ${CONFIG} /var/lib/k0s/pki/sa.pub`, "config-missing", "file-missing"],
         ]);
     }).timeout("1m");

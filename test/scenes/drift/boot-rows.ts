@@ -1,5 +1,6 @@
 /** Changes after which a node would not come back from a reboot as it is. */
 import assert from "node:assert/strict";
+import { parseDocument } from "yaml";
 import type { SimHost } from "../../world/sim";
 import { fakeK0sBinary, K0S_PATH } from "../../world/sim/model/k0s-binary";
 import type { Unit } from "../../world/sim/model/units";
@@ -123,6 +124,18 @@ export const BOOT_ROWS: readonly DriftRow[] = [
         outcome: IF_JOINED,
         roles: ["controller"],
         make: (host) => replaceFile(host, CONFIG_PATH, "spec: ["),
+    },
+    {
+        change: "An undeclared address or fixed setting is edited",
+        message: "<field> in k0s.yaml differs from the running k0s",
+        up: "Reports it",
+        outcome: "reported",
+        roles: ["controller"],
+        make(host) {
+            const config = parseDocument(host.files.text(CONFIG_PATH) ?? "");
+            config.setIn(["spec", "api", "port"], 7443);
+            return replaceFile(host, CONFIG_PATH, String(config));
+        },
     },
     {
         change: "A key that controllers share is deleted",

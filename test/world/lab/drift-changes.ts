@@ -150,11 +150,13 @@ export const FURTHER: readonly (readonly UndoneChange[])[] = [
         {
             title: "another pod CIDR, which the program does not declare",
             on: c1,
+            drift: /podCIDR in k0s\.yaml differs from the running k0s/,
             ...editing(CONFIG, `sed -i 's|^  network:|&\\n    podCIDR: 10.99.0.0/16|' ${CONFIG}`),
         },
         {
             title: "the k0s.yaml of another controller",
             on: c2,
+            drift: /peerAddress in k0s\.yaml differs from the running k0s/,
             ...editing(CONFIG, `sed -i 's/${c2.address}/${c1.address}/' ${CONFIG}`),
         },
         { title: "an empty k0s.yaml", on: c3, drift: /k0s\.yaml/, ...editing(CONFIG, `: > ${CONFIG}`) },

@@ -102,6 +102,7 @@ check_config() {
     fi
     if [ "$answered" = yes ] && times=$(stat -L -c %Z "$config_file" "$status_socket" 2>/dev/null); then
         [ "${times%"$NEWLINE"*}" -ge "${times#*"$NEWLINE"}" ] || return 0
+        emit start-config-newer yes
     fi
     [ -n "$validator" ] || return 0
     # The output may quote the file. Any other exit code, such as that of a timeout, shows nothing.

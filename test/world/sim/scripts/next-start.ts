@@ -1,5 +1,7 @@
 /** Simulates `lib-next-start.sh`, the part of the probe that checks what the next start of k0s would read. */
+import { isDeepStrictEqual } from "node:util";
 import { splitCommandLine } from "../../../../provider/adapters/host/unit-command";
+import { nodeConfigOf } from "../k0s/node-config";
 import { databasePath } from "../k0s/pki-files";
 import type { SimHost } from "../model/host";
 import { commandLineOf, type Unit } from "../model/units";
@@ -29,10 +31,16 @@ export function nextStartFacts({ files, units }: SimHost, dataDir: string): Fact
         const keys = files.exists(databasePath(dataDir)) ? KEY_FILES.map((name) => `${dataDir}/pki/${name}`) : [];
         faults.push(...keys.filter((path) => !files.exists(path)).map((path) => `file-missing ${path}`));
     }
+    const isConfigNewer =
+        unit.name === "k0scontroller" &&
+        daemon !== undefined &&
+        files.exists(unit.configPath) &&
+        (unit.hasInvalidConfig || !isDeepStrictEqual(nodeConfigOf(unit).raw, daemon.config.raw));
     const runningCommand = daemon && commandLineOf(daemon.config.args);
     return {
         "start-pid": daemon && ARBITRARY_PID,
         "start-fault": faults,
+        "start-config-newer": isConfigNewer ? "yes" : undefined,
         "start-version": content === undefined || isRunningFile ? undefined : (version ?? ""),
         "running-command-b64":
             runningCommand === unit.command
