@@ -2,7 +2,8 @@
  * A run that shows the provider no program may destroy the whole cluster, or only remove one worker with `--target`.
  * Applications lose their protection only if the command, the state and the cluster all show that it ends (safety.md 38).
  */
-import { type ClusterFacts, memberIdToHex, type NodeObject } from "../../model/cluster";
+import { matchesAnyOf } from "../../model/addresses";
+import { type ClusterFacts, type Member, memberIdToHex, type NodeObject } from "../../model/cluster";
 import type { NodeDeleteContext, PartialDestroy } from "../../model/drains/handover";
 import type { NodeKind } from "../../model/inputs";
 import { buildNodeUrn, stackOfOwner } from "../../model/program/owner";
@@ -11,7 +12,7 @@ import { findSpared, findUnresolvedExclusion } from "../../model/program/selecti
 import type { StoredResource } from "../../model/program/stack-state";
 import { recordedControllers, recordedWorkers, type RecordedNode } from "../identity/recorded-nodes";
 import { type DepartingNode, parseLifecycle } from "../../model/program/intent";
-import type { RawObject } from "../../model/raw-object";
+import { asString, type RawObject } from "../../model/raw-object";
 
 export interface CommandFacts {
     readonly command: PulumiCommand;
@@ -35,8 +36,12 @@ export function findPartialDestroy(
     const stored = resources?.filter(({ outputs }) => outputs["clusterId"] === node.clusterId);
     const whySpared = findSpared(command, resources ?? []);
     const unresolvedFlag = findUnresolvedExclusion(command, resources);
-    const isKept = ({ lifecycle }: RecordedNode): boolean =>
-        (lifecycle?.protect === true && !command.ignoresProtect) || lifecycle?.retainOnDelete === true;
+    // Pulumi obeys the state. The annotation misses inherited options, transforms and `pulumi state unprotect`.
+    const isKept = ({ memberId, lifecycle }: RecordedNode): boolean => {
+        const resource = stored?.find(({ outputs }) => memberId !== undefined && outputs["memberId"] === memberId);
+        const options = resource ?? lifecycle;
+        return (options?.protect === true && !command.ignoresProtect) || options?.retainOnDelete === true;
+    };
 
     const findReasonToStay = (): string | undefined => {
         const foreign = others.find(({ owner }) => !isOwn(owner));
@@ -59,6 +64,9 @@ export function findPartialDestroy(
         }
         const outputs = stored.map((resource) => resource.outputs);
         if (!outputs.some(mayEndCluster)) return 'no controller has `onDestroy` or `onLastController` set to "reset"';
+        const member = findMemberOutside([...outputs, ...deletedNodes], cluster);
+        if (member !== undefined)
+            return `the controller ${member.peerHosts.join(", ")} is not in the state of this stack`;
         const outsider = findNodesOutside(outputs, cluster).find(({ name }) => !deletedNames.has(name));
         return outsider && `Node ${outsider.name} is not in the state of this stack`;
     };
@@ -95,12 +103,19 @@ function listRecordedNodes(cluster: ClusterFacts): (RecordedNode & { kind: NodeK
     ].map((one) => ({ ...one, urn: buildNodeUrn(one.owner, one.kind) }));
 }
 
-/** With `allowSkippedRemoval`, a controller may go together with its machine. */
-function mayEndCluster({ onLastController, allowSkippedRemoval, lifecycle }: RawObject): boolean {
-    return (
-        onLastController === "reset" ||
-        allowSkippedRemoval === true ||
-        parseLifecycle(lifecycle).resetsOnDestroy === true
+function mayEndCluster({ onLastController, lifecycle }: RawObject): boolean {
+    return onLastController === "reset" || parseLifecycle(lifecycle).resetsOnDestroy === true;
+}
+
+/** Such a controller outlasts the run, and may have no Node. A create that failed may have stored only its address. */
+function findMemberOutside(
+    known: readonly { readonly memberId?: unknown; readonly peerAddress?: unknown }[],
+    { members }: ClusterFacts,
+): Member | undefined {
+    const isKnownAddress = matchesAnyOf(known.flatMap(({ peerAddress }) => asString(peerAddress) ?? []));
+    return members.find(
+        ({ id, peerHosts }) =>
+            !isKnownAddress(peerHosts) && !known.some(({ memberId }) => memberId === memberIdToHex(id)),
     );
 }
 

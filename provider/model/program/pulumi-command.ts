@@ -96,7 +96,8 @@ function parseArguments(args: readonly string[]): { name: Name | undefined; flag
     const flags: ParsedFlag[] = [];
     let name: Name | undefined;
     const rest = [...args];
-    for (let word = rest.shift(); word !== undefined && word !== "--"; word = rest.shift()) {
+    // A `--` does not end the flags: these commands take no operands, so it is part of a message that `ps` has split.
+    for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
         const previous = flags.at(-1);
         if (/^-./.test(word)) {
             const { flag, value } = parseFlag(word);

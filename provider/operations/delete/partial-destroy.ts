@@ -32,7 +32,7 @@ export async function readPartialDestroy(
         logOf(inputs).warn(UNKNOWN_COMMAND);
     }
     const resources = await readStoredResources(run, owner);
-    const stored = resources?.map(({ outputs }) => outputs).filter((one) => one["clusterId"] === clusterId) ?? [];
+    const stored = resources?.filter(({ outputs }) => outputs["clusterId"] === clusterId) ?? [];
     // Without any node of this cluster, it is the state of a stack with the same name on another backend.
     const found = findPartialDestroy(context, cluster, {
         command,
@@ -42,6 +42,7 @@ export async function readPartialDestroy(
     if (found === undefined) return undefined;
     const otherNames = new Set<unknown>(found.leavingNames.filter((name) => name !== facts.nodeName));
     const otherWorkers = stored
+        .flatMap(({ outputs, retainOnDelete }) => (retainOnDelete ? [] : [outputs]))
         .filter(
             ({ role, nodeName, drain }) => role === "worker" && otherNames.has(nodeName) && !containsCiphertext(drain),
         )

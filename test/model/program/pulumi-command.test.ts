@@ -22,7 +22,7 @@ const CASES: [string, Partial<PulumiCommand>, Record<string, string>?][] = [
     ["destroy --target==a", { targets: ["=a"] }],
     ["destroy -x a --exclude b", { excludes: ["a", "b"] }],
     ["destroy --exclude urn::my db -y", { excludes: ["urn::my db"] }],
-    ["destroy -- -t a", {}],
+    ["destroy -m drop w2 -- unused -t a", { targets: ["a"] }],
     ["down --exclude-protected", { excludesProtected: true }],
     ["dn --exclude-protected=T", { excludesProtected: true }],
     ["destroy --exclude-protected --exclude-protected=0", {}],

@@ -1,6 +1,6 @@
 /** Destroys that leave the cluster running. ways-to-leave.test.ts has the other ways in which a volume's node can go. */
 import assert from "node:assert/strict";
-import { MkeWorkerPool } from "pulumi-mke";
+import { MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
 import { buildNodeUrn } from "../../../provider/model/program/owner";
 import type { Scene } from "../../world/engine/scene";
 import type { SceneProgram } from "../../world/engine/scene-program";
@@ -9,6 +9,13 @@ import { describeScenes, type SceneCase } from "../../world/engine/describe-scen
 const workersOnly: NonNullable<SceneProgram["declare"]> = (shared, hosts) => {
     const cluster = { controllers: Object.values(hosts("cp")), connection: shared.connection ?? {} };
     return Object.values(new MkeWorkerPool("pool", { ...shared, cluster, hosts: hosts("pool") }).nodes);
+};
+
+const protectedCluster: NonNullable<SceneProgram["declare"]> = (shared, hosts) => {
+    const args = { ...shared, role: "controller", onDestroy: "reset", hosts: hosts("cp") } as const;
+    const plane = new MkeControlPlane("cp", args, { protect: true });
+    const pool = new MkeWorkerPool("pool", { ...shared, cluster: plane.cluster, hosts: hosts("pool") });
+    return [...Object.values(plane.nodes), ...Object.values(pool.nodes)];
 };
 
 const all = { defaults: "v1", drain: { timeout: 60 } } as const;
@@ -51,6 +58,49 @@ describeScenes("a destroy", __filename, [
             storeResource(scene, "bucket", true, false);
             assert.equal(await scene.destroy({ flags: ["--exclude-protected", "-r=true"] }), "");
             assert.deepEqual(scene.erased.toSorted(), ["c1", "w1", "w2"]);
+        },
+    },
+    {
+        title: "erases no volume if only the state shows that the controller is retained",
+        start: WHOLE,
+        async play(scene) {
+            scene.apps.add(DB);
+            scene.stack.storedOptions.set("cp-n1", { retainOnDelete: true });
+            assert.match(
+                await scene.destroy({ excludes: ["cp-n1"], flags: [] }),
+                /c1 has `protect` or `retainOnDelete`/,
+            );
+            assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
+        title: "erases no volume if a controller without a Node is not in the state",
+        start: { ...WHOLE, cp: "c1 c2" },
+        async play(scene) {
+            scene.apps.add(DB);
+            scene.stack.state.delete("cp-n2");
+            assert.match(await scene.destroy(), /the controller 10\.93\.0\.12 is not in the state/);
+            assert.deepEqual(scene.erased, []);
+        },
+    },
+    {
+        title: "ends the cluster after `pulumi state unprotect`",
+        start: { ...WHOLE, declare: protectedCluster },
+        async play(scene) {
+            scene.apps.add(DB);
+            scene.stack.storedOptions.set("cp-n1", { protect: false });
+            assert.equal(await scene.destroy(), "");
+            assert.deepEqual(scene.erased.toSorted(), ["c1", "w1", "w2"]);
+        },
+    },
+    {
+        title: "of a stack's workers is not stopped by the volume of a retained worker",
+        start: WORKERS,
+        async play(scene) {
+            scene.apps.add(DB);
+            scene.stack.storedOptions.set("pool-n2", { retainOnDelete: true });
+            assert.equal(await scene.destroy({ excludes: ["pool-n2"], flags: [] }), "");
+            assert.deepEqual(scene.erased, ["w1"]);
         },
     },
     {

@@ -6,8 +6,14 @@ import type { RawObject } from "../../../provider/model/raw-object";
 
 const ENCRYPTED = { ciphertext: "v1:unreadable" };
 
+export interface ResourceOptions {
+    readonly protect?: boolean;
+    readonly retainOnDelete?: boolean;
+}
+
 interface Resource {
     readonly name: string;
+    readonly options?: ResourceOptions | undefined;
     readonly inputs?: RawObject;
     readonly outs?: RawObject;
     readonly dependsOn?: readonly string[];
@@ -32,6 +38,7 @@ export function printStackExport(
             dependencies: resource.dependsOn?.map((name) => urns.get(name) ?? name),
             protect,
             retainOnDelete,
+            ...resource.options,
             delete: resource.isPendingDelete,
             pendingReplacement: resource.isPendingReplacement,
         };

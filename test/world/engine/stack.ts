@@ -7,7 +7,7 @@ import { withoutSecretMarks } from "../support/stored-failure";
 import { CallOrder } from "./call-order";
 import { Command, type Outcome, type UpOptions } from "./command";
 import type { Patch } from "./simulated-process";
-import { printStackExport } from "./stack-export";
+import { printStackExport, type ResourceOptions } from "./stack-export";
 
 export type { Outcome, UpOptions };
 
@@ -50,6 +50,8 @@ export class Stack {
     readonly pendingCreates = new Set<Step>();
     /** Resources of other providers, as `pulumi stack export` prints them. No command changes them. */
     readonly otherResources: RawObject[] = [];
+    /** Options that only the export shows, by resource name, as after a transform or `pulumi state unprotect`. */
+    readonly storedOptions = new Map<string, ResourceOptions>();
     /** The latest command was an `up` of the whole program, and exited 0. */
     isUpToDate = false;
     private command: Command | undefined;
@@ -168,7 +170,12 @@ export class Stack {
 
     private export(): string {
         return printStackExport(
-            this.resources().map(([name, stored]) => ({ ...stored, name, isPendingDelete: this.replaced.has(stored) })),
+            this.resources().map(([name, stored]) => ({
+                ...stored,
+                name,
+                options: this.storedOptions.get(name),
+                isPendingDelete: this.replaced.has(stored),
+            })),
             [...this.pendingCreates].map(({ node, goal }) => ({ name: node, ...goal })),
             this.otherResources,
         );
