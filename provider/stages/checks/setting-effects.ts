@@ -65,10 +65,7 @@ export function checkSettingEffects(operation: HostOperation, plan: ReconfigureP
     requireNoFixedChange(operation, [
         ...plan.changes.filter(isRequested),
         ...declared.filter(({ name }) => isBelowAny(name, ["environment"])),
-        ...findRangeOverNodes(previous, operation.inputs, [
-            operation.peerAddress,
-            ...operation.clusterFacts.nodes.flatMap(({ addresses }) => addresses),
-        ]),
+        ...findRangeOverNodes(previous, operation.inputs, listNodeAddresses(operation)),
     ]);
     const clusterWide = plan.changes.map(({ name }) => name).filter(isClusterWideField);
     if (plan.dynamicConfig !== undefined && clusterWide.length > 0 && hasMke(operation)) {
@@ -87,6 +84,14 @@ export function checkSettingEffects(operation: HostOperation, plan: ReconfigureP
         checkWorkersLeftBehind(operation, parseK0sYaml(plan.config.content));
     for (const warning of [...plan.warnings, ...forecastStalledRollout(plan.changes, operation.clusterFacts)])
         operation.log.warn(warning);
+}
+
+function listNodeAddresses({ peerAddress, clusterFacts: { nodes, members } }: HostOperation): string[] {
+    return [
+        peerAddress,
+        ...nodes.flatMap(({ addresses }) => addresses),
+        ...members.flatMap(({ peerHosts }) => peerHosts),
+    ];
 }
 
 function changesAddress(changes: readonly SettingChange[]): boolean {
@@ -223,12 +228,12 @@ export async function checkJoinerSettings(operation: HostOperation): Promise<voi
             isClusterWideField(name),
         ),
     ];
-    requireNoFixedChange(
-        operation,
-        changes.filter(({ name }) => isBelowAny(name, SHARED_FIXED_SETTINGS)),
-    );
-    if (changesAddress(changes))
-        checkWorkersLeftBehind(operation, inherit(cluster.config, inputs.k0sConfig, declarerOf(operation)).k0sConfig);
+    const own = inherit(cluster.config, inputs.k0sConfig, declarerOf(operation));
+    requireNoFixedChange(operation, [
+        ...changes.filter(({ name }) => isBelowAny(name, SHARED_FIXED_SETTINGS)),
+        ...findRangeOverNodes(inherit(cluster.config), own, listNodeAddresses(operation)),
+    ]);
+    if (changesAddress(changes)) checkWorkersLeftBehind(operation, own.k0sConfig);
     await checkTakeovers(operation, chartEditsOfJoiner(operation));
     // The existing controllers' own updates apply and check the edit.
     const isRolledOut = peers

@@ -29,6 +29,16 @@ describeScenes("the API server's Service range", __filename, [
         },
     },
     {
+        title: "cannot grow over the addresses of the nodes through a new controller",
+        start,
+        async play(scene) {
+            const replaced = { ...withRange("10.64.0.0/10"), cp: "c2" };
+            assert.match(await scene.preview(replaced), /the new range contains 10\.93\.0\.12/);
+            assert.match(await scene.tryUp(replaced), /the new range contains 10\.93\.0\.12/);
+            assert.equal(await scene.preview({ ...WIDER, cp: "c2" }), "");
+        },
+    },
+    {
         title: "returns to its old value if a killed run is reverted",
         start,
         async play(scene) {
