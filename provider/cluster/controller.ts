@@ -122,6 +122,13 @@ export class NoLeader extends UnusableHelper {
 /** The host has no controller service, for example because it has yet to join. */
 export class NotInstalled extends NoEvidenceOfCluster {}
 
+/** A configuration file of the controller cannot be parsed. k0s may be running. */
+export class InvalidYaml extends UnusableHelper {
+    constructor(readonly path: string) {
+        super(`its ${path} is not YAML`);
+    }
+}
+
 /** The content of /run/k0s/k0s.yaml, which exists while k0s runs. */
 export interface RuntimeConfig {
     readonly spec?: {
@@ -372,6 +379,6 @@ export async function readYaml(host: HostView, path: string, deadline: Deadline)
     try {
         return parseK0sYaml(content.toString("utf8"));
     } catch {
-        throw new UnusableHelper(`its ${path} is not YAML`);
+        throw new InvalidYaml(path);
     }
 }

@@ -2,7 +2,9 @@ import { otherDrift } from "../model/drift";
 import { machineIdentityOf } from "../adapters/host/machine-guard";
 import { messageOf } from "../basics/errors";
 import { bestEffort } from "../basics/best-effort";
+import { InvalidYaml } from "../cluster/controller";
 import { LoneControllerError, OtherClusterError } from "../cluster/no-helper";
+import { describeFault } from "../decide/host/next-start";
 import { knownAddressesOf, planHostRemoval } from "../decide/mke/mke-hosts";
 import { isNodeGone } from "../decide/dead-nodes/node-gone";
 import { type Facts, ownHostOf } from "../decide/tasks/facts";
@@ -44,6 +46,10 @@ export async function read(run: Run, id: string, outs: NodeOutputs): Promise<{ i
 }
 
 function outputsAfterFailedRefresh(outs: NodeOutputs, error: unknown): NodeOutputs {
+    if (error instanceof LoneControllerError && error.cause instanceof InvalidYaml) {
+        const message = describeFault({ kind: "config-invalid", path: error.cause.path });
+        return withDrift(outs, "degraded", [otherDrift(message)]);
+    }
     if (error instanceof LoneControllerError) return withDrift(outs, "degraded", [ONLY_CONTROLLER_DOWN_DRIFT]);
     if (error instanceof OtherClusterError) return withDrift(outs, "degraded", [OTHER_CLUSTER_DRIFT]);
     return withDrift(outs, "unreachable", [UNCHECKED_DRIFT]);

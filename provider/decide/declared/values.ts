@@ -25,6 +25,7 @@ import { listUnappliedTaints } from "../host/taints";
 import { versionProblems } from "../health/cluster-health";
 import { departingControllers } from "../removal/departing-nodes";
 import { ownershipMarkerOf } from "../identity/identity";
+import { findChangedNodeName } from "../identity/renamed-host";
 import { findNodeOfHost, k0sUnitOf } from "../identity/scenario";
 import type { Facts } from "../tasks/facts";
 import {
@@ -226,13 +227,16 @@ function findEditedKeyFile({ host, inputs, actualValues }: NodeFacts, previous: 
 
 /** Why the node must not restart to restore a value now. The update would be refused, and so fail the run. */
 function findRestartObstacle(facts: NodeFacts, changed: readonly Difference[]): string | undefined {
-    const { cluster, inputs, state, run } = facts;
+    const { cluster, inputs, state, run, brokenFiles = [] } = facts;
     if (changed.length === 0) return undefined;
     const fixed = changed.find(({ field }) => field?.risk === FIXED_SETTING_RISK);
     if (fixed !== undefined) return `a restart would also apply the changed ${fixed.name}`;
     if (findStartProblems(facts.host).some(preventsStart)) return "k0s would not come back from a restart";
+    if (brokenFiles.length > 0) return `k0s would fail to read ${shortList(brokenFiles)} after a restart`;
+    if (findChangedNodeName(facts.host, facts.nodeName) !== undefined) return "a restart would rename the kubelet";
     if (versionProblems(cluster, { nodeNames: [], memberIds: [] }).length > 0)
         return "the controllers run different versions";
+    if (facts.isClusterBusy === true) return "another tool is working on the cluster";
     if (inputs.role === "worker") return undefined;
     if (cluster.members.some(({ id, health }) => memberIdToHex(id) !== state.memberId && health !== "healthy"))
         return "another etcd member is not healthy";

@@ -56,7 +56,7 @@ export function versionsOfResumedJoin(
     return [k0s.version ?? current, ...controllerVersions(cluster)];
 }
 
-function describeFault({ kind, path }: StartFault): string {
+export function describeFault({ kind, path }: StartFault): string {
     switch (kind) {
         case "unit-missing":
             return `the service file ${path} is missing`;

@@ -1,9 +1,10 @@
 /** Decides which of the problems of a node's next start an update repairs, and which it only reports. */
 import { isDeepStrictEqual } from "node:util";
-import { listFields, readField } from "../../model/settings/config-fields";
+import { listFields, readField, withField } from "../../model/settings/config-fields";
 import { otherDrift } from "../../model/drift";
 import type { HostFacts } from "../../model/host";
 import type { StartProblem, StartRepair } from "../../model/machine/next-start";
+import type { RawObject } from "../../model/raw-object";
 import { findStartProblems } from "../host/next-start";
 import { describeHostRename, findChangedNodeName } from "../identity/renamed-host";
 import { mergeRepairs, type Repair, type RepairSituation, reportOnly } from "./repair-plan";
@@ -38,9 +39,11 @@ export function withStartRepair(otherRepairs: Repair, situation: RepairSituation
     });
     const { problems, repairs } = nextStart;
     if (problems.length === 0) return repair;
+    // These problems must not cause an update that would be refused.
+    const due = situation.isClusterBusy === true ? [] : repairs;
     const own: Repair = {
-        ...reportOnly(problems.filter((problem) => !repairs.includes(problem)).map(({ message }) => message)),
-        drift: repairs.map(({ message }) => otherDrift(message)),
+        ...reportOnly(problems.filter((problem) => !due.includes(problem)).map(({ message }) => message)),
+        drift: due.map(({ message }) => otherDrift(message)),
         action: repairs.length === 0 ? "nothing" : "adopt",
     };
     return { ...repair, ...mergeRepairs(repair, own), nextStart };
@@ -70,6 +73,23 @@ function isRepairable({ kind }: StartProblem, { nextStart }: HostFacts, history:
         default:
             return false;
     }
+}
+
+/**
+ * The helper controller may already have the fields that the program has changed from `applied` to `desired`. Gives
+ * them their `running` values, so that the change is applied afterwards, with its checks and its restart.
+ */
+export function withoutPendingFields(
+    inherited: RawObject,
+    {
+        running,
+        applied,
+        desired,
+    }: Readonly<Record<"running" | "applied", unknown>> & { readonly desired?: RawObject | undefined },
+): RawObject {
+    return listFields(desired)
+        .filter(({ path, value }) => path[0] === "spec" && !isDeepStrictEqual(readField(applied, path), value))
+        .reduce((config, { path }) => withField(config, path, readField(running, path)), inherited);
 }
 
 /**

@@ -93,6 +93,8 @@ export interface RepairSituation extends Omit<ReachableSituation, "inputs" | "is
     readonly departingAddresses?: readonly string[];
     readonly values?: ValueDrift | undefined;
     readonly ghosts?: readonly Ghost[];
+    /** Every update would be refused now. */
+    readonly isClusterBusy?: boolean;
     /** The inputs as the program specifies them. */
     readonly requested?: Pick<NodeInputs, "k0s">;
     readonly hasPartialInputs?: true;

@@ -50,6 +50,10 @@ export interface Situation {
     readonly ghosts?: readonly Ghost[];
     /** Not read for a removal. */
     readonly actualValues?: ActualValues;
+    /** Another tool's work, or a difference of versions, blocks every update. Read only after a manual change. */
+    readonly isClusterBusy?: boolean;
+    /** The missing or invalid files with which k0s would not start. Read only if a declared value is to be restored. */
+    readonly brokenFiles?: readonly string[] | undefined;
     /** What the host's own etcd reports, or why it could not be queried. */
     readonly targetEtcd?: TargetEtcd | UnresponsiveEtcd | undefined;
 }

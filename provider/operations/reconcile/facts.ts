@@ -41,6 +41,7 @@ import { reprobeWithMkePaths, probePaths } from "./layout";
 import { queryTargetEtcd, probeTargetEtcd } from "./probe-etcd";
 import { READ_CLUSTER_SECONDS, type ProbeResult, probeHost, probePossiblyDeadHost } from "./probe-host";
 import { detectReplacedMachines, withWorkerApiServers } from "./probe-other-hosts";
+import { withRepairObstacles } from "./repair-obstacles";
 import { OwnHelperError } from "./retry-policy";
 import type { Session } from "./session";
 import { shortTimeoutSeconds, isUnreachable, PROBE_STAGE } from "./target";
@@ -69,10 +70,8 @@ export async function gatherFacts(
     const situation = await gatherFreshSituation(session, action, held);
     const needsEffects = action !== "add" && action !== "remove";
     const nodes = situation.cluster.nodes.filter(({ name }) => name === situation.nodeName);
-    const facts = buildFacts(
-        session,
-        needsEffects ? await withEffects(session, situation, { ...situation.cluster, nodes }) : situation,
-    );
+    const observed = needsEffects ? await withEffects(session, situation, { ...situation.cluster, nodes }) : situation;
+    const facts = await withRepairObstacles(session, buildFacts(session, observed));
     // `record` is the unfinished operation to consider for this node. `records` also includes those of other nodes.
     if (held !== undefined) return { ...facts, record: held.unfinishedOperation, records: parseAllRecords(held.lease) };
     // Until it holds the lock, an add plans from the host and the cluster alone, and ignores its saved progress.
@@ -115,7 +114,8 @@ export async function gatherSharedFacts(session: Session, action?: Action): Prom
             throw error;
         });
     const situation = await gatherSituation(session, action, pendingCluster, probe, pendingEtcdQuery);
-    return buildFacts(session, await withEffects(session, situation, await pendingCluster));
+    const facts = buildFacts(session, await withEffects(session, situation, await pendingCluster));
+    return withRepairObstacles(session, facts);
 }
 
 /** The nodes of a refresh share one snapshot, and so one search for effects. */

@@ -1,4 +1,4 @@
-import { plannedInstallOf } from "../../decide/host/component-versions";
+import { plannedInstallOf, type VersionFacts } from "../../decide/host/component-versions";
 import type { Operation } from "../operation";
 import { stage } from "../stage";
 import { CHECK_SECONDS } from "../timing";
@@ -28,23 +28,24 @@ async function compareVersions(
     operation: Operation,
     { willInstall }: { readonly willInstall: boolean },
 ): Promise<string> {
-    const { cluster, clusterFacts, inputs, nodeName } = operation;
+    const { clusterFacts, inputs } = operation;
     const install = plannedInstallOf(inputs, clusterFacts);
+    const versions = { ...(await readVersionFacts(operation)), ...(willInstall && { plannedInstall: install }) };
+    const refusal = refuseVersionConflicts(versions);
+    if (refusal === undefined) return willInstall ? install.version : "alike";
+    const begun = operation.wasAlreadyChanged;
+    throw toRefusedError({ ...refusal, stage: "comparing versions", evidence: [], begun }, inputs.host);
+}
+
+export async function readVersionFacts({
+    cluster,
+    clusterFacts,
+    nodeName,
+}: Pick<Operation, "cluster" | "clusterFacts" | "nodeName">): Promise<VersionFacts> {
     const [autopilotPlans, mkeConfig, nodePlans] = await Promise.all([
         cluster.kube.mke.plans(),
         clusterFacts.mke ? cluster.kube.mke.config() : undefined,
         clusterFacts.mke ? cluster.kube.mke.nodePlans() : [],
     ]);
-    const versions = {
-        cluster: clusterFacts,
-        nodeName,
-        autopilotPlans,
-        nodePlans,
-        mkeConfig,
-        ...(willInstall && { plannedInstall: install }),
-    };
-    const refusal = refuseVersionConflicts(versions);
-    if (refusal === undefined) return willInstall ? install.version : "alike";
-    const begun = operation.wasAlreadyChanged;
-    throw toRefusedError({ ...refusal, stage: "comparing versions", evidence: [], begun }, inputs.host);
+    return { cluster: clusterFacts, nodeName, autopilotPlans, nodePlans, mkeConfig };
 }

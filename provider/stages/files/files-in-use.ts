@@ -172,9 +172,9 @@ export function describeMissingProfileFiles(missing: readonly Reference[]): stri
  * Finds referenced files that do not exist. References are guessed from argument names and may be wrong. To avoid false
  * alarms about a k0s.yaml that is already in use, only its `CONTROL_PLANE_SETTING` settings are checked.
  */
-async function findMissingFiles(
+export async function findMissingFiles(
     node: RunningNode,
-    config: PlannedContent | undefined,
+    config: Pick<PlannedContent, "content"> | undefined,
     deadline: Deadline,
     pendingFiles: Files,
 ): Promise<Reference[]> {
@@ -198,7 +198,7 @@ async function selectAbsent(host: Host, references: readonly Reference[], deadli
 /** Parses `config`. Without `config`, reads the k0s.yaml of the host's controller service, if any. */
 async function readConfig(
     { target, hostFacts }: RunningNode,
-    config: PlannedContent | undefined,
+    config: Pick<PlannedContent, "content"> | undefined,
     deadline: Deadline,
 ): Promise<unknown> {
     const args = hostFacts.units.controller?.args;

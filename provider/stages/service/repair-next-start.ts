@@ -1,6 +1,6 @@
 /** Restores what the next start of k0s needs. No step here starts or stops k0s. */
 import { CONFIG_PATH } from "../../adapters/k0s/paths";
-import { parseK0sYaml } from "../../adapters/k0s/yaml";
+import { parseK0sYaml, rewriteK0sYaml } from "../../adapters/k0s/yaml";
 import { RUNTIME_CONFIG } from "../../adapters/kube/local-api-server";
 import { beginChange } from "../../basics/cancel-scope";
 import type { Deadline } from "../../basics/deadline";
@@ -8,10 +8,11 @@ import { CommandError, reasonOf, RefusedError } from "../../basics/errors";
 import { shortList } from "../../basics/text";
 import { readYaml, type RuntimeConfig } from "../../cluster/controller";
 import { ENVIRONMENT_FLAGS } from "../../decide/host/unit-flags";
-import { findLostSettings } from "../../decide/repair/repair-next-start";
+import { findLostSettings, withoutPendingFields } from "../../decide/repair/repair-next-start";
 import { splitFlag } from "../../model/machine/flags";
 import type { NodeInputs } from "../../model/inputs";
 import type { StartProblem, StartRepair } from "../../model/machine/next-start";
+import { objectOrEmpty } from "../../model/raw-object";
 import { helperBinary } from "../files/stage-binary";
 import { CONFIG_MODE, preserveConfig, renderJoinConfig } from "../files/write-configuration";
 import type { HostOperation } from "../operation";
@@ -89,13 +90,18 @@ async function restoreConfig(
     const refusal = (what: string): RefusedError => new RefusedError({ stage: STAGE, host: target.address, what });
     if (path !== CONFIG_PATH) throw refusal("pulumi-mke did not write that file");
     if (cluster.missingConfigPath !== undefined) throw refusal(`${cluster.helperController.address} has none either`);
-    const content = await renderJoinConfig({ ...operation, inputs: applied }, deadline);
+    const inherited = await renderJoinConfig({ ...operation, inputs: applied }, deadline);
     const [own, helper] = await Promise.all(
         [target, cluster.helperController].map(
             async (host) =>
                 ((await readYaml(host, RUNTIME_CONFIG, deadline)) as RuntimeConfig | undefined)?.spec?.nodeConfig,
         ),
     );
+    const versions = { running: own, applied: applied.k0sConfig, desired: operation.inputs.k0sConfig };
+    const content =
+        own === undefined
+            ? inherited
+            : rewriteK0sYaml(inherited, withoutPendingFields(objectOrEmpty(parseK0sYaml(inherited)), versions));
     const lost = own === undefined ? [] : findLostSettings(parseK0sYaml(content), { own, helper });
     if (lost.length > 0)
         throw refusal(`k0s runs with settings of its own, which ${RUNTIME_CONFIG} still has: ${shortList(lost)}`);
