@@ -108,8 +108,11 @@ export function moveAdvice(operation: PolicyContext, volumes: readonly VolumeEvi
     const rules = volumes
         .filter((volume) => isWorthMoving(operation, volume))
         .map(({ subject }) => formatRule(subject, 'volumes: "move"'));
+    const target = operation.handover?.partialDestroy?.isTeardown
+        ? "a node that this run does not remove, if one can take the pod"
+        : "another node";
     return [
-        ...(rules.length === 0 ? [] : [ruleAdvice(operation, "To copy the data to another node", rules)]),
+        ...(rules.length === 0 ? [] : [ruleAdvice(operation, `To copy the data to ${target}`, rules)]),
         ...new Set(volumes.flatMap(({ obstacle }) => obstacle?.advice ?? [])),
     ];
 }

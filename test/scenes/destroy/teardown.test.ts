@@ -150,6 +150,7 @@ describeScenes("a destroy", __filename, [
             scene.apps.add(DB);
             const errors = await scene.destroy({ parallel: 1 });
             assert.match(errors, /stops before it erases w1, because .*data-db-0[^]*ACCEPT_DEGRADED=w2 </);
+            assert.match(errors, /a node that (stays|this run does not remove)/);
             assert.deepEqual([scene.erased, scene.usable], [[], ["w1", "w2"]]);
             assert.equal(await scene.destroy({ env: { PULUMI_MKE_ACCEPT_DEGRADED: "w2" } }), "");
         },
