@@ -1,7 +1,7 @@
 /** The demo's simulated cluster, the Pulumi program that manages it, and the checks after each `pulumi up`. */
 import assert from "node:assert/strict";
 import type { PulumiFn } from "@pulumi/pulumi/automation";
-import { type DrainArgs, MkeControlPlane, MkeWorkerPool } from "pulumi-mke";
+import { type DrainArgs, MkeControllerNode, MkeWorkerNode } from "pulumi-mke";
 import { type App, RESOURCES, type Simulation, startSimulation } from "../sim";
 import { isReady } from "../sim/k0s/kubelet";
 
@@ -48,20 +48,16 @@ export class DemoCluster {
         return new DemoCluster(sim, database, wiki);
     }
 
-    /** The Pulumi program that declares these nodes. Hosts are keyed by position, so a new address replaces a node. */
+    /** The Pulumi program that declares these nodes. Resources are named by position, so a new host replaces a node. */
     program({ controllers, workers }: Nodes, drain: DrainArgs = {}): PulumiFn {
-        const commonArgs = { connection: this.sim.connectionArgs("c1"), drain };
-        const hostsOf = (names: readonly string[]): Record<string, string> =>
-            Object.fromEntries(names.map((name, index) => [index + 1, this.sim.getHost(name).address]));
+        const addressOf = (name: string): string => this.sim.getHost(name).address;
+        const cluster = { controllers: controllers.map(addressOf) };
+        const shared = { defaults: "v1", connection: this.sim.connectionArgs("c1"), cluster, drain } as const;
         return async () => {
-            const controlPlaneArgs = {
-                ...commonArgs,
-                defaults: "v1",
-                role: "controller",
-                hosts: hostsOf(controllers),
-            } as const;
-            const { cluster } = new MkeControlPlane("controller", controlPlaneArgs);
-            new MkeWorkerPool("worker", { ...commonArgs, cluster, hosts: hostsOf(workers) });
+            for (const [index, host] of cluster.controllers.entries())
+                new MkeControllerNode(`controller-${index + 1}`, { ...shared, host, role: "controller" });
+            for (const [index, host] of workers.map(addressOf).entries())
+                new MkeWorkerNode(`worker-${index + 1}`, { ...shared, host });
         };
     }
 
