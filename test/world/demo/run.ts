@@ -2,13 +2,14 @@
 import assert from "node:assert/strict";
 import { Engine } from "../support/engine";
 import { DemoCluster, NEW_NODES, OLD_NODES } from "./cluster";
+import { summariesOnly } from "./output";
 import { runInProcessGroup, stopSignal } from "./process-group";
 import { HOW_TO_GET_PULUMI, obtainPulumi } from "./pulumi-cli";
 import { differences, takeSnapshot } from "./snapshot";
 import { measureTraffic, type RequestLog } from "./traffic";
 
 async function adopt(cluster: DemoCluster, engine: Engine): Promise<void> {
-    printStep('1. pulumi up: adopt three controllers and three workers, with defaults: "v1"');
+    printStep('1. pulumi up: adopt c1 to c3 as MkeControllerNode and w1 to w3 as MkeWorkerNode, with defaults: "v1"');
     await engine.up(cluster.program(OLD_NODES));
     printResults(await cluster.verify(OLD_NODES));
 }
@@ -65,7 +66,14 @@ function printStep(title: string): void {
 }
 
 function printResults(lines: readonly string[]): void {
+    console.log();
     for (const line of lines) console.log(`   ${line}`);
+}
+
+/** A terminal shows Pulumi's progress as it happens. A log gets only the diagnostics and the result of each command. */
+function pulumiPrinter(): (text: string) => void {
+    if (process.stdout.isTTY) return (text) => process.stdout.write(text);
+    return summariesOnly((line) => console.log(line));
 }
 
 async function runSteps(signal: AbortSignal): Promise<void> {
@@ -74,7 +82,7 @@ async function runSteps(signal: AbortSignal): Promise<void> {
     const cluster = await DemoCluster.start();
     let engine: Engine | undefined;
     try {
-        engine = await Engine.start(pulumi, { name: "demo", signal, show: (text) => process.stdout.write(text) });
+        engine = await Engine.start(pulumi, { name: "demo", signal, show: pulumiPrinter() });
         console.log(`Pulumi ${engine.version} (${pulumi}), and a simulated k0s cluster that runs a database`);
         for (const step of [adopt, refuseDataLoss, repairDrift, replaceAllNodes]) await step(cluster, engine);
     } finally {
@@ -99,10 +107,10 @@ async function main(): Promise<void> {
     }
 }
 
-/** A `CommandError` repeats Pulumi's output, which is already printed. */
+/** A `CommandError` repeats Pulumi's output, which a terminal has already shown in full. */
 function reasonOf(error: unknown): string {
     if (!(error instanceof Error)) return String(error);
-    return error.name === "CommandError" ? "pulumi failed, see above" : error.message;
+    return error.name === "CommandError" && process.stdout.isTTY ? "pulumi failed, see above" : error.message;
 }
 
 void main();
