@@ -58,7 +58,11 @@ async function explainForCluster(
     const inspection = await inspect(nodes, { timeout, onProgress: progress.report }).finally(progress.end);
     const targets = findRunbookTargets(topic, inspection, node);
     if (node !== undefined && targets.nodes.length === 0) {
-        throw new InputError({ stage: "explain", what: `node ${node} was not found in ${file} or in the cluster` });
+        throw new InputError({
+            stage: "explain",
+            what: `node ${node} was not found in ${file} or in the cluster`,
+            advice: "Give --node a name, address or etcd member ID that `inspect` prints.",
+        });
     }
     const errors = inspection.clusters.flatMap((cluster) => ("error" in cluster ? [cluster.error] : []));
     errors.forEach((error) => terminal.stderr.write(`${error}\n`));

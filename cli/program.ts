@@ -3,6 +3,7 @@ import { join } from "node:path";
 import yargs, { type Argv } from "yargs";
 import { InputError, LocalFileError, messageOf } from "../provider/basics/errors";
 import { logInto } from "../provider/basics/log";
+import { withNextStep } from "../provider/basics/next-step";
 import { backup } from "./backup";
 import type { Command } from "./command";
 import { convert } from "./convert";
@@ -73,5 +74,5 @@ function isUsageError(error: unknown): boolean {
 function formatError(error: unknown): string {
     return error instanceof UsageError
         ? `pulumi-mke: ${error.message} (see npx --no-install pulumi-mke --help)`
-        : messageOf(error);
+        : messageOf(withNextStep(error));
 }

@@ -59,7 +59,10 @@ function prepareSource(path: string, source: Text, sha256: Text | undefined): { 
 function sourceChecksum(path: string, source: unknown): Promise<string> | undefined {
     if (typeof source !== "string") return undefined;
     const throwUnreadable = (error: unknown): never => {
-        throw new ProgramError({ what: `files[${JSON.stringify(path)}].source cannot be read: ${messageOf(error)}` });
+        throw new ProgramError({
+            what: `files[${JSON.stringify(path)}].source cannot be read: ${messageOf(error)}`,
+            advice: `Correct the path or the file's permissions. A relative path starts at ${process.cwd()}.`,
+        });
     };
     try {
         return sha256OfFile(source).catch(throwUnreadable);

@@ -1,5 +1,6 @@
 import type * as pulumi from "@pulumi/pulumi";
 import { InputError, MkeError } from "../provider/basics/errors";
+import { withNextStep } from "../provider/basics/next-step";
 import type { PendingControllers } from "../provider/inspect/pending-controllers";
 import type { RawObject } from "../provider/model/raw-object";
 import type { ClusterReport } from "../provider/model/report";
@@ -184,7 +185,7 @@ async function withPlainErrors<T>(action: () => Promise<T>): Promise<T> {
     try {
         return await action();
     } catch (error) {
-        throw error instanceof MkeError ? withoutStackTrace(error) : error;
+        throw error instanceof MkeError ? withoutStackTrace(withNextStep(error)) : error;
     }
 }
 

@@ -1,5 +1,6 @@
 import { connect } from "node:net";
 import { MkeError } from "./errors";
+import { withNextStep } from "./next-step";
 
 /** Milliseconds to wait for the local kernel to refuse a connection to a closed port. */
 const CONNECT_TIMEOUT = 2000;
@@ -31,11 +32,16 @@ export async function requireEngine(stage: string, consequence = "not started"):
 let engineIsGone = false;
 let runningOperations = 0;
 
-/** Runs a resource operation. If the engine has exited, the process exits after its last operation. */
+/**
+ * Runs a resource operation, whose error then states a next step. If the engine has exited, the process exits after its
+ * last operation.
+ */
 export async function trackOperation<T>(operation: () => Promise<T>): Promise<T> {
     runningOperations += 1;
     try {
         return await operation();
+    } catch (error) {
+        throw withNextStep(error);
     } finally {
         runningOperations -= 1;
         if (engineIsGone) setImmediate(exitIfIdle);

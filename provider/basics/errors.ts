@@ -94,7 +94,7 @@ export abstract class MkeError extends Error {
      * Returns a copy of the same class with one more sentence of advice. The original is not modified, because
      * concurrent operations may share it.
      */
-    withAddedAdvice(sentence: string, topic = this.topic): this {
+    withAddedAdvice(sentence: string | Effect, topic = this.topic): this {
         const details = { ...this.details, ...(topic && { topic }), advice: [this.details.advice, sentence] };
         const copy = new Error(formatErrorMessage(details), { cause: details.cause });
         Object.assign(copy, this, { details });

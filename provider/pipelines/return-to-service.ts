@@ -60,16 +60,17 @@ export async function returnToServiceOnError(
         const isDown = node !== undefined && !hasWorkingKubelet(node);
         await returnToService(operation, { ...outOfService, isDrained: false, ...(isDown && { clearRecord: [] }) });
         const reported = await blameLostTargets(operation, error);
-        if (isDown) return reported.withAddedAdvice(`Node ${nodeName} stays cordoned, because it is NotReady.`);
+        if (isDown)
+            return reported.withAddedAdvice({ effect: `Node ${nodeName} stays cordoned, because it is NotReady.` });
         if (node?.unschedulable !== true) return reported;
         const isOwnCordon = CORDON_ANNOTATION in node.annotations;
         const cordonStatus = isOwnCordon
             ? "is schedulable again, because the operation stopped there"
             : "stays cordoned, because another client cordoned it";
-        return reported.withAddedAdvice(`Node ${nodeName} ${cordonStatus}.`);
+        return reported.withAddedAdvice({ effect: `Node ${nodeName} ${cordonStatus}.` });
     } catch (recoveryError) {
         log.warn(`${nodeName} could not be returned to service: ${reasonOf(recoveryError)}`);
-        return error.withAddedAdvice(`${nodeName} may still be cordoned or out of its load balancer.`);
+        return error.withAddedAdvice({ effect: `${nodeName} may still be cordoned or out of its load balancer.` });
     }
 }
 

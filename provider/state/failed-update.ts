@@ -11,7 +11,7 @@ import { type RawObject, objectOrEmpty, isObject, isMissing } from "../model/raw
 import type { StoredInputs } from "../model/inputs";
 import { InitFailure, type NodeOutputs, withAddedDrift } from "./outputs";
 
-const DRIFT_ADVICE = "The failure stays in `drift` until an update succeeds.";
+const DRIFT_NOTE = { effect: "The failure stays in `drift` until an update succeeds." };
 
 /** In Pulumi's wire format, a secret is an object with this signature property and a `value` property. */
 export const SECRET_SIGNATURE = { "4dabf18193072939515e22adb298388d": "1b47061264138c4ac30d75fd1eb44270" } as const;
@@ -41,7 +41,7 @@ export function withDriftInPartialState(error: unknown, { id, newInputs, outs, d
         outs: markOldInputsSecret({ ...withAddedDrift(outs, driftOf(drift)) }, { ...newInputs }),
         error,
     });
-    return Object.assign(error.withAddedAdvice(DRIFT_ADVICE), {
+    return Object.assign(error.withAddedAdvice(DRIFT_NOTE), {
         id,
         properties: failure.properties,
         reasons: failure.reasons,

@@ -2,6 +2,7 @@ import type { ResourceRow } from "../basics/diagnostics";
 import { type Drift, hasDrift, parseReportedDrift, parseStoredDrift, reportedSentence } from "../model/drift";
 import type { ObservedOutputs } from "../model/outputs";
 import { messageOf } from "../basics/errors";
+import { withNextStep } from "../basics/next-step";
 import { printable } from "../basics/text";
 import { type StoredInputs, nodeKindOf, type NodeInputs } from "../model/inputs";
 import { completeInputs } from "../inputs/check";
@@ -122,7 +123,7 @@ export class InitFailure extends Error {
         readonly outs: object;
         readonly error: unknown;
     }) {
-        super(messageOf(failure.error), { cause: failure.error });
+        super(messageOf(withNextStep(failure.error)), { cause: failure.error });
         this.name = "InitFailure";
         this.id = failure.id;
         this.reasons = [this.message === "" ? "the node is not ready" : this.message];

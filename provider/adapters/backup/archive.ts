@@ -71,10 +71,22 @@ export async function readArchive(path: string, passphrase: string | undefined):
         scratch.close();
         if (cause instanceof LocalFileError) throw cause;
         const what = `${path} cannot be restored: ${reasonOf(cause)}`;
-        throw new InputError({ stage: "reading the backup", what, advice: "No host was contacted.", cause });
+        throw new InputError({
+            stage: "reading the backup",
+            what,
+            advice: [adviceFor(cause), "No host was contacted."],
+            cause,
+        });
     } finally {
         file?.destroy();
     }
+}
+
+function adviceFor(cause: unknown): string | undefined {
+    if (cause instanceof PassphraseError) return cause.advice;
+    // Its message names the fix.
+    if (cause instanceof UnreadableArchiveError) return undefined;
+    return "Check the path in --from, or use another copy or another backup.";
 }
 
 async function extractEntries(
@@ -165,7 +177,8 @@ function parseManifest(text: string): BackupManifest | undefined {
     const { version, clusterId, caFingerprint, k0sVersion } = objectOrEmpty(
         parseWithRedactedError("manifest", () => JSON.parse(text)),
     );
-    if (version !== 1) throw new Error("it was written by a newer release of pulumi-mke");
+    if (version !== 1)
+        throw new UnreadableArchiveError("it was written by a newer release of pulumi-mke; install that release");
     if (typeof clusterId !== "string" || typeof caFingerprint !== "string" || typeof k0sVersion !== "string")
         throw new Error("its manifest is incomplete");
     return { version, clusterId, caFingerprint, k0sVersion };

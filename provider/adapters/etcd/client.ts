@@ -57,7 +57,9 @@ export async function readEtcdCredentials(
             stage: "reading the etcd credentials",
             host: host.address,
             what: `${path} does not exist`,
-            advice: "k0s writes it when a controller with its own etcd starts; kine and external etcd are not supported.",
+            advice:
+                "Check why k0s has not written it (`journalctl -u k0scontroller` on the host), then run the command again. " +
+                "Clusters with kine or an external etcd are not supported.",
         });
     };
     const [ca, cert, key] = await Promise.all([

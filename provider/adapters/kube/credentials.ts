@@ -26,7 +26,9 @@ export async function readKubeCredentials(host: HostView, dataDir: string, deadl
         stage: "reading the API credentials",
         host: host.address,
         what: content === undefined ? `${path} does not exist` : `${path} lacks the CA, client certificate or key`,
-        advice: "k0s writes it when a controller starts: is this host a controller of the cluster?",
+        advice:
+            "k0s writes it when a controller starts. Check `k0s status` on this host, or name another controller in " +
+            "`cluster.controllers`.",
         retryable: content === undefined,
     });
 }

@@ -12,7 +12,8 @@ const REQUEST_TIMEOUT = 408;
 const TOO_MANY_REQUESTS = 429;
 const SERVER_ERROR = 500;
 const ADVICE_FORBIDDEN =
-    "The admin certificate is not accepted: does the CA in pki/ belong to the cluster that is running?";
+    "The admin certificate is not accepted. Check that it has not expired, and that the CA in this controller's pki/ is " +
+    "the running cluster's, or name another controller in `cluster.controllers`.";
 
 /** An entry of a `Status` object's `details.causes`. */
 export interface StatusCause {

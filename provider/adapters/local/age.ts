@@ -14,7 +14,14 @@ export const AGE_HEADER = "age-encryption.org/v1\n";
 export const ARMOR_HEADER = "-----BEGIN AGE ENCRYPTED FILE-----";
 
 /** The file cannot be decrypted with this passphrase. This does not imply that the file is damaged. */
-export class PassphraseError extends Error {}
+export class PassphraseError extends Error {
+    constructor(
+        message: string,
+        readonly advice: string,
+    ) {
+        super(message);
+    }
+}
 
 const scryptAsync = promisify<string, Buffer, number, object, Buffer>(scrypt);
 
@@ -51,7 +58,7 @@ export async function decryptWithPassphrase(content: AsyncIterable<Buffer>, pass
         async unwrapFileKey([stanza]: readonly { readonly args: readonly string[]; readonly body: Uint8Array }[]) {
             const [type, salt = "", factor = ""] = stanza?.args ?? [];
             if (stanza === undefined || type !== "scrypt" || !(Number(factor) <= MAX_WORK_FACTOR))
-                throw new PassphraseError("it is not encrypted with a passphrase");
+                throw new PassphraseError("it is not encrypted with a passphrase", "Decrypt it with `age -d` first.");
             return decryptFileKey(
                 await deriveWrappingKey(passphrase, Buffer.from(salt, "base64"), Number(factor)),
                 stanza.body,
@@ -99,7 +106,10 @@ function decryptFileKey(key: Buffer, sealed: Uint8Array): Uint8Array {
         cipher.setAuthTag(sealed.subarray(-16));
         return new Uint8Array(Buffer.concat([cipher.update(sealed.subarray(0, -16)), cipher.final()]));
     } catch {
-        throw new PassphraseError("the passphrase is wrong");
+        throw new PassphraseError(
+            "the passphrase is wrong",
+            "Set PULUMI_MKE_BACKUP_PASSPHRASE to the passphrase that was in use when the backup was taken, normally `backup.passphrase`.",
+        );
     }
 }
 

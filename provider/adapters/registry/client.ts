@@ -175,7 +175,7 @@ export class Registry {
             what: `GET ${url.pathname}: ${what}`,
             code,
             retryable: code === TOO_MANY_REQUESTS || (code ?? 0) >= SERVER_ERROR,
-            advice: code === UNAUTHORIZED ? "Give `registry.username` and `registry.password`." : undefined,
+            advice: code === UNAUTHORIZED ? "Give `registry.username` and `registry.password`." : REGISTRY_ADVICE,
         });
     }
 
@@ -186,11 +186,15 @@ export class Registry {
             host: url.host,
             what: `GET ${url.pathname}: ${messageOf(cause)}`,
             retryable: !isCertificateError,
-            advice: isCertificateError ? "Set `registry.caCertificate` to the registry's CA certificate." : undefined,
+            advice: isCertificateError
+                ? "Set `registry.caCertificate` to the registry's CA certificate."
+                : REGISTRY_ADVICE,
             cause,
         });
     }
 }
+
+const REGISTRY_ADVICE = "Check that this machine can pull the artifact from that registry, then run again.";
 
 const CERTIFICATE_ERROR_CODES = /^(DEPTH_ZERO_|SELF_SIGNED_|UNABLE_TO_|CERT_|ERR_TLS_CERT_)/;
 

@@ -193,8 +193,12 @@ function refuseIncompatibleBackup(
             advice: "Omit --k0s-version.",
         };
     const versionProblem = describeUnsupportedVersion(version);
-    return versionProblem === undefined ? undefined : refuse(versionProblem, []);
+    if (versionProblem === undefined) return undefined;
+    return { ...refuse(versionProblem, []), advice: MANUAL_RESTORE_ADVICE };
 }
+
+const MANUAL_RESTORE_ADVICE =
+    "Use a later backup, or decrypt this one and restore it by hand with that version's `k0s restore`.";
 
 /** Refuses if the `cluster` input or a host's CA identifies a different cluster than the backup's. */
 function refuseForeignCluster({ backup, target, others }: RestoreSituation): Refusal | undefined {

@@ -82,7 +82,7 @@ export function planJoinToken(facts: JoinFacts, template: WorkerTemplate): JoinT
 
 export function refuseWorkerVersion(version: string, { k0s: { checksums } }: WorkerTemplate): Refusal | undefined {
     const unsupported = describeUnsupportedVersion(version);
-    if (unsupported !== undefined) return refuse(unsupported, []);
+    if (unsupported !== undefined) return { ...refuse(unsupported, []), advice: "Upgrade the controllers first." };
     const files = Object.keys(RELEASE_ARCHITECTURES).map((arch) => releaseUrls(version, arch).asset);
     if (checksums === undefined || files.some((file) => file in checksums)) return undefined;
     return { ...refuse(`k0s.checksums has no entry for k0s ${version}`, []), advice: `Add ${files.join(" or ")}.` };

@@ -38,7 +38,8 @@ export function planClusterDestroy(
     { onLastController }: Pick<NodeInputs, "onLastController">,
 ): LastControllerDecision {
     const { role, host, cluster, nodeName, state } = situation;
-    if (host === undefined) return refuse("the last controller is unreachable", []);
+    if (host === undefined)
+        return { ...refuse("the last controller is unreachable", []), advice: "Run again once its host is reachable." };
     // Skip or refuse the delete if another resource has claimed the node.
     const ownershipDecision = checkOwnershipForRemoval(situation, findNodeOfHost(host, cluster, nodeName));
     if (ownershipDecision !== undefined) return ownershipDecision;

@@ -57,7 +57,10 @@ export function refuseIfRemovingHelper(
     plan: RemovalDecision,
 ): RemovalDecision {
     if (plan.kind !== "remove" || plan.member?.id !== helperController.memberId) return plan;
-    return refuse(`${helperController.address} in cluster.controllers is the controller being removed`, []);
+    return {
+        ...refuse(`${helperController.address} in cluster.controllers is the controller being removed`, []),
+        advice: "Name another controller of this cluster in `cluster.controllers`.",
+    };
 }
 
 /**

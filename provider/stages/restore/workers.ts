@@ -86,6 +86,7 @@ export const redirectWorker = loggedStage(
                 stage: REDIRECT_STAGE,
                 host: target.address,
                 what: `${path} does not name exactly one server`,
+                advice: "Edit that file so that it has one `server:` line, then run the command again.",
             });
         await target.service("stop", "worker", deadline);
         await installStagedBinary(worker, restoration, deadline);

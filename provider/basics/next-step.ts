@@ -1,0 +1,27 @@
+import { ApiError, CommandError, ConnectionError, LocalFileError, MkeError } from "./errors";
+
+/**
+ * Adds a general next step to an error that has neither advice nor a runbook section. Adapters do not know what their
+ * callers will advise, so this is called last, where an error is about to be shown.
+ */
+export function withNextStep<T>(error: T): T {
+    if (!(error instanceof MkeError) || error.topic !== undefined || error.diagnosis.advice !== undefined) return error;
+    const step = nextStepOf(error);
+    return step === undefined ? error : error.withAddedAdvice(step);
+}
+
+/** A refusal or an invalid input has no general fix. Its own message must state one. */
+function nextStepOf(error: MkeError): string | undefined {
+    const { host } = error.details;
+    if (error.retryable || error instanceof ConnectionError) {
+        return (
+            `Run the command again. If the error returns, check that ${host ?? "each controller"} is reachable by SSH, ` +
+            "and read k0s's log there (`journalctl -u k0scontroller -u k0sworker`)."
+        );
+    }
+    if (error instanceof CommandError) return `Fix the cause on ${host ?? "the host"}, then run the command again.`;
+    if (error instanceof ApiError) return "Fix what the response reports, then run the command again.";
+    if (error instanceof LocalFileError)
+        return "Check the path, its permissions and the free space on this machine, then run the command again.";
+    return undefined;
+}
