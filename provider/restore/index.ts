@@ -64,7 +64,7 @@ async function restoreArchive(
     const { openHost, closeAll } = createHostPool();
     const probeAndPlan = async (outcomeMessage: string): Promise<RestorePlan> => {
         const plan =
-            refuseInvalidRequest(request, archive) ??
+            refuseInvalidRequest(request, archive, settings.config) ??
             planRestore({ ...(await surveyHosts(hosts, archive, requiredPaths, openHost)), ...staticFacts });
         if (isRefusal(plan)) throw toRefusedError(plan, outcomeMessage);
         return plan;
@@ -92,16 +92,21 @@ function toRefusedError({ what, evidence, advice = "" }: Refusal, outcomeMessage
     });
 }
 
-function refuseInvalidRequest({ confirm }: RestoreRequest, { facts, config }: Archive): Refusal | undefined {
+function refuseInvalidRequest(
+    { confirm }: RestoreRequest,
+    { facts, config }: Archive,
+    restoredConfig: Archive["config"],
+): Refusal | undefined {
     if (confirm !== undefined && confirm !== facts.clusterId)
         return {
             ...refuse(`the backup is of cluster ${facts.clusterId}, not ${confirm}`, []),
             advice: "Check --from and --confirm.",
         };
-    const directories = findEtcdDirectories(config);
+    // `k0sConfig` can add a directory that the backup does not name.
+    const directories = [...new Set([config, restoredConfig].flatMap(findEtcdDirectories))];
     if (directories.length === 0) return undefined;
-    return refuse(
-        `the backup's k0s.yaml moves etcd's data to ${directories.join(", ")}, where \`k0s restore\` does not write`,
-        [],
-    );
+    const what = `k0s.yaml moves etcd's data to ${directories.join(", ")}, where \`k0s restore\` does not write`;
+    const advice =
+        "Remove etcd's `data-dir` and `wal-dir` from `k0sConfig`, and from k0s.yaml in the archive: unpack it, edit the file and repack it with `tar`.";
+    return { ...refuse(what, []), advice };
 }

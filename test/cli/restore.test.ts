@@ -92,6 +92,27 @@ describe("pulumi-mke restore", function () {
         await assertUnchanged(() => restore("c4", gone("c1", "c2")), 0, plan);
     });
 
+    it("refuses an etcd wal-dir in the archive or in k0sConfig, and restores once neither has one", async () => {
+        lose("c1", "c2");
+        const storage = { etcd: { extraArgs: { "wal-dir": "/data/etcd" } } };
+        const writeConfig = (config: object): Promise<void> =>
+            editArchive((entry) => [
+                entry.path === "k0s.yaml" ? { ...entry, content: Buffer.from(JSON.stringify(config)) } : entry,
+            ]);
+        const run = (k0sConfig: object = {}): Promise<Ended> => {
+            const controllers = [...OLD.map(entryOf), { ...entryOf("c4"), k0sConfig }];
+            const file = folder.write(sim, { controllers, workers: [addressOf("w1")] });
+            return restore("c4", [...gone("c1", "c2"), ...confirmed()], file);
+        };
+        const refusal = /moves etcd's data to \/data\/etcd[^]*Remove etcd's `data-dir`/;
+        await writeConfig({ spec: { ...CONFIG.spec, storage } });
+        await assertUnchanged(run, 3, refusal);
+        await writeConfig(CONFIG);
+        await assertUnchanged(() => run({ spec: { storage } }), 3, refusal);
+        const { code, stderr } = await run();
+        assert.equal(code, 0, stderr);
+    });
+
     it("refuses a target with a containerd drop-in that k0s rejects, before it resets the survivor", async () => {
         lose("c1", "c2");
         const { files } = sim.getHost("c4");
@@ -112,7 +133,7 @@ describe("pulumi-mke restore", function () {
         const run = (): Promise<Ended> => restore("c4", [...gone("c1", "c2"), ...confirmed()]);
         await assertUnchanged(run, 4, /PULUMI_MKE_BACKUP_PASSPHRASE is not set/);
         process.env[PASSPHRASE] = "wrong";
-        await assertUnchanged(run, 4, /the passphrase is wrong/);
+        await assertUnchanged(run, 4, /the passphrase is wrong\nSet PULUMI_MKE_BACKUP_PASSPHRASE to /);
         process.env[PASSPHRASE] = "right";
         const { code, stderr } = await run();
         assert.equal(code, 0, stderr);
