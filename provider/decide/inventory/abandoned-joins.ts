@@ -1,7 +1,8 @@
 /** Decides what a run does about the joins that Pulumi never stored (safety.md 41). */
 import { haveCommonAddress } from "../../model/addresses";
-import { type Member, memberIdToHex, tryParseMemberId } from "../../model/cluster";
+import { type Member, memberIdToHex, type NodeObject, tryParseMemberId } from "../../model/cluster";
 import type { DepartingNode } from "../../model/program/intent";
+import { TOKEN_ANNOTATION } from "../../model/membership/node-identity";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import { parseOwner } from "../../model/program/owner";
 import type { PulumiCommand } from "../../model/program/pulumi-command";
@@ -62,6 +63,14 @@ export function refuseOverObstacle(join: UnstoredJoin): Refusal {
     return { ...refusal, advice: `${advice} ${redeclareAdvice(join)}`.trim() };
 }
 
+/** The run cannot tell a part of the program that is still to come from one that was deleted. */
+export function describeUndecidedJoin(join: UnstoredJoin): string {
+    return (
+        `${describeUnstoredJoin(join)}, has not been declared so far. Unless the program declares it after an \`await\`, ` +
+        `it may stay in the cluster without a resource, so do not terminate its machine. ${redeclareAdvice(join)}`
+    );
+}
+
 export function redeclareAdvice({ owner, host }: UnstoredJoin): string {
     return (
         `To keep the node, or to remove it with your own settings, declare ${host} as ${JSON.stringify(parseOwner(owner).name)} again ` +
@@ -87,12 +96,12 @@ export function identifyJoin(join: UnstoredJoin, facts: Facts): DepartingNode {
 
 /** True if the probed host is the machine that this join claimed. */
 export function hasMarkerOf(
-    { owner, nodeName, token }: UnstoredJoin,
+    { owner, nodeName, token, pendingTokens = [] }: UnstoredJoin,
     { host, state }: Pick<Facts, "host" | "state">,
 ): boolean {
     const marker = host && ownershipMarkerOf(host);
     if (marker?.owner !== owner || marker.nodeName !== nodeName || marker.clusterId !== state.clusterId) return false;
-    return token === undefined || marker.token === token;
+    return token === undefined || [token, ...pendingTokens].includes(marker.token);
 }
 
 /** Without its host, an unfinished join's member is the one that appeared since, with its name or address or not started. */
@@ -126,7 +135,19 @@ export function decideAbandonedRemoval(
     const id = tryParseMemberId(state.memberId);
     const hasObject = id !== undefined && facts.cluster.etcdMembers.some(({ memberId }) => memberId === id);
     if (hasLeft && !isOwnHost && !hasObject) return { kind: "forget", shouldRecheck: false };
-    const plan = isOwnHost || hasLeft ? decideRemoveFromCluster(facts) : decideRemovalIfDead(facts, state);
+    const plan =
+        isOwnHost || hasLeft
+            ? decideRemoveFromCluster(withTokenOfHost(facts, join, state))
+            : decideRemovalIfDead(facts, state);
     if (plan.kind !== "leave-alone") return plan;
     return refuse("its host responds, but cannot be proven to be the machine that joined", [plan.why], ABANDONED_TOPIC);
+}
+
+/** After a killed retry, the Node may still have the token of the first create. Both creates are the same join. */
+function withTokenOfHost(facts: Facts, { pendingTokens = [] }: UnstoredJoin, { token = "" }: DepartingNode): Facts {
+    const retag = (node: NodeObject): NodeObject =>
+        node.name === facts.nodeName && pendingTokens.includes(node.annotations[TOKEN_ANNOTATION] ?? "")
+            ? { ...node, annotations: { ...node.annotations, [TOKEN_ANNOTATION]: token } }
+            : node;
+    return { ...facts, cluster: { ...facts.cluster, nodes: facts.cluster.nodes.map(retag) } };
 }

@@ -15,6 +15,7 @@ export interface StoredNode {
     readonly clusterId?: string | undefined;
     readonly nodeName?: string | undefined;
     readonly memberId?: string | undefined;
+    readonly machineId?: string | undefined;
     readonly token?: string | undefined;
     /** The manifest of the last run that declared it. */
     readonly manifest?: string | undefined;
@@ -50,6 +51,7 @@ function toStoredNode(resource: StoredResource, values: RawObject): StoredNode |
         clusterId: asNonEmptyString(values["clusterId"]),
         nodeName: asString(values["nodeName"]),
         memberId: asString(values["memberId"]),
+        machineId: asNonEmptyString(values["machineId"]),
         token: asString(values["token"]),
         manifest: asString(resource.inputs[MANIFEST_INPUT]),
         departing: asArray(resource.inputs[DEPARTING_INPUT]).map(String),

@@ -8,7 +8,12 @@ import { type ClusterFacts, memberIdToHex, type NodeObject } from "../../model/c
 import type { LockTrace } from "../../model/effects";
 import type { NodeKind } from "../../model/inputs";
 import type { JoinRecord } from "../../model/membership/join-record";
-import { hasControllerKubelet, OWNER_ANNOTATION, TOKEN_ANNOTATION } from "../../model/membership/node-identity";
+import {
+    hasControllerKubelet,
+    isOnOtherMachine,
+    OWNER_ANNOTATION,
+    TOKEN_ANNOTATION,
+} from "../../model/membership/node-identity";
 import { findNodeByName } from "../../model/membership/node-lookup";
 import { areInSameStack, parseOwner } from "../../model/program/owner";
 import { asString } from "../../model/raw-object";
@@ -42,6 +47,8 @@ export interface UnstoredJoin extends RunningNode {
     /** How many other workers were NotReady when the run found it. */
     readonly notReadyWorkers: number;
     readonly pendingCreate?: StoredNode | undefined;
+    /** Those of its resource's pending creates. A retry writes its token to the host before it annotates the node. */
+    readonly pendingTokens?: readonly string[];
     /** Why it must not be removed, even if the program has dropped it. */
     readonly obstacle?: { readonly what: string; readonly advice: string };
 }
@@ -70,7 +77,7 @@ export function findUnstoredJoins(
     );
     return ownNodes
         .filter((node) => node.record !== undefined || stored.pendingCreates.some(({ owner }) => owner === node.owner))
-        .filter((node) => !storedNodes.some((storedNode) => mayBeSameNode(storedNode, node)))
+        .filter((node) => !storedNodes.some((storedNode) => mayBeSameNode(storedNode, node, running)))
         .flatMap((node) => toUnstoredJoin(withCondition(node, running), stored.pendingCreates) ?? []);
 }
 
@@ -99,7 +106,8 @@ function toUnstoredJoin(node: UnstoredJoin, allCreates: readonly StoredNode[]): 
     const pendingCreate =
         ownCreate ?? creates.findLast(({ host = node.host }) => !isHostKnown || haveCommonAddress([host], [node.host]));
     if (pendingCreate?.resource?.retainOnDelete === true) return undefined;
-    const join = { ...node, host: record?.target ?? ownCreate?.host ?? node.host, pendingCreate };
+    const pendingTokens = creates.flatMap((create) => create.token ?? []);
+    const join = { ...node, host: record?.target ?? ownCreate?.host ?? node.host, pendingCreate, pendingTokens };
     const isLegacyCreate = pendingCreate !== undefined && pendingCreate.token === undefined;
     // The record of a finished join also remains if the lock could not be released.
     const isUnfinished =
@@ -116,12 +124,22 @@ const WITHOUT_TOKEN = {
 };
 
 /** Errs towards true, which leaves the node to Pulumi. */
-function mayBeSameNode(stored: StoredNode, node: RunningNode): boolean {
+function mayBeSameNode(stored: StoredNode, node: RunningNode, running: Running): boolean {
     const isSame = (key: "nodeName" | "token" | "memberId"): boolean =>
         stored[key] !== undefined && stored[key] === node[key];
     const isSameHost = stored.host !== undefined && haveCommonAddress([stored.host], [node.host]);
     const isHidden = stored.nodeName === undefined && stored.host === undefined && stored.owner === node.owner;
-    return isSame("nodeName") || isSame("token") || isSame("memberId") || isSameHost || isHidden;
+    const isUpdate = stored.token !== undefined && stored.token === node.record?.storedToken;
+    const hasSameName = isSame("nodeName") && (isUpdate || !hasLostName(stored, node.nodeName, running));
+    return hasSameName || isSame("token") || isSame("memberId") || isSameHost || isHidden;
+}
+
+/** A join removes its dead predecessor and may take its name, while the state still has the predecessor. */
+function hasLostName({ machineId, memberId }: StoredNode, name: string, { nodes, etcdMembers }: Running): boolean {
+    const node = findNodeByName(nodes, name);
+    if (node !== undefined && machineId !== undefined) return isOnOtherMachine(node, { machineId });
+    const id = etcdMembers.find((object) => object.name === name)?.memberId;
+    return id !== undefined && memberId !== undefined && memberIdToHex(id) !== memberId;
 }
 
 function listRunningNodes({ nodes, etcdMembers, locks }: Running): RunningNode[] {

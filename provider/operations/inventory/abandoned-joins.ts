@@ -6,7 +6,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Deadline } from "../../basics/deadline";
 import { reasonOf, RefusedError } from "../../basics/errors";
 import { readCachedCluster } from "../../cluster/snapshot-cache";
-import { blocksControllerChanges, refuseOverObstacle } from "../../decide/inventory/abandoned-joins";
+import {
+    blocksControllerChanges,
+    describeUndecidedJoin,
+    refuseOverObstacle,
+} from "../../decide/inventory/abandoned-joins";
 import type { UnstoredJoin } from "../../decide/inventory/unstored-joins";
 import { toRefusedError } from "../../decide/plans/refusal";
 import { isServing } from "../../decide/dead-nodes/dead-nodes";
@@ -86,13 +90,15 @@ async function waitForProgram(run: Run, joins: UnstoredJoins): Promise<void> {
         await sleep(PROGRAM_POLL_MS);
 }
 
-/** Warns once of each abandoned join that must stay, or throws if the caller would add or remove a voter beside it. */
+/** Warns once of each join that must or may stay. Throws if the caller would add or remove a voter beside one that must. */
 export function reportObstacles(joins: UnstoredJoins, via: NodeInputs, changesVoters: boolean): void {
     for (const join of joins.selectUndeclared().abandoned.filter(({ obstacle }) => obstacle !== undefined)) {
         const refusal = refuseOverObstacle(join);
         if (changesVoters && blocksControllerChanges(join)) throw toRefusedError(refusal, via.host);
         if (joins.isFirst("warning", join)) logOf(via).warn(`${refusal.what}. ${refusal.advice ?? ""}`);
     }
+    for (const join of joins.selectMissing())
+        if (joins.isFirst("missing", join)) logOf(via).warn(describeUndecidedJoin(join));
 }
 
 /** Leaves the first error in `failures`. One removal can permit another, so it repeats while any succeeds. */

@@ -39,12 +39,20 @@ export class UnstoredJoins {
         return selectUndeclaredJoins(this.all, { declared, inventory, command: readPulumiCommand() });
     }
 
+    /** The undecided joins whose resource is in none of the manifests so far. */
+    selectMissing(): UnstoredJoin[] {
+        const { program } = this.run;
+        const isMissing = ({ kind, owner }: UnstoredJoin): boolean =>
+            program.batchCount > 0 && program.resourceOf({ role: kind, owner }) === undefined;
+        return this.selectUndeclared().undecided.filter(isMissing);
+    }
+
     forget(join: UnstoredJoin): void {
         this.all = this.all.filter((other) => keyOf(other) !== keyOf(join));
     }
 
     /** True only for the first call with this join and step, which several nodes may come across. */
-    isFirst(step: "update" | "preview" | "warning", join: UnstoredJoin): boolean {
+    isFirst(step: "update" | "preview" | "warning" | "missing", join: UnstoredJoin): boolean {
         const { size } = this.marks;
         return this.marks.add(`${step} ${keyOf(join)}`).size > size;
     }

@@ -1,11 +1,12 @@
 /** A run is killed before Pulumi stores a node that it has joined (safety.md 41). */
 import assert from "node:assert/strict";
 import { differences } from "../../world/engine/convergence";
-import { isEviction, isScript, type Matcher } from "../../world/engine/events";
+import { isEviction, isHostChange, isScript, type Matcher } from "../../world/engine/events";
 import { leftovers } from "../../world/engine/leftovers";
 import { markerText } from "../../world/engine/queries";
 import type { Scene, SceneStart } from "../../world/engine/scene";
 import { namesIn, registerProgram, type SceneProgram, workersOf } from "../../world/engine/scene-program";
+import type { UpOptions } from "../../world/engine/stack";
 import { describeScenes } from "../../world/engine/describe-scenes";
 
 const PLAIN: SceneStart = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1 w2" }, role: "controller+worker" };
@@ -23,13 +24,13 @@ function isLockRelease({ sim }: Scene, name: string): Matcher {
     return ({ detail }) => detail.startsWith("DELETE ") && detail.includes(`/leases/${lease}`) && isClaimed();
 }
 
-async function killAt(scene: Scene, matches: Matcher, edit: Partial<SceneProgram>): Promise<void> {
+async function killAt(scene: Scene, matches: Matcher, edit: Partial<SceneProgram>, options?: UpOptions): Promise<void> {
     let isKilled = false;
     const disarm = scene.once(matches, () => {
         isKilled = true;
         scene.kill();
     });
-    await scene.tryUp(edit);
+    await scene.tryUp(edit, options);
     disarm();
     assert.ok(isKilled, "the run must be killed");
     await scene.wait(120);
@@ -110,6 +111,35 @@ describeScenes("a join that Pulumi has not stored", __filename, [
                 start: { ...PLAIN, role: "controller" as const },
                 async play(scene: Scene) {
                     await killAt(scene, isLockRelease(scene, name), edit);
+                    await scene.up();
+                    assert.deepEqual(scene.erased, [name]);
+                    await assertCluster(scene);
+                },
+            },
+            {
+                title: `is removed although it has the name of the dead ${kind} that it was to replace`,
+                start: { ...PLAIN, role: "controller" as const },
+                async play(scene: Scene) {
+                    const isController = kind === "controller";
+                    const [dead, next] = isController ? ["c3", "c5"] : ["w2", "w4"];
+                    const onto = (host: string) =>
+                        isController ? { cp: `c1 c2 c3=${host}` } : { pools: { pool: `w1 w2=${host}` } };
+                    const options = { env: { PULUMI_MKE_REMOVE_UNREACHABLE: scene.sim.getHost(dead).address } };
+                    scene.sim.getHost(dead).powerOff();
+                    scene.sim.getHost(name).hostName = dead;
+                    await scene.wait(600);
+                    await killAt(scene, isStarted, onto(name), options);
+                    await scene.up(onto(next), options);
+                    assert.deepEqual(scene.erased, [name]);
+                    await assertCluster(scene, "c1 c2 c3 w1 w2".replace(dead, next));
+                },
+            },
+            {
+                title: `is removed if the retry was killed while it marked the ${kind}'s host`,
+                start: PLAIN,
+                async play(scene: Scene) {
+                    await killAt(scene, isLockRelease(scene, name), edit);
+                    await killAt(scene, (event) => isHostChange(event) && event.host === name, edit);
                     await scene.up();
                     assert.deepEqual(scene.erased, [name]);
                     await assertCluster(scene);
@@ -321,6 +351,25 @@ describeScenes("a join that Pulumi has not stored", __filename, [
             assert.equal(await upWithLateWorker(scene), "");
             assert.deepEqual(scene.erased, []);
             await assertCluster(scene, "c1 c2 c3 w1 w2 w3");
+        },
+    },
+    {
+        title: "stays with a warning if the whole part after the await was deleted, and leaves as advised",
+        start: PLAIN,
+        async play(scene) {
+            const disarm = scene.once(isStarted, scene.kill);
+            await upWithLateWorker(scene);
+            disarm();
+            await scene.wait(120);
+            await scene.up();
+            assert.match(
+                scene.warnings,
+                /the worker w3 .* has not been declared so far.*declare 10\.93\.0\.20 as "w3"/,
+            );
+            await scene.up(WITH_W3);
+            assert.deepEqual(scene.erased, []);
+            await scene.up();
+            await assertCluster(scene);
         },
     },
     {
