@@ -408,7 +408,7 @@ export class Program {
     }
 
     /**
-     * Guesses which hosts of a control plane this run will process, because a provider cannot see `--target`. With
+     * Guesses which hosts of a control plane this run will process, without reading the CLI's `--target`. With
      * hosts c1, c2 and c3, the resources c2 and c3 depend on c1, so a full run checks c1 first. If c1 has been checked,
      * all hosts are returned. Otherwise the run must be targeted, and only the checked hosts are returned.
      */

@@ -10,7 +10,7 @@ import { probeBriefly } from "../reconcile/target";
  *
  * For example, the limit is 5, and the program replaces c1 to c3 with c4 to c6. If the new controllers join before the
  * old controllers leave, c6 is refused. This function warns of that as early as c4's join. It does not fail, because
- * `--target` may exclude c6, and a provider cannot see that flag.
+ * `--target` may exclude c6, and the CLI's arguments are not always readable.
  *
  * `memberToRollBack` is an etcd member left by an interrupted join. That member is removed first, so it is not counted.
  */
