@@ -10,6 +10,7 @@
  * refusal that depends on the cluster's state does not fail the preview, because that resource may remove the cause.
  */
 import { isDeepStrictEqual } from "node:util";
+import type { Kube } from "../adapters/kube";
 import { reasonOf } from "../basics/errors";
 import { shortList } from "../basics/text";
 import { NoClusterError } from "../cluster/no-helper";
@@ -40,7 +41,7 @@ import { withPreviewTimeouts } from "./live-inputs";
 import { recordUpgradeStart, warnOfUpgradeAfterAdoption } from "./live-order";
 import type { LivePreviewContext } from "./live-report";
 import type { BootstrapVerdict } from "./live-steps";
-import { failOnChangedHostKey, isAboutOtherNodes, reportJoinObstacles } from "./live-obstacles";
+import { checkJoinObstacles, failOnChangedHostKey, isAboutOtherNodes } from "./live-obstacles";
 
 export const JOIN_SUBJECT = "the join";
 const BOOTSTRAP_SUBJECT = "the bootstrap";
@@ -68,7 +69,7 @@ export async function checkCreate(
         return await withDryRun(run, inputs, undefined, {
             predictCluster: ({ cluster }) => clusterBeforeJoin(check, cluster, inputs),
             getReplacementContext: (facts) => replacementContextOf(run, facts),
-            use: (result) => reportCreate(check, result, isClusterAssumed),
+            use: (result, session) => reportCreate(check, result, session.cluster.kube, isClusterAssumed),
         });
     } catch (error) {
         if (!(error instanceof NoClusterError)) throw error;
@@ -79,9 +80,10 @@ export async function checkCreate(
 
 /** For a machine that does not exist yet, checks only whether the cluster is healthy enough for a join. */
 export function checkClusterForJoin(check: LivePreviewContext, inputs: NodeInputs): Promise<void> {
-    return withClusterFacts(check.run, withPreviewTimeouts(inputs), (current) => {
+    return withClusterFacts(check.run, withPreviewTimeouts(inputs), (current, { kube }) => {
         const cluster = clusterBeforeJoin(check, current, inputs);
-        reportJoinObstacles(check, { cluster, inputs, nodeName: check.report.name, host: undefined, records: [] });
+        const node = { cluster, inputs, nodeName: check.report.name, host: undefined, records: [] };
+        return checkJoinObstacles(check, node, kube);
     });
 }
 
@@ -127,6 +129,7 @@ export function reportDeadNodeRemovals(
 async function reportCreate(
     check: LivePreviewContext,
     result: ConnectedDryRun,
+    kube: Kube,
     isClusterAssumed: boolean,
 ): Promise<boolean> {
     const { earlierSteps, report, unknownInputs } = check;
@@ -146,12 +149,12 @@ async function reportCreate(
     };
     if (isRefusal(create)) {
         report.addRefusal(JOIN_SUBJECT, inputs.host, create, forecastContext);
-        if (!isClusterAssumed && isAboutOtherNodes(create)) reportJoinObstacles(check, facts);
+        if (!isClusterAssumed && isAboutOtherNodes(create)) await checkJoinObstacles(check, facts, kube);
         return false;
     }
     const findings = await runChecks(create, unknownInputs);
     if (!isClusterAssumed && findings.failed.some(({ refusal }) => isAboutOtherNodes(refusal)))
-        reportJoinObstacles(check, facts);
+        await checkJoinObstacles(check, facts, kube);
     return reportJoinOrAdoption(check, { facts, plan: create }, findings, forecastContext);
 }
 

@@ -1,4 +1,5 @@
 /** Shows the run's obstacles (run/obstacles.ts) what the live preview has found. */
+import type { Kube } from "../adapters/kube";
 import { MkeError } from "../basics/errors";
 import { healthCheckExemptions } from "../decide/removal/finish-removal";
 import { findPersistentProblems } from "../decide/plans/initial-checks";
@@ -22,7 +23,7 @@ import { optionsOf } from "../model/options/defaults";
 import type { NodeInputs } from "../model/inputs";
 import { isTargeted } from "../model/program/pulumi-command";
 import { readPulumiCommand } from "../operations/reconcile/pulumi-command";
-import { replacementContextOf } from "../operations/reconcile/remove-dead";
+import { replacementContextOf, replacesRemovedDeadNode } from "../operations/reconcile/remove-dead";
 import type { Component } from "../run/program";
 import type { NodeOutputs } from "../state/outputs";
 import { requireOtherWorkerChanges } from "../operations/update/skipped-worker";
@@ -48,15 +49,23 @@ export function isAboutOtherNodes({ topic }: Refusal): boolean {
 }
 
 /** Call for a join that `isAboutOtherNodes`, or that cannot be checked because its machine does not exist yet. */
+export async function checkJoinObstacles(context: LivePreviewContext, node: BlockedNode, kube: Kube): Promise<void> {
+    const followsDeadNode = await replacesRemovedDeadNode(replacementContextOf(context.run, node), node.cluster, kube);
+    reportJoinObstacles(context, node, "join", followsDeadNode);
+}
+
+/** `followsDeadNode`: the node replaces a dead one that has left the cluster already. */
 export function reportJoinObstacles(
     context: LivePreviewContext,
     node: BlockedNode,
-    step: "join" | "replacement" = "join",
+    step: "join" | "replacement",
+    followsDeadNode = false,
 ): void {
     const replacement = replacementContextOf(context.run, node);
     const problems = findLastingProblems(context, node, replacement, { nodeNames: [node.nodeName], memberIds: [] });
     // The successor of a dead node tolerates other broken nodes. But etcd admits no member while another one is down.
-    const isRepair = findDownPredecessors(replacement, node.cluster).some((each) => each.mayRemoveUnreachable);
+    const isRepair =
+        followsDeadNode || findDownPredecessors(replacement, node.cluster).some((each) => each.mayRemoveUnreachable);
     const blocksRepair = ({ isNodeProblem }: Problem): boolean => node.inputs.role !== "worker" && !isNodeProblem;
     reportProblems(context, node, step, isRepair ? problems.filter(blocksRepair) : problems);
 }

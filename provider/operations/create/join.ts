@@ -13,17 +13,12 @@
  */
 import { documentPath } from "../../basics/docs-path";
 import { HostChangedError, RefusedError } from "../../basics/errors";
-import { parseRemovedControllers } from "../../cluster/removed-controllers";
 import { lackingValuesWarning, listLackingAtAdoption } from "../../decide/declared/values";
 import { findUnappliedInputs, type UnappliedInputs } from "../../decide/host/applied-inputs";
 import { resourceId } from "../../decide/host/names";
 import { missingTokenFileWarning } from "../../decide/join/bootstrap";
 import type { AddPlan, SkipDeletePlan } from "../../decide/plans/plan-types";
-import {
-    removeUnreachableAdvice,
-    findDownPredecessors,
-    type ReplacementContext,
-} from "../../decide/dead-nodes/predecessors";
+import { removeUnreachableAdvice, findDownPredecessors } from "../../decide/dead-nodes/predecessors";
 import { type Refusal, refuse, toRefusedError } from "../../decide/plans/refusal";
 import { livenessOf } from "../../decide/dead-nodes/dead-nodes";
 import { unknownTokenWarning } from "../../decide/join/unknown-token";
@@ -46,7 +41,7 @@ import { joinEvidenceOf } from "../inventory/join-evidence";
 import { finishOperation, outputsOfPartialJoin } from "../observed-outputs";
 import { replan } from "../reconcile/loop";
 import { openOtherControllers, hostOperationOf } from "../reconcile/operation";
-import { replacementContextOf } from "../reconcile/remove-dead";
+import { replacementContextOf, replacesRemovedDeadNode } from "../reconcile/remove-dead";
 import type { ManagedNode } from "../reconcile/session";
 import { hostContextOf, PROBE_STAGE } from "../reconcile/target";
 import type { ReconcileRound, Task } from "../reconcile/task";
@@ -171,7 +166,7 @@ async function joinNewNode(options: JoinOptions, round: ReconcileRound<AddPlanWi
         facts.run.attemptedRemovals.length > 0 ||
         // The user permits removing a predecessor while its host is unreachable.
         downPredecessors.some(({ mayRemoveUnreachable }) => mayRemoveUnreachable) ||
-        (await replacesRemovedDeadNode(round, replacementContext));
+        (await replacesRemovedDeadNode(replacementContext, facts.cluster, session.cluster.kube));
     try {
         return await applyAddPlan({ ...options, isForDeadNode }, round);
     } catch (error) {
@@ -185,27 +180,6 @@ async function joinNewNode(options: JoinOptions, round: ReconcileRound<AddPlanWi
         const advice = [error.details.advice, removeUnreachableAdvice(deadPredecessors, replacementContext)];
         throw new RefusedError({ ...error.details, advice });
     }
-}
-
-/**
- * True if the new node replaces a dead node that was already removed: by another join, an interrupted run or an earlier
- * delete.
- */
-async function replacesRemovedDeadNode(
-    { session, facts: { cluster } }: ReconcileRound,
-    replacementContext: ReplacementContext,
-): Promise<boolean> {
-    const { kind, mayRemoveUnreachable, removeUnreachableHosts, replaced } = replacementContext;
-    // A repair requires the user's permission to remove unreachable nodes, and matters only if a Node is NotReady.
-    const hasPermission = mayRemoveUnreachable || removeUnreachableHosts.length > 0;
-    if (!hasPermission || cluster.nodes.every(({ ready }) => ready)) return false;
-    // `replaced` lists the nodes in the stack's state that Pulumi replaces in this run.
-    if (replaced.some(({ node }) => livenessOf(node, cluster).livenessState === "dead")) return true;
-    if (kind === "worker") return false;
-    // An annotation in the cluster lists the removed controllers. An entry has a machine ID only if the host responded
-    // during the removal, so an entry without the ID indicates a dead controller.
-    const latestRemoval = parseRemovedControllers(await session.cluster.kube.clusterAnnotations()).at(-1);
-    return latestRemoval !== undefined && latestRemoval.machineId === undefined;
 }
 
 /**

@@ -3,13 +3,16 @@
  * controller c1 with c4. Pulumi creates c4 before it deletes c1, but c1 must leave etcd before c4 can join. The create
  * of c4 therefore removes c1 itself.
  */
+import type { Kube } from "../../adapters/kube";
+import { parseRemovedControllers } from "../../cluster/removed-controllers";
 import { listRemovableGhosts } from "../../decide/inventory/ghosts";
 import type { RemovePlan } from "../../decide/plans/plan";
 import type { ReplacementContext } from "../../decide/dead-nodes/predecessors";
-import { findNodeAndMember } from "../../decide/dead-nodes/dead-nodes";
+import { findNodeAndMember, livenessOf } from "../../decide/dead-nodes/dead-nodes";
 import type { Facts } from "../../decide/tasks/facts";
 import { decideDeadRemoval } from "../../decide/tasks/remove";
 import { addressesOf } from "../../model/addresses";
+import type { ClusterFacts } from "../../model/cluster";
 import { nodeKindOf, type NodeInputs } from "../../model/inputs";
 import type { DepartingNode } from "../../model/program/intent";
 import { unreachableHostsFromEnv } from "../../run/permissions";
@@ -57,6 +60,28 @@ export function replacementContextOf(
         // The addresses that the program still uses.
         keptAddresses: [inputs.host, ...(host === undefined ? [] : addressesOf(host)), ...program.hosts()],
     };
+}
+
+/**
+ * True if the new node replaces a dead node that was already removed: by another join, an interrupted run or an earlier
+ * delete.
+ */
+export async function replacesRemovedDeadNode(
+    replacementContext: ReplacementContext,
+    cluster: ClusterFacts,
+    kube: Kube,
+): Promise<boolean> {
+    const { kind, mayRemoveUnreachable, removeUnreachableHosts, replaced } = replacementContext;
+    // A repair requires the user's permission to remove unreachable nodes, and matters only if a Node is NotReady.
+    const hasPermission = mayRemoveUnreachable || removeUnreachableHosts.length > 0;
+    if (!hasPermission || cluster.nodes.every(({ ready }) => ready)) return false;
+    // `replaced` lists the nodes in the stack's state that Pulumi replaces in this run.
+    if (replaced.some(({ node }) => livenessOf(node, cluster).livenessState === "dead")) return true;
+    if (kind === "worker") return false;
+    // An annotation in the cluster lists the removed controllers. An entry has a machine ID only if the host responded
+    // during the removal, so an entry without the ID indicates a dead controller.
+    const latestRemoval = parseRemovedControllers(await kube.clusterAnnotations()).at(-1);
+    return latestRemoval !== undefined && latestRemoval.machineId === undefined;
 }
 
 function permitsDeadRemoval({ onUnreachable }: { readonly onUnreachable?: unknown }): boolean {

@@ -84,6 +84,17 @@ describeScenes("a live preview and its update agree", __filename, [
         },
     ]),
     {
+        title: "on the successor of a dead controller that has left already, while a worker is dead",
+        start: PLAIN,
+        async play(scene) {
+            await powerOff(scene, "c3", "w2");
+            const options = permit(scene, "c3");
+            await scene.up(SHRINK, options);
+            await assertBothRefuse(scene, { cp: "c1 c2 c4" }, blocked("join of c4", "Node w2"));
+            await assertBothPass(scene, { cp: "c1 c2 c4" }, options);
+        },
+    },
+    {
         title: "on a shrink whose plain resource has stored a tolerance for the dead worker",
         start: { ...PLAIN, per: { c3: { preflight: { maxNotReadyWorkers: 1 } } } },
         async play(scene) {
