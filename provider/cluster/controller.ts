@@ -367,9 +367,13 @@ async function readConfig(
     const path = runtimeConfig?.spec?.k0sVars?.StartupConfigPath;
     if (path === undefined || !path.startsWith("/")) return { config: effectiveConfig };
     const startupConfig = await read(path);
-    const isExplicitPath = path !== CONFIG_PATH || args.some((arg) => CONFIG_FLAG.test(arg));
+    const isExplicitPath = path !== CONFIG_PATH || namesConfig(args);
     if (startupConfig === undefined && isExplicitPath) return { config: effectiveConfig, missingConfigPath: path };
     return { config: inheritableConfig(startupConfig ?? {}, effectiveConfig) };
+}
+
+export function namesConfig(args: readonly string[]): boolean {
+    return args.some((arg) => CONFIG_FLAG.test(arg));
 }
 
 /** Returns undefined if the file does not exist. The parser's error is withheld, because it would quote the file. */

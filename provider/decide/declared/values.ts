@@ -232,7 +232,7 @@ function findRestartObstacle(facts: NodeFacts, changed: readonly Difference[]): 
     const fixed = changed.find(({ field }) => field?.risk === FIXED_SETTING_RISK);
     if (fixed !== undefined) return `a restart would also apply the changed ${fixed.name}`;
     if (findStartProblems(facts.host).some(preventsStart)) return "k0s would not come back from a restart";
-    if (brokenFiles.length > 0) return `k0s would fail to read ${shortList(brokenFiles)} after a restart`;
+    if (brokenFiles.length > 0) return `a restart may fail because of ${shortList(brokenFiles)}`;
     if (findChangedNodeName(facts.host, facts.nodeName) !== undefined) return "a restart would rename the kubelet";
     if (versionProblems(cluster, { nodeNames: [], memberIds: [] }).length > 0)
         return "the controllers run different versions";

@@ -2,7 +2,7 @@
 import { usesDynamicConfig } from "../../model/machine/flags";
 import { isMissing, isObject, stringify } from "../../model/raw-object";
 import { formatPath, listFields, readField } from "../../model/settings/config-fields";
-import { findSettingRow, isReadAtStart } from "../../model/settings/table";
+import { DEFAULT_VALUES, findSettingRow, isReadAtStart } from "../../model/settings/table";
 
 interface Configs {
     readonly file: unknown;
@@ -23,5 +23,18 @@ export function findPendingFixedEdits({ file, running, declared }: Configs, args
         const isComparable = Boolean(value) && !isObject(value) && !isMissing(loaded);
         const isEdited = isComparable && stringify(value) !== stringify(loaded);
         return isFixed && isEdited && !isIgnored && readField(declared, path) === undefined ? [name] : [];
+    });
+}
+
+/** The fields that k0s never fills in by itself. */
+const WITHOUT_DEFAULT = /\.(extraArgs|rawArgs)\b|^spec\.(workerProfiles|featureGates|extensions\.helm\.charts)\b/;
+
+/** True if the `running` configuration has a value that only a k0s.yaml can have set. */
+export function wasLoadedFromFile(running: unknown): boolean {
+    return listFields(running).some(({ path, value }) => {
+        const name = formatPath(path);
+        if (isMissing(value) || value === "") return false;
+        if (DEFAULT_VALUES.has(name)) return value !== DEFAULT_VALUES.get(name);
+        return WITHOUT_DEFAULT.test(name) && (typeof value !== "object" || Object.keys(value).length > 0);
     });
 }

@@ -12,6 +12,7 @@ import type { HostFacts } from "../../model/host";
 import { type Field, readField, withField } from "../../model/settings/config-fields";
 import { readVersionFacts } from "../../stages/checks/check-versions";
 import { inspectDropIns } from "../../stages/files/drop-ins";
+import { inspectEditedConfig } from "../../stages/files/edited-config";
 import { findMissingFiles } from "../../stages/files/files-in-use";
 import { commandDeadline } from "../../stages/timing";
 import type { Session } from "./session";
@@ -28,7 +29,7 @@ export async function withRepairObstacles(session: Session, facts: Facts): Promi
     return { ...facts, isClusterBusy: hasVersionConflict || host.k0sctlLock !== undefined, brokenFiles };
 }
 
-/** The files with which k0s would not start once the fields are restored, except those that the update restores too. */
+/** The files that would break a start of k0s once the fields are restored, except those that the update restores too. */
 async function listBrokenFiles(
     { target }: Session,
     { host, inputs, actualValues }: Facts & { readonly host: HostFacts },
@@ -41,6 +42,9 @@ async function listBrokenFiles(
     );
     const restored = restoredFields.length === 0 ? undefined : { content: JSON.stringify(config) };
     const missing = await findMissingFiles(node, restored, commandDeadline(), {});
-    const rejected = (await inspectDropIns(node, commandDeadline()))?.failures ?? [];
-    return [...missing, ...rejected].map(({ path }) => path).filter((path) => host.marker?.files?.[path] === undefined);
+    const findings = await Promise.all(
+        [inspectDropIns, inspectEditedConfig].map((inspect) => inspect(node, commandDeadline())),
+    );
+    const paths = [...missing, ...findings.flatMap((found) => found?.failures ?? [])].map(({ path }) => path);
+    return [...new Set(paths)].filter((path) => host.marker?.files?.[path] === undefined);
 }

@@ -1,8 +1,9 @@
-import { configPathOf } from "../../adapters/k0s/paths";
+import { CONFIG_PATH, configPathOf } from "../../adapters/k0s/paths";
 import { RUNTIME_CONFIG } from "../../adapters/kube/local-api-server";
 import type { Deadline } from "../../basics/deadline";
-import { readYaml, type RuntimeConfig } from "../../cluster/controller";
-import { findPendingFixedEdits } from "../../decide/host/edited-config";
+import { namesConfig, readYaml, type RuntimeConfig } from "../../cluster/controller";
+import { findPendingFixedEdits, wasLoadedFromFile } from "../../decide/host/edited-config";
+import { describeFault } from "../../decide/host/next-start";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
 import type { FileFindings } from "../../model/machine/next-start";
 import type { HostOperation } from "../operation";
@@ -24,5 +25,23 @@ export async function inspectEditedConfig(
     return {
         warning: `${path} was edited, and the next start of k0s may break the cluster. Restore ${names.join(", ")} from ${RUNTIME_CONFIG}`,
         failures: names.map((name) => ({ path, what: `${name} in k0s.yaml differs from the running k0s` })),
+    };
+}
+
+/**
+ * For `pulumi refresh`: a deleted k0s.yaml that no `--config` flag names. The probe cannot tell that from a k0s that
+ * never had the file.
+ */
+export async function inspectDefaultConfig(
+    { target, hostFacts }: Pick<HostOperation, "target" | "hostFacts">,
+    deadline: Deadline,
+): Promise<FileFindings | undefined> {
+    const args = hostFacts.units.controller?.args;
+    if (args === undefined || namesConfig(args) || (await target.exists(CONFIG_PATH, deadline))) return undefined;
+    const { spec } = ((await readYaml(target, RUNTIME_CONFIG, deadline)) ?? {}) as RuntimeConfig;
+    if (spec?.k0sVars?.StartupConfigPath !== CONFIG_PATH || !wasLoadedFromFile(spec.nodeConfig)) return undefined;
+    return {
+        warning: `${CONFIG_PATH} was deleted, so k0s would start with its defaults. Restore it from ${RUNTIME_CONFIG}`,
+        failures: [{ path: CONFIG_PATH, what: describeFault({ kind: "config-missing", path: CONFIG_PATH }) }],
     };
 }

@@ -2,7 +2,7 @@ import { bestEffort } from "../../basics/best-effort";
 import type { HostOperation } from "../operation";
 import { commandDeadline } from "../timing";
 import { inspectDropIns } from "./drop-ins";
-import { inspectEditedConfig } from "./edited-config";
+import { inspectDefaultConfig, inspectEditedConfig } from "./edited-config";
 import { inspectConfigFiles, inspectProfileFiles } from "./files-in-use";
 
 /** Warns of problems in the files that k0s reads at its start. Returns those that only an administrator can repair. */
@@ -10,7 +10,13 @@ export async function inspectStartFiles(
     node: Pick<HostOperation, "target" | "hostFacts" | "inputs" | "cluster" | "log">,
 ): Promise<string[]> {
     const reported: string[] = [];
-    for (const inspect of [inspectEditedConfig, inspectConfigFiles, inspectProfileFiles, inspectDropIns]) {
+    for (const inspect of [
+        inspectEditedConfig,
+        inspectDefaultConfig,
+        inspectConfigFiles,
+        inspectProfileFiles,
+        inspectDropIns,
+    ]) {
         const { warning, failures = [] } = (await bestEffort(inspect(node, commandDeadline()))) ?? {};
         if (warning !== undefined) node.log.warn(warning);
         // A file that pulumi-mke wrote is compared with `files`, and an update restores it.

@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { describe, it } from "mocha";
-import { findPendingFixedEdits } from "../../../provider/decide/host/edited-config";
+import { parseK0sYaml } from "../../../provider/adapters/k0s/yaml";
+import { findPendingFixedEdits, wasLoadedFromFile } from "../../../provider/decide/host/edited-config";
+import { root } from "../../world/support/root";
 
 const running = {
     spec: {
@@ -36,5 +40,20 @@ describe("the edits of k0s.yaml that a restart would apply", () => {
         };
         assert.deepEqual(findPendingFixedEdits(configs, []), ["spec.network.provider"]);
         assert.deepEqual(findPendingFixedEdits(configs, ["--enable-dynamic-config=true"]), []);
+    });
+});
+
+describe("a running configuration", () => {
+    it("comes from a file only if it has more than k0s's defaults", () => {
+        const defaults = readFileSync(join(root, "test/world/fixtures/shapes/03-config-create-output.yaml"), "utf8");
+        const empty = { spec: { api: { extraArgs: {}, rawArgs: [] }, workerProfiles: null } };
+        const configs = [
+            parseK0sYaml(defaults.replace(/^ *service-node-port-range:.*$/m, "")),
+            running,
+            empty,
+            { spec: OTHER_PODS },
+            { spec: { api: { extraArgs: { v: "2" } } } },
+        ];
+        assert.deepEqual(configs.map(wasLoadedFromFile), [false, false, false, true, true]);
     });
 });

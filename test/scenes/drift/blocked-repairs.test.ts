@@ -17,6 +17,8 @@ const OBSTACLES: Readonly<Record<string, (scene: Scene) => () => unknown>> = {
     "an invalid containerd drop-in": ({ sim }) =>
         replaceFile(sim.getHost("c1"), "/etc/k0s/containerd.d/old.toml", "version = 2\n"),
     "a missing file that k0s.yaml refers to": ({ sim }) => replaceFile(sim.getHost("c1"), POLICY),
+    "an edit of a fixed setting that the program does not declare": ({ sim }) =>
+        editConfig(sim.getHost("c1"), "spec.api.port", 7443),
     "a new host name": ({ sim }) => {
         sim.getHost("c1").hostName = "other";
         return () => (sim.getHost("c1").hostName = "c1");

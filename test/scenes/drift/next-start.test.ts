@@ -9,6 +9,7 @@ import { K0S_VERSION } from "../../world/sim/cluster-setup";
 import { fakeK0sBinary, K0S_PATH, versionOfBinary } from "../../world/sim/model/k0s-binary";
 import { describeScenes, type SceneCase } from "../../world/engine/describe-scenes";
 import { CONFIG_PATH, NEWER, replaceFile, unitOf } from "./boot-rows";
+import { editUnit } from "./manual-edits";
 
 const START = { cp: "c1 c2 c3", pools: { pool: "w1" } };
 const WITHOUT_C3 = { ...START, cp: "c1 c2" };
@@ -224,6 +225,27 @@ describeScenes("a node that would not come back from a reboot", __filename, [
             assert.match(scene.warnings, /settings of its own.*: spec\.api\.extraArgs\.audit-log-maxage/);
             assert.doesNotMatch(scene.log.join(), /s3cret/);
             assert.deepEqual([c3.files.exists(CONFIG_PATH), driftOf(scene).startsWith("not repaired")], [false, true]);
+        },
+    },
+    {
+        title: "a k0s.yaml that no flag names is missing only if the running k0s has loaded it",
+        start: { cp: "c1" },
+        async play(scene) {
+            const c1 = scene.sim.getHost("c1");
+            const restart = async (): Promise<void> => {
+                c1.stopService();
+                c1.startService();
+                await scene.wait(90);
+            };
+            editUnit(c1, (text) => text.replace(/"--config=[^"]*"/, ""));
+            await restart();
+            c1.files.remove(CONFIG_PATH);
+            await scene.refresh();
+            await scene.up();
+            assert.equal(driftOf(scene), `not repaired by up: the configuration ${CONFIG_PATH} is missing`);
+            await restart();
+            await scene.refresh();
+            assert.equal(driftOf(scene), "");
         },
     },
     {
