@@ -73,6 +73,7 @@ describeScenes("the revert of a killed update", __filename, [
     },
     {
         title: "reports a controller's upgrade that only Pulumi's state lacks",
+        remainingDrift: /an unfinished upgrade left the controllers on/,
         start: { cp: "c1 c2 c3", role: "controller", all },
         async play(scene) {
             await killAt(scene, isLockRelease, { plane: upgradeTo(scene.sim, NEXT_PATCH) });

@@ -132,6 +132,7 @@ describeScenes("a containerd drop-in", __filename, [
     },
     {
         title: "that a join would copy from a controller is refused until `files` replaces it",
+        remainingDrift: /^c1: .*would reject the containerd drop-in/,
         start: { cp: "c1" },
         async play(scene) {
             scene.sim.getHost("c1").files.write(DROP_IN, LEGACY_REGISTRY);

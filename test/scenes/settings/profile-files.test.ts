@@ -36,6 +36,7 @@ describeScenes("a file that a worker profile names", __filename, [
     },
     {
         title: "is copied to a joining host that lacks it, unless it is a serving certificate",
+        remainingDrift: /serving\.crt is missing/,
         start: { cp: "c1" },
         async play(scene) {
             const filesOf = (name: string) => scene.sim.getHost(name).files;

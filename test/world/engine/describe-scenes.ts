@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "mocha";
+import { assertNoFalseAlarm } from "./false-alarms";
 import { ForkedCases, serveCases } from "./forked-cases";
 import { Scene, type SceneStart } from "./scene";
 import { withSimulation } from "./setup";
@@ -7,6 +8,8 @@ import { withSimulation } from "./setup";
 export interface SceneCase {
     readonly title: string;
     readonly start: SceneStart;
+    /** The drift that the scene leaves on purpose, and that only a refresh after its last `up` finds. */
+    readonly remainingDrift?: RegExp;
     readonly play: (scene: Scene) => Promise<void>;
 }
 
@@ -14,10 +17,12 @@ export interface SceneCase {
 export function describeScenes(subject: string, file: string, scenes: readonly SceneCase[]): void {
     if (require.main?.filename === file) {
         return serveCases((index) => {
-            const { start, play } = scenes[index] ?? assert.fail(`there is no scene ${index}`);
-            return withSimulation({ seed: index + 1 }, async (sim, stack) =>
-                play(await Scene.adopt(sim, stack, start)),
-            );
+            const { start, play, remainingDrift } = scenes[index] ?? assert.fail(`there is no scene ${index}`);
+            return withSimulation({ seed: index + 1 }, async (sim, stack) => {
+                const scene = await Scene.adopt(sim, stack, start);
+                await play(scene);
+                await assertNoFalseAlarm(scene, remainingDrift);
+            });
         });
     }
     describe(subject, function () {
