@@ -11,6 +11,7 @@ import type { NodeIntent } from "../provider/model/program/intent";
 import type { DeclaredGroup, ClusterLinks } from "../provider/model/program/manifest";
 import { nodeKey } from "../provider/model/program/owner";
 import { ManifestDelivery } from "./manifest-delivery";
+import { hasProgramFailed } from "./sdk-internals";
 
 /**
  * How many workers carry the manifest, in addition to all controllers. Limited because each copy enlarges the state.
@@ -45,10 +46,10 @@ function getOrStartBatch(): DeclarationBatch {
     const groups: DeclaredGroup[] = [];
     const links: (ClusterLinks | undefined)[] = [];
     // End the batch in the next microtask.
-    const isComplete = Promise.resolve().then(() => {
+    const isComplete = Promise.resolve().then(async () => {
         const isIncomplete = currentBatch?.isIncomplete === true;
         currentBatch = undefined;
-        return !isIncomplete;
+        return !isIncomplete && !(await hasProgramFailed());
     });
     const encodeWhenComplete = async (list: unknown): Promise<string | undefined> =>
         (await isComplete) ? JSON.stringify(list) : undefined;
@@ -67,7 +68,7 @@ export function declareGroup(group: DeclaredGroup, links: ClusterLinks | undefin
 }
 
 /**
- * Withholds the current batch's manifest. Call if declaring a node throws. Pulumi still processes the nodes declared
+ * Withholds the current batch's manifest. Call if declaring a node throws, even if the program catches that. Pulumi still processes the nodes declared
  * before the error. With a partial manifest, the provider would conclude that the other nodes were removed.
  */
 export function discardManifest(): void {

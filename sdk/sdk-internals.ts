@@ -132,6 +132,19 @@ export function lineageOf(resource: pulumi.Resource | undefined): Lineage {
     return { types: [...lineageOf(parent).types, type], protect };
 }
 
+/**
+ * True if the program has thrown, for example between two nodes. That rejects the stack's outputs. In an async function
+ * that nothing awaits, it makes Pulumi log an error. Both have happened by the next turn of the event loop.
+ */
+export async function hasProgramFailed(): Promise<boolean> {
+    if (isMocked()) return false;
+    const stack = sdk.runtime.getStackResource();
+    const hasLoggedError = new Promise(setImmediate).then(() => sdk.log.hasErrors());
+    if (stack === undefined) return hasLoggedError;
+    const outputs = internalsOf(stack.outputs).promise();
+    return Promise.race([hasLoggedError, outputs.then(() => hasLoggedError)]).catch(() => true);
+}
+
 /** True in a unit test that has called `setMocks`. */
 export function isMocked(): boolean {
     return "mocks" in ((sdk.runtime.getMonitor() as object | undefined) ?? {});

@@ -84,6 +84,21 @@ describeKills("a join whose run is killed before Pulumi stores it", (start) => {
         await engine.up(before);
         assert.deepEqual([sim.memberNames(), (await engine.outputsOf("w1"))["drift"]], [["c1", "c2"], []]);
     });
+
+    it("stays if the program throws before it declares the node @long", async () => {
+        const scene = await start(["c2", "w1"], OPTIONS);
+        const { sim, engine, program } = scene;
+        sim.addJoinedNode("w1", "worker");
+        await engine.up(program([], ["w1"]));
+        await killed(scene, "cli and provider", isLockRelease, () => engine.up(program(["c2"], ["w1"])));
+        await engine.cancel();
+        const throwing: PulumiFn = () => {
+            void program([], ["w1"], { labels: { zone: "b" } })();
+            throw new Error("a typo");
+        };
+        await assert.rejects(engine.up(throwing), /a typo/);
+        assert.deepEqual(sim.memberNames(), ["c1", "c2"]);
+    });
 });
 
 describeKills("a change of k0s settings whose run is killed", (start) => {
