@@ -83,8 +83,10 @@ describe("the dynamic-provider process", () => {
             loaded.filter((file) => /node_modules\/(ssh2|etcd3|@kubernetes|smol-toml|yaml)\//.test(file)),
             [],
         );
+        // A preview names the nodes that leave, so it needs the inventory and the stack's state.
+        const others = ours.filter((file) => !/\/(decide\/inventory\/|adapters\/local\/stack-state)/.test(file));
         assert.deepEqual(
-            ours.filter((file) => /\/(adapters|pipelines|stages|lock|decide)\//.test(file)),
+            others.filter((file) => /\/(adapters|pipelines|stages|lock|decide)\//.test(file)),
             [],
         );
     });
