@@ -112,12 +112,18 @@ function toUnstoredJoin(node: UnstoredJoin, allCreates: readonly StoredNode[]): 
     // The record of a finished join also remains if the lock could not be released.
     const isUnfinished =
         record !== undefined && record.storedToken === undefined && (!node.isAnnotated || isLegacyCreate);
+    const mayBeReleased = pendingCreate === undefined && record?.tracksStorage !== true && record?.isAbandoned !== true;
+    if (isUnfinished && mayBeReleased) return { ...join, obstacle: WITHOUT_PENDING_CREATE };
     if (ownCreate !== undefined || isUnfinished || record?.isAbandoned === true)
         return pendingCreate?.resource?.protect === true ? { ...join, obstacle: PROTECTED } : join;
     return record === undefined && isLegacyCreate ? { ...join, obstacle: WITHOUT_TOKEN } : undefined;
 }
 
 const PROTECTED = { what: "it was created with `protect`", advice: "" };
+const WITHOUT_PENDING_CREATE = {
+    what: "without a pending create, a record of release 0.11.0 or older does not show whether the node was released from the state",
+    advice: "",
+};
 const WITHOUT_TOKEN = {
     what: "a pending create of release 0.11.0 or older does not show whether the node was stored later",
     advice: "If you have released the node from the state, run `pulumi refresh --clear-pending-creates`.",

@@ -35,10 +35,15 @@ const RESOLVABLE_TOPICS: readonly (string | undefined)[] = [
     "stranded-workers",
 ];
 
+interface Failure {
+    readonly error: unknown;
+    readonly via: NodeInputs;
+}
+
 const settledNodes = new WeakSet<ManagedNode>();
 const programDeadlines = new WeakMap<UnstoredJoins, Deadline>();
 /** The removal has failed, and is tried again once the run's other operations have ended. */
-const failures = new WeakMap<UnstoredJoins, { readonly error: unknown; readonly via: NodeInputs }>();
+const failures = new WeakMap<UnstoredJoins, Failure>();
 
 /** The `runsFirst` of the tasks that Pulumi's calls start. */
 export async function removeAbandonedFirst(session: Session, action: Action): Promise<RetryRequest | undefined> {
@@ -57,10 +62,11 @@ export async function removeAbandonedFirst(session: Session, action: Action): Pr
         await waitForProgram(run, joins);
         reportObstacles(joins, inputs, changesVoters);
         // A delete follows the run's joins, so it tries again.
-        await removeAll(run, joins, inputs, { retries: action === "remove" });
-        const { error } = failures.get(joins) ?? {};
+        const failure = await removeAll(run, joins, inputs, { retries: action === "remove" });
+        if (failure === undefined) return;
+        const { error } = failure;
         const isResolvable = error instanceof RefusedError && RESOLVABLE_TOPICS.includes(error.topic);
-        if (failures.has(joins) && (erasesHealthyNode || (changesVoters && !isResolvable))) throw error;
+        if (erasesHealthyNode || (changesVoters && !isResolvable)) throw error;
     };
     return { retryReason: "others-first", beforeRetry: () => run.inFlight.untracked(node, settle) };
 }
@@ -70,8 +76,8 @@ export async function retryAbandonedJoins(run: Run): Promise<void> {
     for (const joins of await listKnownJoins(run)) {
         const failure = failures.get(joins);
         if (failure === undefined) continue;
-        await removeAll(run, joins, failure.via, { retries: failure.error instanceof RefusedError });
-        if (failures.has(joins)) throw failures.get(joins)?.error;
+        const remaining = await removeAll(run, joins, failure.via, { retries: failure.error instanceof RefusedError });
+        if (remaining !== undefined) throw remaining.error;
     }
 }
 
@@ -101,8 +107,16 @@ export function reportObstacles(joins: UnstoredJoins, via: NodeInputs, changesVo
         if (joins.isFirst("missing", join)) logOf(via).warn(describeUndecidedJoin(join));
 }
 
-/** Leaves the first error in `failures`. One removal can permit another, so it repeats while any succeeds. */
-function removeAll(run: Run, joins: UnstoredJoins, via: NodeInputs, { retries }: { retries: boolean }): Promise<void> {
+/**
+ * Returns the first failure, which the next caller's retry may clear from `failures` at once. One removal can permit
+ * another, so it repeats while any succeeds.
+ */
+function removeAll(
+    run: Run,
+    joins: UnstoredJoins,
+    via: NodeInputs,
+    { retries }: { retries: boolean },
+): Promise<Failure | undefined> {
     return joins.removals.run(async () => {
         for (let isWorthTrying = retries || !failures.has(joins); isWorthTrying;) {
             const { length } = joins.all;
@@ -114,10 +128,11 @@ function removeAll(run: Run, joins: UnstoredJoins, via: NodeInputs, { retries }:
                 } catch (error) {
                     logOf(via).line(`${join.nodeName} stays for now: ${reasonOf(error)}`);
                     if (!failures.has(joins)) failures.set(joins, { error, via });
-                    if (!(error instanceof RefusedError)) return;
+                    if (!(error instanceof RefusedError)) return failures.get(joins);
                 }
             }
             isWorthTrying = failures.has(joins) && joins.all.length < length;
         }
+        return failures.get(joins);
     });
 }

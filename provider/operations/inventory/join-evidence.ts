@@ -25,6 +25,7 @@ export async function joinEvidenceOf(
     const { run, node, inputs, state } = session;
     const isStored = node.isNew !== true && node.isUnderway !== true;
     const heldLock = withRecordFields(held, {
+        tracksStorage: true,
         ...(run.program.batchCount > 1 && { isLate: true }),
         ...(isStored && state.token !== undefined && { storedToken: state.token }),
     });

@@ -1,5 +1,6 @@
 /** A run is killed before Pulumi stores a node that it has joined (safety.md 41). */
 import assert from "node:assert/strict";
+import { OPERATION_ANNOTATION } from "../../../provider/lock/records";
 import { differences } from "../../world/engine/convergence";
 import { isEviction, isHostChange, isScript, type Matcher } from "../../world/engine/events";
 import { leftovers } from "../../world/engine/leftovers";
@@ -8,6 +9,7 @@ import type { Scene, SceneStart } from "../../world/engine/scene";
 import { namesIn, registerProgram, type SceneProgram, workersOf } from "../../world/engine/scene-program";
 import type { UpOptions } from "../../world/engine/stack";
 import { describeScenes } from "../../world/engine/describe-scenes";
+import { type KubeObject, RESOURCES } from "../../world/sim/model/store";
 
 const PLAIN: SceneStart = { plain: true, cp: "c1 c2 c3", pools: { pool: "w1 w2" }, role: "controller+worker" };
 const COMPONENTS: SceneStart = { ...PLAIN, plain: false, plane: { defaults: "v1" } };
@@ -39,6 +41,12 @@ async function killAt(scene: Scene, matches: Matcher, edit: Partial<SceneProgram
 async function assertCluster(scene: Scene, hosts = "c1 c2 c3 w1 w2"): Promise<void> {
     await scene.wait(60);
     assert.deepEqual([...differences(scene.sim, namesIn(hosts)), ...leftovers(scene.sim, namesIn(hosts))], []);
+}
+
+/** Leaves the lock's record as release 0.11.0 wrote it. */
+function withoutEvidence({ metadata: { annotations = {} } }: KubeObject): void {
+    const record = annotations[OPERATION_ANNOTATION] ?? "";
+    annotations[OPERATION_ANNOTATION] = JSON.stringify({ ...(JSON.parse(record) as object), tracksStorage: undefined });
 }
 
 /** Kills a replacement of all controllers once etcd has six voters. */
@@ -182,6 +190,42 @@ describeScenes("a join that Pulumi has not stored", __filename, [
             scene.stack.pendingCreates.clear();
             await scene.up();
             await assertCluster(scene);
+        },
+    },
+    {
+        title: "of an earlier release is removed only with its pending create, because it may have been released",
+        start: PLAIN,
+        async play(scene) {
+            await killAt(scene, isStarted, NEW_C3);
+            scene.sim.cluster.store.update(
+                RESOURCES.leases,
+                "pulumi-mke-control-plane",
+                withoutEvidence,
+                "kube-system",
+            );
+            const pending = [...scene.stack.pendingCreates];
+            scene.stack.pendingCreates.clear();
+            await scene.up();
+            assert.match(scene.warnings, /c4 .* does not show whether the node was released/);
+            assert.deepEqual(scene.erased, []);
+            for (const entry of pending) scene.stack.pendingCreates.add(entry);
+            await scene.up();
+            assert.deepEqual(scene.erased, ["c4"]);
+        },
+    },
+    {
+        title: "names its volume when it stops a destroy",
+        start: {
+            ...PLAIN,
+            cp: "c1",
+            role: "controller",
+            all: { drain: { timeout: 60 } },
+        },
+        async play(scene) {
+            await killAt(scene, isStarted, WITH_W3);
+            scene.apps.add({ name: "db", kind: "StatefulSet", on: ["w3"], volume: "local" });
+            assert.match(await scene.destroy(), /volume .*only on Node w3/);
+            assert.deepEqual(scene.erased, []);
         },
     },
     {
