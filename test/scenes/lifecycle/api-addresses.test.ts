@@ -105,6 +105,9 @@ describe("the provider on a cluster with custom API settings", function () {
         sim.getHost("c1").powerOff();
         newRun();
         const { props } = await controller.read(id, outs);
-        assert.equal(props?.["status"], "ready", String(props?.["drift"]));
+        // Only another controller can show that c1, which has no resource, is dead.
+        const [ghost, ...others] = props?.["drift"] as string[];
+        assert.match(ghost ?? "", /etcd member c1 .* is dead, .* 2 of 3 voters are healthy/);
+        assert.deepEqual(others, []);
     });
 });
