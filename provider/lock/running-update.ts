@@ -23,9 +23,11 @@ export function selectRecentLocks(leases: readonly LeaseObject[], owner: string,
 export async function isAnyHolderRunning(kube: Kube, recent: readonly LeaseObject[]): Promise<boolean> {
     const { clock, pollIntervalMs } = DEFAULT_TIMING;
     const seconds = Math.max(...recent.map(({ renewTime }) => RENEWAL_SECONDS - ageInSeconds(renewTime, kube.now())));
-    for (const end = clock.monotonic() + seconds * 1000; clock.monotonic() < end; await clock.sleep(pollIntervalMs)) {
+    const end = clock.monotonic() + seconds * 1000;
+    while (clock.monotonic() < end) {
         const current = new Set((await kube.leases(LOCK_NAMESPACE, LOCK_SELECTOR)).map(versionOf));
         if (recent.some((lease) => !current.has(versionOf(lease)))) return true;
+        await clock.sleep(pollIntervalMs);
     }
     return false;
 }

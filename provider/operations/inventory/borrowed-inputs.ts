@@ -42,7 +42,9 @@ export function borrowInputs(run: Run, join: UnstoredJoin, via: NodeInputs): Nod
     const { timeout, gracePeriod } = objectOrEmpty(valueOf("drain"));
     const inputs: RawObject = {
         defaults: via.defaults,
-        ...Object.fromEntries(BORROWED.map((name) => [name, valueOf(name)]).filter(([, value]) => value !== undefined)),
+        ...Object.fromEntries(
+            BORROWED.map((name) => [name, valueOf(name)] as const).filter(([, value]) => value !== undefined),
+        ),
         ...{ owner, host, nodeName },
         role: kind === "controller" && hasNode ? "controller+worker" : (valueOf("role") ?? kind),
         connection:

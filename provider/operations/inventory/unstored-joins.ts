@@ -111,6 +111,6 @@ async function readRunning(
 
 /** What this run has already read, of any cluster. */
 export async function listKnownJoins(run: Run): Promise<UnstoredJoins[]> {
-    const results = await Promise.allSettled(joinsByRun.get(run)?.values() ?? []);
+    const results = await Promise.allSettled([...(joinsByRun.get(run)?.values() ?? [])]);
     return results.flatMap((result) => (result.status === "fulfilled" ? result.value : []));
 }

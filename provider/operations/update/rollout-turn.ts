@@ -176,7 +176,7 @@ export async function applyTurn(round: TurnRound): Promise<ObservedOutputs> {
         ...(await finishOperation(operation, run)),
         ...(plan.upgrade && { k0sVersion: plan.upgrade.to }),
     };
-    const fileDrift = await recheckFileDrift(operation, node.state?.reported ?? []);
+    const fileDrift = await recheckFileDrift(operation, node.state.reported ?? []);
     return reportUnfinishedWork(round, operation, {
         ...outputs,
         ...(fileDrift.length > 0 && { reported: [...(outputs.reported ?? []), ...fileDrift] }),

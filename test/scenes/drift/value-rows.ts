@@ -76,11 +76,12 @@ export const VALUE_ROWS: readonly DriftRow[] = [
         up: "Restores it",
         outcome: "repaired",
         inputs: { labels: { tier: "a" }, taints: ["tier=a:PreferNoSchedule"] },
-        make: ({ name }, { sim }) =>
-            void sim.cluster.store.update(RESOURCES.nodes, name, (node) => {
+        make({ name }, { sim }) {
+            sim.cluster.store.update(RESOURCES.nodes, name, (node) => {
                 node.metadata.labels = { ...node.metadata.labels, tier: "b" };
                 node.spec = { ...node.spec, taints: [] };
-            }),
+            });
+        },
     },
     {
         change: "An etcd voter without a resource is dead",

@@ -79,7 +79,8 @@ describeKills("a join whose run is killed before Pulumi stores it", (start) => {
         // The pending create is still in the state.
         await engine.up(after);
         await engine.command("state", "delete", await engine.urnOf("c2"), "--yes");
-        assert.equal((await engine.state()).deployment.pending_operations?.length, 1);
+        const { pending_operations: pending } = (await engine.state()).deployment as { pending_operations?: unknown[] };
+        assert.equal(pending?.length, 1);
         await engine.refresh();
         await engine.up(before);
         assert.deepEqual([sim.memberNames(), (await engine.outputsOf("w1"))["drift"]], [["c1", "c2"], []]);

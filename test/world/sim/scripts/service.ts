@@ -67,9 +67,9 @@ export const SERVICE_SCRIPTS = {
         const path = args.get("FILE");
         const { executable } = units.daemon ?? {};
         if (executable === undefined) throw new ScriptFailure(`process ${args.get("PROCESS")} is no longer k0s`);
-        if (files.read(path) === executable) return void files.setOwner(path, { ...files.owner(path), mode: 0o755 });
-        if (files.exists(path)) throw new ScriptFailure(`ln: ${path}: File exists`);
-        files.write(path, executable, 0o755);
+        if (files.read(path) === executable) files.setOwner(path, { ...files.owner(path), mode: 0o755 });
+        else if (files.exists(path)) throw new ScriptFailure(`ln: ${path}: File exists`);
+        else files.write(path, executable, 0o755);
     },
 
     "service-state"({ units }, args) {
