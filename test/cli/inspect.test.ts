@@ -141,7 +141,8 @@ describe("pulumi-mke inspect", function () {
             found.hosts.map(({ name, state, scenario }) => [name, [state, scenario?.number]]),
         );
         assert.deepEqual(states, {
-            ...Object.fromEntries(CONTROLLERS.map((name) => [name, ["as-described", 2]])),
+            // The ghost is drift of each controller.
+            ...Object.fromEntries(CONTROLLERS.map((name) => [name, ["drift", 2]])),
             w1: ["drift", 2],
             w2: ["as-described", 2],
             n1: ["refused", 1],

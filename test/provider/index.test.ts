@@ -66,12 +66,12 @@ describe("the entry of the provider", () => {
     it("hands every operation on, with the bag as it came and what the process remembers", async () => {
         const inputs = { ...checkedInputs(), __provider: "text" };
         const outs = { ...storedOutputs(), __provider: "text" };
-        await controller.create(inputs);
+        await controller.create({ ...inputs, __token: "t" });
         await worker.read("id", outs);
         await controller.update("id", outs, inputs);
         await worker.delete("id", outs);
         assert.deepEqual(calls, [
-            ["create", run, inputs],
+            ["create", run, inputs, "t"],
             ["read", run, "id", outs],
             ["update", run, "id", outs, inputs],
             ["remove", run, outs],

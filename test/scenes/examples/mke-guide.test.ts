@@ -63,7 +63,7 @@ async function followGuide(sim: Simulation, stack: Stack): Promise<void> {
     assert.deepEqual(sim.events.slice(start).filter(isChange), []);
 
     await terminal.run("npx --no-install pulumi-mke convert");
-    terminal.skip("pulumi stack init");
+    terminal.omit("pulumi stack init");
     await terminal.run("pulumi up");
     assert.deepEqual(
         writesIn(sim, start).sort(),
@@ -89,7 +89,7 @@ async function followGuide(sim: Simulation, stack: Stack): Promise<void> {
     assert.deepEqual(exported.spec.hosts.map(({ ssh }) => ssh.address).sort(), Object.values(remaining));
     // mkectl needs to reach every entry, the new one included, and to find a node with that role.
     assert.equal((await pulumiMke(["inspect", "mke4.yaml"])).code, 0);
-    terminal.skip("mkectl apply");
+    terminal.omit("mkectl apply");
     await terminal.run("pulumi refresh");
     assert.deepEqual(
         [...stack.state.values()].map(({ outs }) => outs["drift"]),
@@ -120,7 +120,7 @@ class Terminal {
     }
 
     /** Returns the next command without running it. It must begin with these words. */
-    skip(words: string): string {
+    omit(words: string): string {
         const command = this.commands.shift() ?? "";
         assert.ok(command.startsWith(words), `expected "${words}", but the guide has "${command}"`);
         return command;
@@ -128,7 +128,7 @@ class Terminal {
 
     /** Runs the next command, which must begin with these words and succeed. Returns its output. */
     async run(words: string): Promise<string> {
-        const command = this.skip(words);
+        const command = this.omit(words);
         if (isExport(command)) return this.runExport(command);
         if (command.startsWith("pulumi ")) return this.runPulumi(command);
         const [call = "", file] = command.split(" > ");

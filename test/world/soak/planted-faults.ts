@@ -155,7 +155,7 @@ export const PLANTED_FAULTS: readonly PlantedFault[] = [
     },
     {
         title: "a changed machine ID is ignored",
-        caughtBy: { file: "decide/plans/remove-without-host", title: "another machine has the address now" },
+        caughtBy: { file: "decide/removal/remove-without-host", title: "another machine has the address now" },
         patches: [IGNORE_MACHINE_ID, ...IGNORE_HOST_KEY],
         focus: { ...WITH_WORKERS, change: "remove", faults: REPLACED },
     },

@@ -140,7 +140,7 @@ export class TestCluster {
             hosts: Object.fromEntries(sim.hosts.map((host) => [host.name, hostSnapshot(host)])),
         };
         const text = JSON.stringify(state).replaceAll(SUBNET, "10.77.0.");
-        return JSON.parse(text.replaceAll(/(?<=memberId\\":\\")[0-9a-f]+/g, "ID")) as object;
+        return JSON.parse(text.replaceAll(/(?<=(?:memberId|token)\\":\\")[0-9a-f-]+/g, "ID")) as object;
     }
 
     private hostInputs(name: string): RawObject {
