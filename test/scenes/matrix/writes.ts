@@ -9,7 +9,7 @@ export const MARKER = "/etc/pulumi-mke/node.json";
 export type Write =
     | "lock"
     | "mark" // our own file on the host
-    | "own" // our annotations on the Node
+    | "own" // our annotations on the Node and the EtcdMember
     | "join" // what puts k0s onto a host, with a token
     | "restart"
     | "pod-network"
@@ -58,6 +58,7 @@ const API_WRITES: readonly (readonly [request: (name: string) => RegExp, write: 
     [(name) => new RegExp(`^PATCH \\S+/nodes/${name}$`), "own", /^\{"metadata":/],
     [(name) => new RegExp(`^DELETE \\S+/nodes/${name}$`), "delete-node"],
     [(name) => new RegExp(`^PATCH \\S+/etcdmembers/${name}$`), "leave", /"leave":true/],
+    [(name) => new RegExp(`^PATCH \\S+/etcdmembers/${name}$`), "own", /^\{"metadata":.*"pulumi-mke\/resource"/],
     [(name) => new RegExp(`^PATCH \\S+/etcdmembers/${name}$`), "note-leave"],
     [(name) => new RegExp(`^DELETE \\S+/etcdmembers/${name}$`), "delete-object"],
     [(name) => new RegExp(`^DELETE \\S+/controlnodes/${name}$`), "delete-control-node"],
