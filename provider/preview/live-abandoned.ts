@@ -4,7 +4,6 @@ import { Deadline } from "../basics/deadline";
 import { withCluster } from "../cluster/with-cluster";
 import { identifyJoin } from "../decide/inventory/abandoned-joins";
 import { describeUnstoredJoin, type UnstoredJoin } from "../decide/inventory/unstored-joins";
-import { blockingPredecessors, selectRemovableNodes } from "../decide/dead-nodes/predecessors";
 import type { NodeInputs } from "../model/inputs";
 import { reportObstacles } from "../operations/inventory/abandoned-joins";
 import { borrowInputs } from "../operations/inventory/borrowed-inputs";
@@ -95,11 +94,7 @@ async function previewRemoval(
         const isChecked = await checkRemoval(context, {
             ...{ inputs, clusterId, state: undefined, drain: inputs.drain, component: undefined },
             ...{ runsLast: false, isTentative: true, hasCertainLosses: isCertain, hasExactSettings: isCertain },
-            listRemovedFirst: (facts) =>
-                selectRemovableNodes(
-                    blockingPredecessors(deadNodeContextOf(run, facts), join.nodeName, facts.cluster),
-                    [],
-                ),
+            deadNodeContextOf: (facts) => deadNodeContextOf(run, facts),
             // A removal that lacks room is tried again after the run's joins.
             handover: { kind: hasSuccessor ? "replacement" : "shrink", isStillDeclared: false },
         });

@@ -24,7 +24,6 @@ import type { NodeInputs } from "../model/inputs";
 import { isTargeted } from "../model/program/pulumi-command";
 import { readPulumiCommand } from "../operations/reconcile/pulumi-command";
 import { replacementContextOf, replacesRemovedDeadNode } from "../operations/reconcile/remove-dead";
-import type { Component } from "../run/program";
 import type { NodeOutputs } from "../state/outputs";
 import { requireOtherWorkerChanges } from "../operations/update/skipped-worker";
 import { type LivePreviewContext, type LiveReport, OTHER_RESOURCES_ADVICE } from "./live-report";
@@ -74,14 +73,13 @@ export function reportJoinObstacles(
 export function reportRemovalObstacles(
     context: LivePreviewContext,
     facts: Facts,
-    component: Component | undefined,
+    replacement: ReplacementContext,
 ): void {
     const { state, host, cluster, nodeName, peerAddress } = facts;
     // An abandoned join has no stored member ID.
     const member = findNodeAndMember(state, cluster).member ?? (host && findHostMember(host, cluster, peerAddress));
     if (member?.health !== "healthy") return;
     const exemptions = { ...healthCheckExemptions(cluster, nodeName, member), purpose: "removal" } as const;
-    const replacement = replacementContextOf(context.run, facts, component);
     reportProblems(context, facts, "removal", findLastingProblems(context, facts, replacement, exemptions));
 }
 

@@ -5,16 +5,17 @@ import { refuseUnmanagedNodes } from "../decide/plans/initial-checks";
 import { predictCluster } from "../decide/preview/live-preview";
 import { isRefusal, type Refusal } from "../decide/plans/refusal";
 import { livenessOf } from "../decide/dead-nodes/dead-nodes";
+import { blockingPredecessors, type ReplacementContext, selectRemovableNodes } from "../decide/dead-nodes/predecessors";
 import { recordedControllers } from "../decide/identity/recorded-nodes";
 import { refuseUnreachable } from "../decide/dead-nodes/unreachable";
 import { type Facts, toMatrixSituation, isHostSilent } from "../decide/tasks/facts";
 import type { DestroyClusterPlan, RemovalDecision } from "../decide/tasks/remove";
 import type { ClusterFacts } from "../model/cluster";
 import type { DrainInputs, NodeInputs } from "../model/inputs";
-import type { DepartingNode } from "../model/program/intent";
 import type { Handover } from "../model/drains/handover";
 import { conditionOf, isStillInService } from "../operations/delete/handover";
 import { withDryRun } from "../operations/dry-run";
+import { replacementContextOf } from "../operations/reconcile/remove-dead";
 import type { Component } from "../run/program";
 import type { Run } from "../run/run";
 import type { ObservedOutputs } from "../state/outputs";
@@ -43,8 +44,8 @@ export interface PlannedRemoval {
     readonly hasCertainLosses?: boolean;
     /** Tentative, but the node's identity and what it tolerates, such as `onUnreachable`, are exact. */
     readonly hasExactSettings?: boolean;
-    /** The dead nodes that this removal removes first. */
-    readonly listRemovedFirst?: (facts: Facts) => DepartingNode[];
+    /** Set if this removal first removes the dead nodes that the context permits. */
+    readonly deadNodeContextOf?: (facts: Facts) => ReplacementContext;
     readonly handover: Omit<Handover, "isServing" | "successors">;
 }
 
@@ -68,7 +69,9 @@ export function checkRemoval(preview: LivePreviewContext, removal: PlannedRemova
     return withDryRun(run, withPreviewTimeouts(inputs), state, {
         predictCluster: (facts) => {
             const { cluster } = facts;
-            const removed = [...earlierChanges.removed, ...(removal.listRemovedFirst?.(facts) ?? [])];
+            const context = removal.deadNodeContextOf?.(facts);
+            const blocking = context ? blockingPredecessors(context, facts.nodeName, cluster) : [];
+            const removed = [...earlierChanges.removed, ...selectRemovableNodes(blocking, [])];
             hostsJoiningFirst = [...new Set([...earlierChanges.joined, ...pendingJoins(run, removal, cluster)])];
             return predictCluster(cluster, { removed, joined: hostsJoiningFirst });
         },
@@ -117,7 +120,11 @@ export function checkRemoval(preview: LivePreviewContext, removal: PlannedRemova
             if (runsLast && !isTentative && removesServingNode) reportJoinObstacles(preview, facts, "replacement");
             const reportIfBlocked = (refusals: readonly Refusal[]): void => {
                 if (isExact && refusals.some(isAboutOtherNodes))
-                    reportRemovalObstacles(preview, facts, removal.component);
+                    reportRemovalObstacles(
+                        preview,
+                        facts,
+                        removal.deadNodeContextOf?.(facts) ?? replacementContextOf(run, facts, removal.component),
+                    );
             };
             if (isRefusal(plan)) reportIfBlocked([plan]);
             // This is the only controller now, so the dry run plans to destroy the cluster. In the real run, other
