@@ -95,7 +95,7 @@ async function readOutputsVia(
     const member = clusterFacts && findHostMember(hostFacts, clusterFacts, peerAddress);
     const registeredAddresses = kind === "worker" ? node?.addresses : member?.peerHosts;
     const [address = peerAddress] = intersectAddresses(registeredAddresses ?? [], hostFacts.addresses);
-    const reported = findStartProblems(hostFacts).map(({ message }) => message);
+    const reported = findStartProblems(hostFacts, [], inputs.installFlags).map(({ message }) => message);
     return {
         ...identityOutputs(operation),
         ...(reported.length > 0 && { reported }),

@@ -12,13 +12,18 @@ import type { StartFault, StartProblem } from "../../model/machine/next-start";
 import { controllerVersions } from "../upgrade/controller-versions";
 import { ownershipMarkerOf } from "../identity/identity";
 import { isActiveOrActivating, k0sUnitOf } from "../identity/scenario";
+import { findDifferingFlags } from "../declared/flags";
 import { REGISTRATION_FLAGS } from "./unit-flags";
 
 /** k0s reads these only when the node joins, so they are edited without a restart. */
 const JOIN_FLAGS = [...REGISTRATION_FLAGS, "--token-file"];
 
-/** `knownVersions`: see `StartRepair`. */
-export function findStartProblems(host: HostFacts, knownVersions: readonly string[] = []): StartProblem[] {
+/** `knownVersions`: see `StartRepair`. A flag that differs from `installFlags` is drift of its own, and is left out. */
+export function findStartProblems(
+    host: HostFacts,
+    knownVersions: readonly string[] = [],
+    installFlags: readonly string[] = [],
+): StartProblem[] {
     const unit = k0sUnitOf(host);
     if (unit === undefined) return [];
     const service = host.units.controller === undefined ? "k0sworker" : "k0scontroller";
@@ -32,7 +37,7 @@ export function findStartProblems(host: HostFacts, knownVersions: readonly strin
         ...faults,
         ...problemsOf("disabled", isDisabled ? `${service} is not enabled, so it would not start at boot` : undefined),
         ...problemsOf("other-version", describeOtherVersion(host, unit, knownVersions)),
-        ...problemsOf("other-flags", describeOtherFlags(host, unit, service)),
+        ...problemsOf("other-flags", describeOtherFlags(host, unit, service, installFlags)),
         ...problemsOf("join-state", describeLostJoinState(host, unit)),
     ];
 }
@@ -93,14 +98,20 @@ function describeOtherVersion(
     return `the k0s binary ${path} is ${version}, but the node's version is ${current}`;
 }
 
-function describeOtherFlags(host: HostFacts, { args }: UnitFacts, service: string): string | undefined {
+function describeOtherFlags(
+    host: HostFacts,
+    { args }: UnitFacts,
+    service: string,
+    installFlags: readonly string[],
+): string | undefined {
     const { runningArgs } = host.nextStart ?? {};
     // A change of settings rewrites the service before it restarts k0s.
     if (runningArgs === undefined || ownershipMarkerOf(host)?.operation !== undefined) return undefined;
     // Only the init system knows the result of a wrapper, a variable, a specifier or a continued line.
     if (args[1] !== runningArgs[1] || args.some((arg) => /[$%]|\\$/.test(arg))) return undefined;
+    const ignored = [...JOIN_FLAGS, ...findDifferingFlags(args, installFlags)];
     const names = changedFlagNames(joinFlagValues(runningArgs), joinFlagValues(args)).filter(
-        (name) => !JOIN_FLAGS.includes(name),
+        (name) => !ignored.includes(name),
     );
     if (names.length === 0) return undefined;
     return `${service} would start with other flags than k0s runs with: ${shortList(names)}`;

@@ -12,13 +12,14 @@ import { mergeRepairs, type Repair, type RepairSituation, reportOnly } from "./r
 /** What is known of a node besides its host's facts. */
 interface NodeHistory {
     readonly knownVersions: readonly string[];
+    readonly installFlags: readonly string[];
     /** pulumi-mke wrote the service and k0s.yaml. */
     readonly isJoined: boolean;
     /** Another controller has the cluster's k0s.yaml, and no other tool manages that file. */
     readonly canInheritConfig: boolean;
 }
 
-const NO_HISTORY: NodeHistory = { knownVersions: [], isJoined: false, canInheritConfig: false };
+const NO_HISTORY: NodeHistory = { knownVersions: [], installFlags: [], isJoined: false, canInheritConfig: false };
 
 /** Adds the problems of the next start to the node's other repairs. */
 export function withStartRepair(otherRepairs: Repair, situation: RepairSituation): Repair {
@@ -34,6 +35,7 @@ export function withStartRepair(otherRepairs: Repair, situation: RepairSituation
     const knownVersions = state.k0sVersion === undefined ? [] : [state.k0sVersion, ...laterVersions];
     const nextStart = planStartRepair(host, {
         knownVersions,
+        installFlags: situation.installFlags,
         isJoined: state.origin === "joined" || state.origin === "rebuilt",
         canInheritConfig: !cluster.mke && cluster.members.length > 1,
     });
@@ -52,7 +54,7 @@ export function withStartRepair(otherRepairs: Repair, situation: RepairSituation
 /** Without `history`, plans for a node that is being adopted. */
 export function planStartRepair(host: HostFacts, history = NO_HISTORY): StartRepair {
     const { knownVersions } = history;
-    const problems = findStartProblems(host, knownVersions);
+    const problems = findStartProblems(host, knownVersions, history.installFlags);
     return { problems, repairs: problems.filter((problem) => isRepairable(problem, host, history)), knownVersions };
 }
 

@@ -1,7 +1,9 @@
+import type { Host } from "../../adapters/host";
 import { CONFIG_PATH, configPathOf } from "../../adapters/k0s/paths";
+import { tryParseK0sYaml } from "../../adapters/k0s/yaml";
 import { RUNTIME_CONFIG } from "../../adapters/kube/local-api-server";
 import type { Deadline } from "../../basics/deadline";
-import { namesConfig, readYaml, type RuntimeConfig } from "../../cluster/controller";
+import { namesConfig, type RuntimeConfig } from "../../cluster/controller";
 import { findPendingFixedEdits, wasLoadedFromFile } from "../../decide/host/edited-config";
 import { describeFault } from "../../decide/host/next-start";
 import { ownershipMarkerOf } from "../../decide/identity/identity";
@@ -18,7 +20,7 @@ export async function inspectEditedConfig(
         return undefined;
     const args = hostFacts.units.controller?.args ?? [];
     const path = configPathOf(args);
-    const [file, runtime] = await Promise.all([path, RUNTIME_CONFIG].map((one) => readYaml(target, one, deadline)));
+    const [file, runtime] = await Promise.all([path, RUNTIME_CONFIG].map((one) => tryReadYaml(target, one, deadline)));
     const running = (runtime as RuntimeConfig | undefined)?.spec?.nodeConfig;
     const names = findPendingFixedEdits({ file, running, declared: inputs.k0sConfig }, args);
     if (names.length === 0) return undefined;
@@ -38,10 +40,16 @@ export async function inspectDefaultConfig(
 ): Promise<FileFindings | undefined> {
     const args = hostFacts.units.controller?.args;
     if (args === undefined || namesConfig(args) || (await target.exists(CONFIG_PATH, deadline))) return undefined;
-    const { spec } = ((await readYaml(target, RUNTIME_CONFIG, deadline)) ?? {}) as RuntimeConfig;
+    const { spec } = ((await tryReadYaml(target, RUNTIME_CONFIG, deadline)) ?? {}) as RuntimeConfig;
     if (spec?.k0sVars?.StartupConfigPath !== CONFIG_PATH || !wasLoadedFromFile(spec.nodeConfig)) return undefined;
     return {
         warning: `${CONFIG_PATH} was deleted, so k0s would start with its defaults. Restore it from ${RUNTIME_CONFIG}`,
         failures: [{ path: CONFIG_PATH, what: describeFault({ kind: "config-missing", path: CONFIG_PATH }) }],
     };
+}
+
+/** Undefined if the file is missing or is not YAML, which the probe reports. */
+async function tryReadYaml(host: Host, path: string, deadline: Deadline): Promise<unknown> {
+    const content = await host.readFile(path, deadline);
+    return content && tryParseK0sYaml(content.toString("utf8"));
 }

@@ -88,6 +88,8 @@ describeEngine("other settings for nodes that run", (start) => {
         const scene = await start(["w1"]);
         const { sim, engine } = scene;
         const program = await adopted(scene, []);
+        sim.getHost("w1").stopService();
+        sim.getHost("w1").startService();
         const running = sim.getHost("w1").units.daemon;
         taintByHand(sim, [THEIRS]);
         const failure = await engine.up(program({ installFlags: ["--unknown=1"] })).then(
