@@ -61,7 +61,8 @@ type Change = readonly [command: string, ...found: string[]];
 
 function assertFound(setup: string, changes: readonly Change[]): void {
     const steps = changes.flatMap(([command]) => [`: >/run/ran; ${command}`, PROBE, "cat /run/ran"]);
-    const [, ...results] = runStepsInNamespace([`${RUNNING}\n${setup}\nsleep 1.1; started; sleep 0.05`, ...steps]);
+    // BusyBox compares times in whole seconds.
+    const [, ...results] = runStepsInNamespace([`${RUNNING}\n${setup}\nsleep 1.1; started; sleep 1.1`, ...steps]);
     const found = changes.map(([command], index) => {
         const [, probe, ran] = results.slice(3 * index);
         assert.equal(probe?.exitCode, 0, `${command}: ${probe?.stderr}`);

@@ -93,14 +93,14 @@ describeScenes("the search of `diff` for open effects", __filename, [
         },
     },
     {
-        title: "a dropped worker is reported if its killed join has enabled k0s, but not started it",
+        title: "a dropped worker is erased if its killed join has enabled k0s, but not started it",
         start: LIVE,
         async play(scene) {
             scene.once(({ detail, values }) => detail === "service" && values?.["ACTION"] === "enable", scene.kill);
             await scene.tryUp({ pools: { pool: "w1 w2 w3" } });
             await scene.up();
             assert.equal(scene.node("w3"), undefined);
-            assert.match(scene.warnings, /w3 .* is not in the program/);
+            assert.deepEqual(scene.erased, ["w3"]);
         },
     },
     {
