@@ -30,12 +30,12 @@ interface DeclarationBatch {
      * plane component. Undefined if the SDK cannot tell the cluster.
      */
     readonly links: (ClusterLinks | undefined)[];
-    /** `groups` and `links` as JSON, for a carrier's `intent`. Both promises resolve when the batch ends. */
-    readonly payload: { readonly [Field in "manifest" | "links"]: Promise<NodeIntent[Field]> };
+    /** For a carrier's `intent`, with `groups` and `links` as JSON. The promises resolve when the batch ends. */
+    readonly payload: { readonly [Field in "manifest" | "links" | "hasFailed"]: Promise<NodeIntent[Field]> };
     readonly nodeCounts: Record<NodeKind, number>;
     /** The fallback if no carrier reaches the provider. See `watchManifestDelivery`. */
     readonly delivery: ManifestDelivery;
-    /** Set by `discardManifest`. The promises in `payload` then resolve to undefined. */
+    /** Set by `discardManifest`. The manifest and the links in `payload` then resolve to undefined. */
     isIncomplete?: true;
 }
 
@@ -46,14 +46,15 @@ function getOrStartBatch(): DeclarationBatch {
     const groups: DeclaredGroup[] = [];
     const links: (ClusterLinks | undefined)[] = [];
     // End the batch in the next microtask.
-    const isComplete = Promise.resolve().then(async () => {
+    const isComplete = Promise.resolve().then(() => {
         const isIncomplete = currentBatch?.isIncomplete === true;
         currentBatch = undefined;
-        return !isIncomplete && !(await hasProgramFailed());
+        return !isIncomplete;
     });
     const encodeWhenComplete = async (list: unknown): Promise<string | undefined> =>
         (await isComplete) ? JSON.stringify(list) : undefined;
-    const payload = { manifest: encodeWhenComplete(groups), links: encodeWhenComplete(links) };
+    const hasFailed = isComplete.then(hasProgramFailed).then((result) => result || undefined);
+    const payload = { manifest: encodeWhenComplete(groups), links: encodeWhenComplete(links), hasFailed };
     const delivery = new ManifestDelivery(() => ({
         name: nodeKey(groups[0]?.kind ?? "worker", groups[0]?.prefix),
         intent: payload,
@@ -68,7 +69,7 @@ export function declareGroup(group: DeclaredGroup, links: ClusterLinks | undefin
 }
 
 /**
- * Withholds the current batch's manifest. Call if declaring a node throws, even if the program catches that. Pulumi still processes the nodes declared
+ * Withholds the current batch's manifest. Call if declaring a node throws. Pulumi still processes the nodes declared
  * before the error. With a partial manifest, the provider would conclude that the other nodes were removed.
  */
 export function discardManifest(): void {

@@ -118,6 +118,8 @@ export class Program {
     batchCount = 0;
     /** Pulumi has begun its final deletes, so the program declares nothing more. */
     isComplete = false;
+    /** The program has thrown, so a node that it has not declared may not be dropped. */
+    hasFailed = false;
     /** How many stored controllers the manifests have dropped. */
     droppedControllerCount = 0;
     /** Pulumi has checked a resource that is in the state. */
@@ -172,7 +174,8 @@ export class Program {
      * Records the resources in the manifest. For each group, `links` lists strings that identify the group's cluster,
      * such as controller addresses.
      */
-    private recordGroups({ manifest, links }: NodeIntent): void {
+    private recordGroups({ manifest, links, hasFailed = false }: NodeIntent): void {
+        this.hasFailed ||= hasFailed;
         if (this.recordedManifests.has(manifest)) return;
         this.recordedManifests.add(manifest);
         const clusterLinksByGroup = parseClusterLinks(links);

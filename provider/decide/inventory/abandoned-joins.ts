@@ -30,6 +30,11 @@ const TARGETED = {
     advice: "Run `pulumi up` without `--target` or `--exclude`, which removes it.",
 };
 
+const PROGRAM_FAILED = {
+    what: "the program has failed, perhaps before it could declare the node",
+    advice: "Correct the program, then run again.",
+};
+
 export function selectUndeclaredJoins(
     joins: readonly UnstoredJoin[],
     { declared, inventory, command }: { declared: Declared; inventory: Inventory; command: PulumiCommand },
@@ -44,9 +49,10 @@ export function selectUndeclaredJoins(
     const abandoned = undeclared.filter((join) => isDecided && inventory.standingOfJoin(join) === "abandoned");
     // An unhealthy controller blocks every other removal, and a worker may use a controller as its API server.
     const rank = ({ kind, isReady }: UnstoredJoin): number => (kind === "worker" ? 1 : isReady ? 2 : 0);
+    const obstacle = declared.hasFailed ? PROGRAM_FAILED : isTargeted || mayBeTargeted ? TARGETED : undefined;
     return {
         abandoned: abandoned
-            .map((join) => (isTargeted || mayBeTargeted ? { obstacle: TARGETED, ...join } : join))
+            .map((join) => (obstacle ? { obstacle, ...join } : join))
             .sort((one, other) => rank(one) - rank(other)),
         undecided: undeclared.filter((join) => !abandoned.includes(join)),
     };

@@ -27,6 +27,8 @@ export interface Declared {
     readonly batchCount: number;
     /** Pulumi has begun its final deletes, so the program has ended. */
     readonly isComplete: boolean;
+    /** The program has thrown, perhaps before it declared all of its nodes. */
+    readonly hasFailed: boolean;
 }
 
 export interface Inventory {

@@ -54,6 +54,8 @@ export interface NodeIntent extends Partial<ComponentIntent> {
     readonly manifest?: string;
     /** Which cluster each entry of `manifest` belongs to: `ClusterLinks[]` as JSON, in the same order. */
     readonly links?: string;
+    /** The program has thrown, so `manifest` may lack nodes that it would have declared. */
+    readonly hasFailed?: boolean;
     readonly phase?: "preview" | "update";
     /** The resource option, which overrides the result of `diff`. */
     readonly deleteBeforeReplace?: boolean;
@@ -119,6 +121,7 @@ export function parseIntent(value: unknown): NodeIntent {
     return omitUndefined({
         manifest: asString(raw.manifest),
         links: asString(raw.links),
+        hasFailed: asBoolean(raw.hasFailed),
         phase: raw.phase === "preview" || raw.phase === "update" ? raw.phase : undefined,
         deleteBeforeReplace: asBoolean(raw.deleteBeforeReplace),
         machine: asObject(raw.machine),

@@ -6,8 +6,15 @@ import type { Run } from "../../run/run";
 import { readStackState } from "../reconcile/stored-outputs";
 
 export function declaredOf({ program }: Run): Declared {
-    const { batchCount, isComplete } = program;
-    return { nodes: program.nodes(), index: program.nodeIndex(), groups: program.groups(), batchCount, isComplete };
+    const { batchCount, isComplete, hasFailed } = program;
+    return {
+        nodes: program.nodes(),
+        index: program.nodeIndex(),
+        groups: program.groups(),
+        batchCount,
+        isComplete,
+        hasFailed,
+    };
 }
 
 const nodesByState = new WeakMap<StackState, StoredNodes>();

@@ -7,6 +7,7 @@ describe("parseIntent", () => {
     const intent: Required<NodeIntent> = {
         manifest: "[]",
         links: "[null]",
+        hasFailed: true,
         phase: "preview",
         deleteBeforeReplace: false,
         machine: { nodeName: "w1" },
