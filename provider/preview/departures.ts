@@ -40,7 +40,9 @@ export function groupStoredNodes(nodes: readonly StoredNode[], current: readonly
     const manifests = new Set(nodes.map(({ manifest }) => manifest));
     const components = [...[...manifests].flatMap(parseManifest), ...current].filter(({ isComponent }) => isComponent);
     const groups = new Map<string, DeclaredGroup & { readonly nodes: StoredNode[] }>();
-    for (const node of nodes.filter(({ resource }) => resource?.isPendingReplacement !== true)) {
+    const existing = nodes.filter(({ resource }) => resource?.isPendingReplacement !== true);
+    // The state has them in the order in which their creates ended.
+    for (const node of existing.sort((one, other) => one.owner.localeCompare(other.owner, "en", { numeric: true }))) {
         const group = groupOf(node, components);
         const key = nodeKey(group.kind, group.prefix);
         const entry = groups.get(key) ?? { ...group, nodes: [] };
