@@ -3,6 +3,7 @@ import { createHash } from "node:crypto";
 import { afterEach, describe, it } from "mocha";
 import { sendDiagnosticsTo } from "../../provider/basics/diagnostics";
 import type { RawObject } from "../../provider/model/raw-object";
+import { withoutSecrets } from "../world/support/mocks";
 import { newRun } from "../world/support/provider";
 import { CORRUPT_BUNDLE } from "../world/sim/scripts/managed-files";
 import { K0S_VERSION } from "../world/sim";
@@ -106,7 +107,7 @@ describe("image bundles in an upgrade", function () {
             await assert.rejects(
                 update("w1", { ...target, ...bundle(name, "new"), timeouts: { ready: 2 } }),
                 (error: Error & { properties: RawObject }) => {
-                    nodes.w1.outs = error.properties;
+                    nodes.w1.outs = withoutSecrets(error.properties) as RawObject;
                     return error.message.includes("ErrImageNeverPull");
                 },
             );

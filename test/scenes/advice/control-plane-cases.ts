@@ -120,7 +120,7 @@ export const CONTROL_PLANE_CASES: readonly ControlPlaneCase[] = [
         async play(site) {
             await site.up({ hosts: ["c1", "c2"].map(site.address) });
             const hosts = ["c3", "c4"].map(site.address);
-            await site.refused({ hosts }, /list the old and the new controllers in `cluster.controllers` for one run/, {
+            await site.refused({ hosts }, /list the old and the new ones in `cluster.controllers` for one run/, {
                 failsExport: true,
             });
             const controllers = FIVE.slice(0, 4).map(site.address);

@@ -152,6 +152,8 @@ describeScenes("hooks.leaveBalancer", __filename, [
     {
         title: "puts a replaced and a dropped controller back in the plain revert of a killed run",
         start: { ...start, cp: "c1 c2" },
+        // Without `defaults: "v1"`, Pulumi does not visit the unchanged c2.
+        remainingDrift: /^c2: an earlier operation on this node \(remove\) was interrupted$/,
         async play(scene) {
             scene.once(ran(STOPPING), scene.kill);
             await scene.tryUp({ cp: "c3" });

@@ -1,8 +1,8 @@
 /** Runs a Pulumi program against the real SDK classes, and records what they register with the engine. */
 import * as pulumi from "@pulumi/pulumi";
 import { omitUndefined } from "../../../provider/basics/omit-undefined";
-import { isObject, objectOrEmpty, type RawObject } from "../../../provider/model/raw-object";
-import { isMarkedSecret, recordOptions, resolveOutput } from "../support/mocks";
+import { objectOrEmpty, type RawObject } from "../../../provider/model/raw-object";
+import { recordOptions, resolveOutput, withoutSecrets } from "../support/mocks";
 import { withoutStackTraces } from "./sdk-shortcuts";
 import type { Program, UpOptions } from "./stack";
 
@@ -62,11 +62,4 @@ export function tryRegister(
     });
     previousProgram = result;
     return result;
-}
-
-function withoutSecrets(value: unknown): unknown {
-    if (Array.isArray(value)) return value.map(withoutSecrets);
-    if (!isObject(value)) return value;
-    if (isMarkedSecret(value)) return withoutSecrets(value["value"]);
-    return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, withoutSecrets(inner)]));
 }

@@ -1,7 +1,7 @@
 /** Helpers for testing the SDK with Pulumi's mock runtime. */
 import * as pulumi from "@pulumi/pulumi";
 import type { RegisterResourceRequest } from "@pulumi/pulumi/proto/resource_pb";
-import { objectOrEmpty } from "../../../provider/model/raw-object";
+import { isObject, objectOrEmpty } from "../../../provider/model/raw-object";
 
 export interface RegisteredResource {
     readonly type: string;
@@ -62,4 +62,12 @@ export function resolveOutput<T>(output: pulumi.Output<T>): Promise<T> {
 /** Returns whether a registered value is marked as a secret. */
 export function isMarkedSecret(value: unknown): boolean {
     return objectOrEmpty(value)[specialSigKey] === specialSecretSig;
+}
+
+/** The value as the engine passes it to a dynamic provider. */
+export function withoutSecrets(value: unknown): unknown {
+    if (Array.isArray(value)) return value.map(withoutSecrets);
+    if (!isObject(value)) return value;
+    if (isMarkedSecret(value)) return withoutSecrets(value["value"]);
+    return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, withoutSecrets(inner)]));
 }
