@@ -25,9 +25,10 @@ describe("two cloned machines with the same machine ID", () => {
         const results = await Promise.all(joins.map((join) => join.then(() => "joined", messageOf)));
         const refused = results.findIndex((result) => result !== "joined");
         assert.equal(results[1 - refused], "joined", results.join("\n"));
+        // The first machine is named by its Node if it has already registered.
         assert.match(
             results[refused] ?? "",
-            /the host has the same machine ID as 10\.77\.0\.3[12]: their disks were probably cloned\n[^]*systemd-machine-id-setup[^]*#other-machine$/,
+            /the host has the same machine ID as (10\.77\.0\.3|w)[12]: their disks were probably cloned\n[^]*systemd-machine-id-setup[^]*#other-machine$/,
         );
         const host = sim.getHost(`w${refused + 1}`);
         assert.deepEqual([host.units.installed, host.files.exists("/etc/pulumi-mke")], [undefined, false]);
