@@ -69,6 +69,8 @@ async function readService(
     const variables = hasManagedEnvironment ? [] : Object.entries(environment);
     if (host.init === "other" || variables.length + findDifferingFlags(args, installFlags).length === 0)
         return undefined;
+    // A masked service is a link to /dev/null, which cannot be read as a file.
+    if (host.nextStart?.faults.some(({ kind }) => kind === "unit-masked") === true) return undefined;
     const kind = nodeKindOf(role);
     const content = (await target.readFile(unitPath(host.init, kind), commandDeadline()))?.toString("utf8");
     if (content === undefined) return undefined;

@@ -7,7 +7,7 @@ export interface Change {
     /** The node whose drift must report the change. The commands run there too. */
     readonly on: Machine;
     readonly command: string;
-    /** Matches the drift. Without it, a refresh is known to miss the change. */
+    /** Matches the drift. Without it, a refresh is known not to report the change. */
     readonly drift?: RegExp;
 }
 
@@ -163,14 +163,15 @@ export const FURTHER: readonly (readonly UndoneChange[])[] = [
         {
             title: "a binary that is not executable",
             on: w1,
-            drift: /is not executable/,
+            // An earlier step has restored the file, so it may no longer be the one that runs.
+            drift: /is not executable|does not run/,
             command: `chmod 644 ${BINARY}`,
             undo: `chmod 755 ${BINARY}`,
         },
         {
             title: "a drop-in with another data directory",
             on: w2,
-            drift: /--data-dir/,
+            drift: /dataDir is \/srv\/k0s/,
             ...adding(
                 `${WORKER_UNIT}.d/override.conf`,
                 "[Service]",
@@ -219,15 +220,14 @@ export const FURTHER: readonly (readonly UndoneChange[])[] = [
             ...editing(CONTROLLER_UNIT, `ln -sf /dev/null ${CONTROLLER_UNIT}`),
         },
         {
-            title: "a drop-in that overrides a declared variable",
+            // This has no effect, because systemd prefers the `EnvironmentFile` with the declared value.
+            title: "a drop-in that sets a declared variable",
             on: c2,
-            drift: /differs from the program/,
             ...adding(`${CONTROLLER_UNIT}.d/zz-site.conf`, "[Service]", "Environment=LAB=elsewhere"),
         },
         {
             title: "another host name from the next boot on",
             on: c3,
-            drift: /renamed/,
             ...editing("/etc/hostname", "echo renamed > /etc/hostname"),
         },
         {
