@@ -80,7 +80,10 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi up", cannot(MACHINES, ADOPTING)],
         [
             "pulumi up",
-            cannot(MACHINES, e2e("examples/adopting-guide", "(await engine.up(programOf(scene))).changes, { same: 6 }")),
+            cannot(
+                MACHINES,
+                e2e("examples/adopting-guide", "(await engine.up(programOf(scene))).changes, { same: 6 }"),
+            ),
         ],
         ["pulumi refresh", cannot(MACHINES, e2e("examples/adopting-guide", "await engine.refresh(), { same: 6 }"))],
         ["printf 'name: my-cluster\\nruntime: nodejs\\n' > Pulumi.yaml", FROM_EMPTY_FOLDER],
@@ -101,7 +104,10 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
     "docs/guides/components.md": [
         [
             "pulumi preview",
-            cannot(MACHINES, e2e("lifecycle/components", "await engine.preview(moved), { create: 2, same: 1, update: 3 }")),
+            cannot(
+                MACHINES,
+                e2e("lifecycle/components", "await engine.preview(moved), { create: 2, same: 1, update: 3 }"),
+            ),
         ],
         ["pulumi up", cannot(MACHINES, e2e("lifecycle/components", "await engine.up(moved)"))],
     ],
@@ -179,7 +185,10 @@ export const COMMANDS: Readonly<Record<string, readonly (readonly [command: stri
         ["pulumi up --refresh", cannot(MACHINES, e2e("dead-nodes/dead-machines", "{ refresh: true }"))],
         ["pulumi up --replace URN", cannot(MACHINES, e2e("lifecycle/components", "{ replace: [instance] }"))],
         ["pulumi config set ami ami-0new", cannot(MACHINES, e2e("replacement/fixed-addresses", '"mke:ami": image'))],
-        ["pulumi up", cannot(MACHINES, e2e("replacement/fixed-addresses", 'up(scene, GUIDE, "new"), { same: 1, replace: 6 }'))],
+        [
+            "pulumi up",
+            cannot(MACHINES, e2e("replacement/fixed-addresses", 'up(scene, GUIDE, "new"), { same: 1, replace: 6 }')),
+        ],
     ],
     "docs/guides/rotating-keys.md": [
         [
